@@ -1,3 +1,5 @@
+#include <set>
+
 #include <fmt/format.h>
 
 #include "central/access/grants.hpp"
@@ -48,9 +50,40 @@ constexpr Right rights[] = {
 
 constexpr std::string_view version_table_sql =
     "SELECT to_regclass('public.alembic_version') IS NOT NULL";
-constexpr std::string_view schemas[] = {"public", "tapline"};
+// $1 role; whatever rules it was given rights by
+constexpr std::string_view granted_schemas_sql =
+    "SELECT DISTINCT c.relnamespace::regnamespace::text FROM pg_class c,"
+    " aclexplode(c.relacl) a WHERE a.grantee = $1::regrole";
 constexpr std::string_view kind_sql =
     "SELECT kind FROM tapline.granted_role WHERE role = $1 AND kind <> $2";
+
+/// "till.pours" -> "till"
+std::string schema_of(const std::string& table) {
+    const auto dot = table.find('.');
+    return dot == std::string::npos ? "public" : table.substr(0, dot);
+}
+
+/// The role's own search_path needn't be that of whoever runs this.
+void refuse_without_schema(pg::Session& session, const std::string& table) {
+    const pg::Result found = session.query(
+        "SELECT to_regclass('public.' || $1) IS NOT NULL, to_regclass($1)::regclass::text,"
+        " (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass($1))",
+        table
+    );
+    if (found[0].boolean(0) || found[0].is_null(1)) {
+        return;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "no_schema_named",
+        fmt::format(
+            "the settling rules name the table {} without its schema, which is {}",
+            table,
+            found[0].text(2)
+        ),
+        fmt::format("write {}.{} everywhere in the rules", found[0].text(2), table)
+    );
+}
 
 void refuse_other_kind(pg::Session& session, const std::string& role) {
     if (session.query(kind_sql, role, gateway_kind).empty()) {
@@ -73,7 +106,11 @@ GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, boo
     GrantPlan plan{role, gateway_kind, {}};
     auto& out = plan.statements;
     // Of a column alone is taken with it (PostgreSQL, REVOKE, Notes).
-    for (const auto schema : schemas) {
+    std::set<std::string> schemas{"public", "tapline"};
+    for (const pg::Row row : session.query(granted_schemas_sql, names.role)) {
+        schemas.emplace(row.text(0));
+    }
+    for (const auto& schema : schemas) {
         out.push_back(
             fmt::format("REVOKE ALL ON ALL TABLES IN SCHEMA {} FROM {}", schema, names.role)
         );
@@ -86,13 +123,20 @@ GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, boo
         return plan;
     }
     const bar::Rules& rules = *bar::choose_rules(session).rules;
+    schemas = {"public", "tapline"};
+    for (const auto& [table, right] : rules.rights) {
+        schemas.insert(schema_of(table));
+        if (table.find('.') == std::string::npos) {
+            refuse_without_schema(session, table);
+        }
+    }
     out.push_back(fmt::format("REVOKE CREATE ON DATABASE {} FROM PUBLIC", names.database));
     out.push_back(fmt::format("REVOKE CREATE ON DATABASE {} FROM {}", names.database, names.role));
     out.push_back("REVOKE CREATE ON SCHEMA public FROM PUBLIC");
     if (names.creates_roles) {
         out.push_back(fmt::format("ALTER ROLE {} NOCREATEROLE", names.role));
     }
-    for (const auto schema : schemas) {
+    for (const auto& schema : schemas) {
         out.push_back(fmt::format("GRANT USAGE ON SCHEMA {} TO {}", schema, names.role));
     }
     // Tables of one's own may be nobody's revisions.
@@ -103,7 +147,10 @@ GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, boo
         out.push_back(fmt::format("GRANT {} ON {} TO {}", right.rights, right.table, names.role));
     }
     for (const auto& [table, right] : rules.rights) {
-        out.push_back(fmt::format("GRANT {} ON public.{} TO {}", right, table, names.role));
+        const bool qualified = table.find('.') != std::string::npos;
+        out.push_back(fmt::format(
+            "GRANT {} ON {}{} TO {}", right, qualified ? "" : "public.", table, names.role
+        ));
     }
     return plan;
 }

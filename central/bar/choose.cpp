@@ -18,10 +18,14 @@ namespace tapline::bar {
 
 namespace {
 
+/// With the schema's name, and without it where search_path has the table.
 constexpr std::string_view columns_sql = R"sql(
-SELECT c.relname || '.' || a.attname, a.attnotnull AND NOT a.atthasdef AND a.attidentity = ''
+SELECT schema.prefix || c.relname || '.' || a.attname, a.attnotnull AND NOT a.atthasdef AND a.attidentity = ''
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-WHERE c.relkind IN ('r', 'p', 'v', 'f') AND pg_table_is_visible(c.oid) AND c.relnamespace <> 'pg_catalog'::regnamespace
+JOIN pg_namespace n ON n.oid = c.relnamespace AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+CROSS JOIN LATERAL (
+    SELECT n.nspname || '.' AS prefix UNION ALL SELECT '' WHERE pg_table_is_visible(c.oid)) AS schema
+WHERE c.relkind IN ('r', 'p', 'v', 'f')
 )sql";
 
 // $1 table, $2 privilege, $3 column, '' for the whole table

@@ -19,6 +19,18 @@ std::vector<std::string> lacking(const Rules& rules, const Schema& schema) {
     return columns;
 }
 
+/// The same column in a schema that search_path hasn't got, for people; empty: there is none.
+std::string elsewhere(const std::vector<std::string>& missing, const Schema& schema) {
+    for (const std::string& column : missing) {
+        for (const auto& [name, needed] : schema.columns) {
+            if (name.ends_with("." + column)) {
+                return fmt::format("; there is {}, so name the schema in `Needs`", name);
+            }
+        }
+    }
+    return {};
+}
+
 /// Columns that refuse a row without a value, and get none.
 std::vector<std::string> unfilled(const Rules& rules, const Schema& schema) {
     const Target target = target_of(rules);
@@ -79,9 +91,10 @@ std::variant<const Rules*, std::string> fitting(
         }
     }
     return fmt::format(
-        "no settling rules fit the tables of this database: {} {} missing",
+        "no settling rules fit the tables of this database: {} {} missing{}",
         fmt::join(nearest, ", "),
-        nearest.size() == 1 ? "is" : "are"
+        nearest.size() == 1 ? "is" : "are",
+        elsewhere(nearest, schema)
     );
 }
 

@@ -26,31 +26,33 @@ constexpr std::string_view section_mark = "-- tapline: ";
 struct Section {
     std::string_view name;
     Text Rules::*text;
+    int parameters = 0;
+    int at_most = parameters;
 };
 
 constexpr std::array<Section, 22> sections{{
     {"fits", &Rules::fits},
-    {"facts", &Rules::facts},
-    {"spellings", &Rules::spellings},
-    {"keg", &Rules::keg},
-    {"lock visits", &Rules::lock_visits},
-    {"open pours", &Rules::open_pours},
-    {"book", &Rules::book},
-    {"fill", &Rules::fill},
-    {"lock payers", &Rules::lock_payers},
-    {"charge", &Rules::charge},
-    {"lock kegs", &Rules::lock_kegs},
-    {"draw", &Rules::draw},
-    {"empty taps", &Rules::empty_taps},
+    {"facts", &Rules::facts, 4},
+    {"spellings", &Rules::spellings, 1},
+    {"keg", &Rules::keg, 2},
+    {"lock visits", &Rules::lock_visits, 1},
+    {"open pours", &Rules::open_pours, 1},
+    {"book", &Rules::book, 13, 14},
+    {"fill", &Rules::fill, 13, 14},
+    {"lock payers", &Rules::lock_payers, 1},
+    {"charge", &Rules::charge, 2},
+    {"lock kegs", &Rules::lock_kegs, 1},
+    {"draw", &Rules::draw, 3},
+    {"empty taps", &Rules::empty_taps, 1},
     {"idle taps", &Rules::idle_taps},
-    {"release", &Rules::release},
-    {"proof", &Rules::proof},
-    {"tell", &Rules::tell},
+    {"release", &Rules::release, 4},
+    {"proof", &Rules::proof, 1},
+    {"tell", &Rules::tell, 1, 2},
     {"accounts", &Rules::accounts},
     {"pours", &Rules::pours},
     {"other changes", &Rules::changes},
     {"beers", &Rules::beers},
-    {"correct", &Rules::correct},
+    {"correct", &Rules::correct, 6},
 }};
 
 [[noreturn]] void bad_rules(std::string_view file, const std::string& what) {
@@ -147,11 +149,11 @@ void add_mark(Rules& rules) {
     }
 }
 
-/// "pours.pour_id" -> "pours", each once.
+/// "pours.pour_id" -> "pours", "till.pours.pour_id" -> "till.pours", each once.
 std::vector<std::string> tables_of(const std::vector<std::string>& columns) {
     std::vector<std::string> tables;
     for (const std::string& column : columns) {
-        const std::string table = column.substr(0, column.find('.'));
+        const std::string table = column.substr(0, column.rfind('.'));
         if (std::find(tables.begin(), tables.end(), table) == tables.end()) {
             tables.push_back(table);
         }
@@ -260,6 +262,21 @@ std::vector<const Text*> texts_of(const Rules& rules) {
         }
     }
     return texts;
+}
+
+std::string wrong_parameters(const Text& text, int found) {
+    const auto section = std::find_if(sections.begin(), sections.end(), [&text](const auto& one) {
+        return one.name == std::string_view(text.name).substr(0, text.name.rfind(' '));
+    });
+    if (section == sections.end() || (found >= section->parameters && found <= section->at_most)) {
+        return {};
+    }
+    return fmt::format(
+        "it is given {} parameters, and its SQL has {}: each has to stand in it, also one that you "
+        "have no use for",
+        section->parameters,
+        found
+    );
 }
 
 const std::vector<Rules>& built_in_rules_without_prices() {

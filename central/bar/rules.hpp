@@ -37,7 +37,7 @@ struct Rules {
     std::string name;   ///< "bar_0004"
     std::string title;  ///< what is new in this shape, for people
     std::vector<std::string>
-        needs;  ///< "pours.sync_status": without one of them these rules don't fit
+        needs;  ///< "pours.sync_status", "till.pours.id": without one of them these rules don't fit
     std::vector<Right> rights;
     Text fits;  ///< a question whose answer is true where these rules fit; beside `needs`
     Text mark;  ///< another text after each ALTER of the tables; `facts` ends with it
@@ -116,6 +116,9 @@ template <typename... Values>
 
 /// Those that aren't empty; each name begins with that of its section.
 [[nodiscard]] std::vector<const Text*> texts_of(const Rules& rules);
+
+/// found: parameters that the SQL has. -> what is wrong with that; empty: nothing
+[[nodiscard]] std::string wrong_parameters(const Text& text, int found);
 
 /// The columns that `book` fills of the table that pours go into. Throws Error{data, "bad_rules"}
 /// when it isn't an INSERT with named columns.

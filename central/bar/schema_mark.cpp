@@ -6,11 +6,16 @@ namespace tapline::bar {
 
 namespace {
 
-/// What to_regclass reads: an identifier in its own quotes, as a text in quotes.
+/// What to_regclass reads: an identifier in its own quotes, with its schema's or without, as a text
+/// in quotes.
 std::string quoted(const std::string& table) {
     std::string text = "'\"";
     for (const char c : table) {
-        text.append(c == '\'' || c == '"' ? 2 : 1, c);
+        if (c == '.') {
+            text += "\".\"";
+        } else {
+            text.append(c == '\'' || c == '"' ? 2 : 1, c);
+        }
     }
     return text + "\"'";
 }

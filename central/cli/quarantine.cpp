@@ -338,7 +338,8 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
     verb->add_option("--volume", options->volume_ml, "what was poured, in whole millilitres")
         ->check(CLI::Range(std::int64_t{0}, max_volume_ml))
         ->type_name("ML");
-    verb->add_option("--keg", options->instead.keg_id, "keg_id")->type_name("UUID");
+    verb->add_option("--keg", options->instead.keg_id, "the keg's key, as its table has it")
+        ->type_name("KEY");
     add_reason(*verb, options->reason);
     verb->callback([&context, options] { resolve(context, *options); });
 

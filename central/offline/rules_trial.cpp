@@ -31,6 +31,11 @@ constexpr std::string_view ids_sql =
     " to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS.MS\"Z\"')";
 // What the bar's triggers see of a settling transaction (t0003, note_balance).
 constexpr std::string_view settling_sql = "SET LOCAL tapline.settling = 'on'";
+constexpr std::string_view parameters_sql =
+    "SELECT cardinality(parameter_types) FROM pg_prepared_statements WHERE name = 'tapline_trial'";
+// $1 a table; rows that this transaction has put into it. A partitioned one counts none.
+constexpr std::string_view inserted_sql =
+    "SELECT coalesce(pg_stat_get_xact_tuples_inserted(to_regclass($1)), 0)";
 
 std::int64_t now_ms() {
     const auto now = system_clock().now_utc().time_since_epoch();
@@ -84,7 +89,13 @@ void check_texts(pg::Session& session, const bar::Rules& rules, Trial& trial) {
         pg::Savepoint savepoint(session);
         try {
             session.run("PREPARE tapline_trial AS " + text->sql);
+            const auto parameters = static_cast<int>(session.run(parameters_sql)[0].integer(0));
             session.run("DEALLOCATE tapline_trial");
+            if (const auto wrong = bar::wrong_parameters(*text, parameters); !wrong.empty()) {
+                trial.faults.push_back(fmt::format(
+                    "section `{}`: {}", text->name.substr(0, text->name.rfind(' ')), wrong
+                ));
+            }
         } catch (const Error& error) {
             if (error.kind() == ErrorKind::unreachable) {
                 throw;
@@ -94,6 +105,48 @@ void check_texts(pg::Session& session, const bar::Rules& rules, Trial& trial) {
             ));
         }
     }
+}
+
+std::int64_t inserted(pg::Session& session, const bar::Rules& rules) {
+    return session.query(inserted_sql, bar::target_of(rules).table)[0].integer(0);
+}
+
+/// Measured flow adds up to more than a keg should hold, so its last pours take it below zero.
+void check_empty_keg(
+    pg::Session& session, const bar::Rules& rules, const settle::Keg& keg, Trial& trial
+) {
+    const pg::Savepoint savepoint(session);
+    pg::ArrayBuilder kegs, volumes, times;
+    kegs.text(keg.keg_id);
+    volumes.integer(std::max<std::int64_t>(keg.volume_ml, 0) + 1);
+    times.timestamp_us(now_ms() * 1'000);
+    try {
+        session.exec(rules.draw, kegs, volumes, times);
+    } catch (const Error& error) {
+        if (error.sqlstate() != "23514") {  // check_violation
+            throw;
+        }
+        trial.seen.push_back(fmt::format(
+            "note: no keg may hold less than nothing here, so the last pours of each will wait in "
+            "quarantine: {}",
+            error.what()
+        ));
+    }
+}
+
+/// How `facts` gives a pour back that `book` has just written.
+std::string mixed_up(const CleanPour& pour, const settle::ExistingPour& existing) {
+    if (existing.volume_ml != pour.volume_ml) {
+        return fmt::format(
+            "the pour has {} ml, and then {}: they are kept to the millilitre",
+            pour.volume_ml,
+            existing.volume_ml
+        );
+    }
+    if (existing.tap_id != pour.tap_id) {
+        return fmt::format("the pour is of tap {}, and then of {}", pour.tap_id, existing.tap_id);
+    }
+    return fmt::format("the pour is of card {}, and then of {}", pour.card_uid, existing.card_uid);
 }
 
 void tell_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
@@ -114,9 +167,11 @@ void tell_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
     if (!facts.tap_status) {
         trial.faults.push_back(fmt::format("`facts` finds no tap {}", pour.tap_id));
     } else if (!facts.keg) {
-        trial.faults.push_back(
-            fmt::format("`facts` finds no keg with a price on tap {}", pour.tap_id)
-        );
+        trial.faults.push_back(fmt::format(
+            "`facts` finds no {} on tap {}",
+            facts.keg_has_no_price ? "price for the keg" : "keg",
+            pour.tap_id
+        ));
     } else {
         trial.seen.push_back(fmt::format(
             "tap {}: keg {} with {} ml, at {} a litre",
@@ -150,8 +205,11 @@ void compare(
         }
         const auto same =
             settle::compare_existing(std::get<CleanPour>(*rows[i].pour), *after[i].existing);
-        if (const auto* conflict = std::get_if<Rejection>(&same)) {
-            trial.faults.push_back("`book` or `facts` mixes up columns: " + conflict->detail);
+        if (std::holds_alternative<Rejection>(same)) {
+            trial.faults.push_back(
+                "`book` or `facts` mixes up columns: " +
+                mixed_up(std::get<CleanPour>(*rows[i].pour), *after[i].existing)
+            );
         } else if (after[i].existing->pour_id != rows[i].pour_id) {
             trial.faults.push_back(fmt::format(
                 "`book` says that the pour is {}, and `facts` that it is {}",
@@ -302,26 +360,36 @@ void settle_twice(
     pg::Session& session, const TrialPour& pour, const settle::Prepared& prepared, Trial& trial
 ) {
     const std::vector<SettleRow> all = rows_of(prepared);
-    const Facts before = settle::find_facts(session, all).facts.back();
     check_one_row_each(session, *bar::choose_rules(session).rules, all, trial);
+    if (!trial.faults.empty()) {
+        return;
+    }
+    const Facts before = settle::find_facts(session, all).facts.back();
     tell_facts(pour, before, trial);
     if (!trial.faults.empty()) {
         return;
     }
     session.run(settling_sql);
     std::vector<SettleRow> rows(all.begin(), all.end() - 1);
+    const bar::Rules& rules_used = *bar::choose_rules(session).rules;
+    const std::int64_t there = inserted(session, rules_used);
     settle::settle_rows(session, rows, {});
     if (!all_charged(rows, trial)) {
         return;
     }
+    const std::int64_t written = inserted(session, rules_used) - there;
+    if (written > static_cast<std::int64_t>(rows.size())) {
+        trial.faults.push_back(fmt::format(
+            "`book` wrote {} rows for two pours into {}", written, bar::target_of(rules_used).table
+        ));
+    }
     compare(rows, before, settle::find_facts(session, all).facts, trial);
     if (trial.faults.empty()) {
-        check_pours_section(session, *bar::choose_rules(session).rules, rows, trial);
+        check_pours_section(session, rules_used, rows, trial);
     }
     if (trial.faults.empty()) {
-        show_row(
-            session, *bar::choose_rules(session).rules, std::get<CleanPour>(*rows[0].pour), trial
-        );
+        show_row(session, rules_used, std::get<CleanPour>(*rows[0].pour), trial);
+        check_empty_keg(session, rules_used, *before.keg, trial);
     }
 }
 

@@ -124,6 +124,10 @@ Error lost(const std::string& message, const std::string& sqlstate) {
         trimmed(answer == nullptr ? PQerrorMessage(connection) : PQresultErrorMessage(answer));
     const char* field = answer == nullptr ? nullptr : PQresultErrorField(answer, PG_DIAG_SQLSTATE);
     const std::string sqlstate = field == nullptr ? "" : field;
+    // Class 08 too, but a pooler's 08P01 is about the connection.
+    if (field_of(answer, PG_DIAG_SOURCE_FUNCTION) == "exec_bind_message") {
+        throw unfit(message, sqlstate);
+    }
     if (PQstatus(connection) != CONNECTION_OK || means_lost(sqlstate)) {
         throw lost(message, sqlstate);
     }

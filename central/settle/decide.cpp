@@ -56,7 +56,10 @@ std::optional<Rejection> missing_part(const CleanPour& pour, const Facts& facts)
         return Rejection{"unknown_tap", fmt::format("no tap {} is known", pour.tap_id)};
     }
     if (!facts.keg) {
-        return Rejection{"tap_without_keg", fmt::format("tap {} had no keg", pour.tap_id)};
+        return Rejection{
+            "tap_without_keg",
+            facts.keg_has_no_price ? fmt::format("the keg of tap {} has no price", pour.tap_id)
+                                   : fmt::format("tap {} had no keg", pour.tap_id)};
     }
     return std::nullopt;
 }

@@ -47,6 +47,7 @@ struct Facts {
     std::optional<Holder> holder;
     std::optional<std::string> tap_status;
     std::optional<Keg> keg;
+    bool keg_has_no_price = false;        ///< there is one, and it can't be charged
     std::optional<std::string> visit_id;  ///< where the bar has visits
     bool foreign_tap = false;  ///< the controller has a list of taps, and this one isn't on it
 };

@@ -3,6 +3,8 @@
 #include <map>
 #include <unordered_map>
 
+#include <fmt/format.h>
+
 #include "central/bar/choose.hpp"
 #include "central/settle/journal_shapes.hpp"
 #include "central/settle/prepare.hpp"
@@ -49,10 +51,10 @@ Facts read_facts(const pg::Row& row) {
         facts.holder = Holder{std::string(row.text(7)), row.boolean(8), row.integer(9)};
     }
     facts.tap_status = row.optional_text(10);
-    // A keg without its beverage can't be: kegs_beverage_id_fkey.
     if (!row.is_null(11) && !row.is_null(14)) {
         facts.keg = read_keg(row, 11);
     }
+    facts.keg_has_no_price = !row.is_null(11) && row.is_null(14);
     facts.visit_id = row.optional_text(15);
     return facts;
 }
@@ -88,12 +90,21 @@ bool look_up(
     }
     const bar::Text& text = chosen.rules->facts;
     const auto found = bar::ask(session, text, facts_columns, ids, cards, taps, times);
+    std::vector<bool> told(wanted.size());
     try {
         for (const auto row : found) {
             const auto place = static_cast<std::size_t>(row.integer(0) - 1);
             if (place >= wanted.size()) {
                 bar::refuse_text(text, "its first column isn't the place of a pour");
             }
+            if (told[place]) {
+                bar::refuse_text(
+                    text,
+                    "it gives several rows for one pour, so a JOIN finds several cards, taps, kegs "
+                    "or prices"
+                );
+            }
+            told[place] = true;
             facts[wanted[place].row] = read_facts(row);
         }
     } catch (const Error& error) {
@@ -236,6 +247,17 @@ FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows) 
             continue;
         }
         facts[i].keg.reset();
+        if (chosen.rules->keg.empty()) {
+            throw Error(
+                ErrorKind::usage,
+                "no_keg_section",
+                fmt::format(
+                    "the settling rules {} have no section `keg`, so no other keg can be named",
+                    chosen.rules->name
+                ),
+                "leave --keg out, or add the section: `tapline-central rules show bar_0001`"
+            );
+        }
         pg::ArrayBuilder at;
         at.timestamp_us(rows[i].time->assignment_us());
         for (const auto row : bar::ask(session, chosen.rules->keg, 4, rows[i].keg_id, at)) {

@@ -156,6 +156,8 @@ class OwnTables(unittest.TestCase):
             ("sales.pour_id, ", "sales.till, ", "sales.till is missing"),
             ("-- tapline: draw", "-- tapline: drawn", "nothing asks for a section `drawn`"),
             ("s.card_no, s.barrel_no, s.ml, s.paid", "s.barrel_no, s.card_no, s.ml, s.paid", "`pours` mixes up"),
+            (", $3::timestamptz[]) AS i(keg, ml, last_pour_at)", ") AS i(keg, ml)", "3 parameters"),
+            ("(d.price_per_liter * 100)::bigint", "NULL::bigint", "no price for the keg"),
             (", s.sold_at, s.sold_at FROM", ", s.sold_at FROM", "section `pours`"),
         )
         for part, instead, words in mistakes:
@@ -168,6 +170,29 @@ class OwnTables(unittest.TestCase):
                 self.assertIn(words, said)
         self.assertEqual(self.cluster.one("SELECT count(*) FROM sales"), 0)
         self.assertEqual(self.cluster.one("SELECT body FROM tapline.settling_rules"), right)
+
+    def test_tables_outside_the_schema_public_are_granted_and_settled_into(self):
+        self.connect_by_the_page()
+        tables = "sales|prepaid_cards|dispensers|barrels"
+        self.cluster.rows("CREATE SCHEMA till; CREATE ROLE gateway LOGIN")
+        for table in tables.split("|"):
+            self.cluster.rows(f"ALTER TABLE {table} SET SCHEMA till")
+        add = "tapline-central rules add card_bar.sql --card 8c5efc0c --tap 1"
+        self.assertIn("till.sales.pour_id", self.shell(add, 1))
+        self.shell(rf"sed -E -i 's/\b({tables})\b/till.\1/g' card_bar.sql")
+        self.shell(add)
+        self.shell("tapline-central grants --gateway-role gateway")
+        central = Central(self.directory, self.url.replace("//beer_user@", "//gateway@")).start().wait_ready()
+        self.addCleanup(central.stop)
+        self.pour(self.new_agent(central), ["8c5efc0c"], 1)
+        wait_until(lambda: self.cluster.one("SELECT count(*) FROM till.sales") == POURS, 30, "all pours are in sales")
+
+    def test_the_check_warns_of_kegs_that_may_not_go_below_zero(self):
+        self.connect_by_the_page()
+        check = "tapline-central rules check card_bar.sql --card 8c5efc0c --tap 1"
+        self.assertNotIn("quarantine", self.shell(check))
+        self.cluster.rows("ALTER TABLE barrels ADD CONSTRAINT never_negative CHECK (left_ml >= 0)")
+        self.assertRegex(self.shell(check), "quarantine.*never_negative")
 
     def test_a_change_brings_other_rules_on_production(self):
         self.connect_by_the_page()
