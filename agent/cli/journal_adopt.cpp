@@ -13,10 +13,10 @@
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/mount.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/mount.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {

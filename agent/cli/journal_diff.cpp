@@ -10,7 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
-#include "agent/journal/schema_diff.hpp"
+#include "agent/journal/schema/schema_diff.hpp"
 
 namespace tapline::cli {
 

@@ -12,7 +12,7 @@
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
-#include "agent/journal/adopt.hpp"
+#include "agent/journal/schema/adopt.hpp"
 
 namespace tapline::cli {
 

@@ -9,9 +9,9 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "agent/journal/difference.hpp"
-#include "agent/journal/extras.hpp"
-#include "agent/journal/schema.hpp"
+#include "agent/journal/file/difference.hpp"
+#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/schema.hpp"
 
 namespace tapline::cli {
 

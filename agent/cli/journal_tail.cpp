@@ -16,10 +16,10 @@
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/pour_json.hpp"
 #include "agent/cli/settings_flags.hpp"
-#include "agent/journal/cursor.hpp"
-#include "agent/journal/file_key.hpp"
+#include "agent/journal/file/file_key.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/pour_view.hpp"
+#include "agent/journal/pours/cursor.hpp"
+#include "agent/journal/pours/pour_view.hpp"
 #include "agent/journal/reading.hpp"
 #include "common/log.hpp"
 

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/journal/identity.hpp"
+#include "agent/journal/pours/identity.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
 #include "common/wire.hpp"

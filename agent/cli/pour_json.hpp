@@ -5,7 +5,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "agent/journal/pour_view.hpp"
+#include "agent/journal/pours/pour_view.hpp"
 
 namespace tapline::cli {
 

@@ -16,8 +16,8 @@
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
+#include "agent/journal/pours/test_pour.hpp"
 #include "agent/journal/reading.hpp"
-#include "agent/journal/test_pour.hpp"
 #include "agent/service/settings.hpp"
 #include "common/error.hpp"
 #include "common/test_hook.hpp"

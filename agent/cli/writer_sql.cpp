@@ -10,7 +10,7 @@
 #include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/writer_statements.hpp"
+#include "agent/journal/schema/writer_statements.hpp"
 #include "agent/service/settings.hpp"
 #include "common/error.hpp"
 

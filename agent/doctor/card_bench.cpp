@@ -17,11 +17,11 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/database.hpp"
-#include "agent/journal/mount.hpp"
-#include "agent/journal/owner.hpp"
-#include "agent/journal/test_pour.hpp"
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/file/mount.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/pours/test_pour.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/test_hook.hpp"

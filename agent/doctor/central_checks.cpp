@@ -14,10 +14,10 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/identity/identity.hpp"
-#include "agent/journal/central_word.hpp"
-#include "agent/journal/identity.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/pours/identity.hpp"
+#include "agent/journal/schema/central_word.hpp"
 #include "agent/service/living.hpp"
 #include "agent/sync/advice.hpp"
 #include "agent/sync/client.hpp"

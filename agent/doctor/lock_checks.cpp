@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "agent/journal/lock_holder.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/lock_holder.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 
 namespace tapline::doctor {

@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/lock_holder.hpp"
+#include "agent/journal/file/lock_holder.hpp"
 
 namespace fs = std::filesystem;
 

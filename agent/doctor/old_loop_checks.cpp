@@ -4,7 +4,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/tap_program.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 
 namespace tapline::doctor {

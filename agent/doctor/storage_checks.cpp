@@ -5,9 +5,9 @@
 #include <fmt/ranges.h>
 
 #include "agent/doctor/looks.hpp"
-#include "agent/journal/modes.hpp"
-#include "agent/journal/mount.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/modes.hpp"
+#include "agent/journal/file/mount.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::doctor {

@@ -9,9 +9,9 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "agent/journal/kept_frames.hpp"
-#include "agent/journal/owner.hpp"
-#include "agent/journal/probe.hpp"
+#include "agent/journal/file/kept_frames.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/file/probe.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/service/living.hpp"
 #include "common/clock.hpp"

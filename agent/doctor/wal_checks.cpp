@@ -8,9 +8,9 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/removed.hpp"
-#include "agent/journal/lock_holder.hpp"
-#include "agent/journal/owner.hpp"
-#include "agent/journal/wal_file.hpp"
+#include "agent/journal/file/lock_holder.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/file/wal_file.hpp"
 
 namespace tapline::doctor {
 

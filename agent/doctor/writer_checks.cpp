@@ -6,7 +6,7 @@
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/tap_program.hpp"
 #include "agent/doctor/writer_sqlite.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "common/log.hpp"
 
 namespace tapline::doctor {

@@ -9,9 +9,9 @@
 
 #include "agent/handover/old_server.hpp"
 #include "agent/handover/verdict.hpp"
-#include "agent/journal/file_lock.hpp"
-#include "agent/journal/owner.hpp"
-#include "agent/journal/test_pour.hpp"
+#include "agent/journal/file/file_lock.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/pours/test_pour.hpp"
 #include "common/clock.hpp"
 
 namespace tapline::handover {

@@ -12,7 +12,7 @@
 #include "agent/doctor/looks.hpp"
 #include "agent/handover/bait.hpp"
 #include "agent/handover/switch_on.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "common/error.hpp"
 

@@ -8,7 +8,7 @@
 
 #include "agent/doctor/group.hpp"
 #include "agent/handover/texts.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/owner.hpp"
 #include "agent/service/child.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"

@@ -8,7 +8,7 @@
 
 #include "agent/doctor/check.hpp"
 #include "agent/doctor/tap_program.hpp"
-#include "agent/journal/writer_marks.hpp"
+#include "agent/journal/pours/writer_marks.hpp"
 
 namespace tapline::handover {
 

@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/central_word.hpp"
-#include "agent/journal/inspect.hpp"
-#include "agent/journal/own_objects.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/schema/central_word.hpp"
+#include "agent/journal/schema/inspect.hpp"
+#include "agent/journal/schema/own_objects.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::journal {

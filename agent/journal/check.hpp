@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "agent/journal/difference.hpp"
-#include "agent/journal/extras.hpp"
-#include "agent/journal/ledger.hpp"
-#include "agent/journal/totals.hpp"
+#include "agent/journal/file/difference.hpp"
+#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/ledger.hpp"
+#include "agent/journal/schema/totals.hpp"
 
 namespace tapline::journal {
 

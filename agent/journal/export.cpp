@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/identity.hpp"
+#include "agent/journal/pours/identity.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"

@@ -2,13 +2,13 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/backup.hpp"
-#include "agent/journal/central_word.hpp"
-#include "agent/journal/cursor.hpp"
-#include "agent/journal/known_shapes.hpp"
-#include "agent/journal/owner.hpp"
-#include "agent/journal/rows.hpp"
-#include "agent/journal/wal_file.hpp"
+#include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/file/wal_file.hpp"
+#include "agent/journal/pours/cursor.hpp"
+#include "agent/journal/pours/rows.hpp"
+#include "agent/journal/schema/central_word.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
 #include "common/error.hpp"
 #include "common/shell.hpp"
 

@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "agent/journal/database.hpp"
-#include "agent/journal/known_shapes.hpp"
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
 #include "common/error.hpp"
 
 namespace tapline::journal {

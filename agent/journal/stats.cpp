@@ -6,9 +6,9 @@
 
 #include <sys/statvfs.h>
 
-#include "agent/journal/clock_notes.hpp"
-#include "agent/journal/cursor.hpp"
-#include "agent/journal/rows.hpp"
+#include "agent/journal/pours/clock_notes.hpp"
+#include "agent/journal/pours/cursor.hpp"
+#include "agent/journal/pours/rows.hpp"
 
 namespace tapline::journal {
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "agent/journal/journal.hpp"
-#include "agent/journal/ledger.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/schema/ledger.hpp"
 
 namespace tapline::journal {
 

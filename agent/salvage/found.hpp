@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "agent/journal/journal.hpp"
-#include "agent/journal/ledger.hpp"
+#include "agent/journal/schema/ledger.hpp"
 #include "agent/salvage/btree.hpp"
 
 namespace tapline::salvage {

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/database.hpp"
-#include "agent/journal/extras.hpp"
-#include "agent/journal/known_shapes.hpp"
-#include "agent/journal/schema.hpp"
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/schema.hpp"
 
 namespace tapline::salvage {
 

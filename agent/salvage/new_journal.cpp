@@ -7,11 +7,11 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/database.hpp"
-#include "agent/journal/extras.hpp"
-#include "agent/journal/known_shapes.hpp"
-#include "agent/journal/salvage_notes.hpp"
-#include "agent/journal/schema.hpp"
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/pours/salvage_notes.hpp"
+#include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/schema.hpp"
 #include "agent/salvage/evidence.hpp"
 #include "agent/salvage/scan.hpp"
 #include "common/error.hpp"

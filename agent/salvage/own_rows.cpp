@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
-#include "agent/journal/flipped.hpp"
+#include "agent/journal/schema/flipped.hpp"
 #include "agent/salvage/record.hpp"
 
 namespace tapline::salvage {

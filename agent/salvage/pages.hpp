@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/journal/wal_file.hpp"
+#include "agent/journal/file/wal_file.hpp"
 
 namespace tapline::salvage {
 

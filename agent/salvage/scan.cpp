@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "agent/journal/salvage_notes.hpp"
+#include "agent/journal/pours/salvage_notes.hpp"
 #include "agent/salvage/own_rows.hpp"
 #include "agent/salvage/record.hpp"
 #include "agent/salvage/trees.hpp"

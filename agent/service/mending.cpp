@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/damage_check.hpp"
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/schema/damage_check.hpp"
 #include "agent/salvage/salvage.hpp"
 
 namespace tapline::service {

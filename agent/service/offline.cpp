@@ -4,11 +4,11 @@
 
 #include <sys/statvfs.h>
 
-#include "agent/journal/backlog.hpp"
-#include "agent/journal/cursor.hpp"
-#include "agent/journal/mount.hpp"
+#include "agent/journal/file/mount.hpp"
+#include "agent/journal/pours/backlog.hpp"
+#include "agent/journal/pours/cursor.hpp"
+#include "agent/journal/pours/rows.hpp"
 #include "agent/journal/reading.hpp"
-#include "agent/journal/rows.hpp"
 
 namespace tapline::service {
 

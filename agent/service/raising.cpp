@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/central_word.hpp"
-#include "agent/journal/owner.hpp"
-#include "agent/journal/raise.hpp"
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/central_word.hpp"
+#include "agent/journal/schema/raise.hpp"
 
 namespace tapline::service {
 

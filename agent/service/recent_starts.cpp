@@ -13,7 +13,7 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/mount.hpp"
+#include "agent/journal/file/mount.hpp"
 #include "agent/service/status_file.hpp"
 #include "common/spdlog.hpp"
 

@@ -6,7 +6,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
 
-#include "agent/journal/identity.hpp"
+#include "agent/journal/pours/identity.hpp"
 #include "agent/service/mending.hpp"
 #include "agent/service/raising.hpp"
 #include "agent/service/service.hpp"

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "agent/journal/disk_use.hpp"
+#include "agent/journal/file/disk_use.hpp"
 #include "common/clock.hpp"
 #include "common/pour.hpp"
 

@@ -7,8 +7,8 @@
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/lock_holder.hpp"
-#include "agent/journal/mount.hpp"
+#include "agent/journal/file/lock_holder.hpp"
+#include "agent/journal/file/mount.hpp"
 #include "agent/sync/waits.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"

@@ -9,7 +9,7 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/post.hpp>
 
-#include "agent/journal/lock_holder.hpp"
+#include "agent/journal/file/lock_holder.hpp"
 #include "agent/sync/waits.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"

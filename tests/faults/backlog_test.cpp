@@ -1,14 +1,14 @@
 // A backlog of weeks: no call of the agent's walks it. Work is counted, not timed: what the disk is
 // asked for, and the rows of one lock.
-#include "agent/journal/backlog.hpp"
+#include "agent/journal/pours/backlog.hpp"
 
 #include <limits>
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/faults/faulty_disk.hpp"
 #include "tests/sqlite/files.hpp"
 

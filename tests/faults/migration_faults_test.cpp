@@ -8,12 +8,12 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/backup.hpp"
-#include "agent/journal/central_word.hpp"
+#include "agent/journal/file/backup.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/known_shapes.hpp"
-#include "agent/journal/step_tables.hpp"
+#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/central_word.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/step_tables.hpp"
 #include "tests/faults/campaign.hpp"
 
 namespace fs = std::filesystem;

@@ -8,9 +8,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "agent/journal/adopt.hpp"
+#include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/wal_file.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/faults/slow_disk.hpp"
 #include "tests/sqlite/files.hpp"
 

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/disk_use.hpp"
+#include "agent/journal/file/disk_use.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/faults/shim_vfs.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/support/report.hpp"

@@ -1,5 +1,5 @@
 // How far a journal goes up and down, with two revisions that no release has yet.
-#include "agent/journal/raise.hpp"
+#include "agent/journal/schema/raise.hpp"
 
 #include <algorithm>
 #include <filesystem>
@@ -11,12 +11,12 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/central_word.hpp"
 #include "agent/journal/check.hpp"
-#include "agent/journal/database.hpp"
+#include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/ledger.hpp"
+#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/central_word.hpp"
+#include "agent/journal/schema/ledger.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/error.hpp"
 

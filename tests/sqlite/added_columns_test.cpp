@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/backup.hpp"
 #include "agent/journal/check.hpp"
-#include "agent/journal/damage_check.hpp"
+#include "agent/journal/file/backup.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/run_section.hpp"
-#include "agent/journal/schema.hpp"
+#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/run_section.hpp"
+#include "agent/journal/schema/schema.hpp"
 #include "common/revision/file.hpp"
 #include "tests/sqlite/files.hpp"
 

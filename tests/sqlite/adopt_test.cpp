@@ -1,4 +1,4 @@
-#include "agent/journal/adopt.hpp"
+#include "agent/journal/schema/adopt.hpp"
 
 #include <fstream>
 
@@ -7,7 +7,7 @@
 #include <sqlite3.h>
 
 #include "agent/journal/check.hpp"
-#include "agent/journal/difference.hpp"
+#include "agent/journal/file/difference.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

@@ -1,5 +1,5 @@
 // Our commits beside programs that read before they write, and who is named when nobody can write.
-#include "agent/journal/courtesy.hpp"
+#include "agent/journal/file/courtesy.hpp"
 
 #include <csignal>
 
@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/clock_notes.hpp"
+#include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/lock_holder.hpp"
+#include "agent/journal/pours/clock_notes.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "common/error.hpp"
 #include "tests/sqlite/files.hpp"
 

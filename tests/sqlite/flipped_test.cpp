@@ -1,6 +1,6 @@
 // A card's flipped bit in the text of the schema and in tapline's own rows, which SQLite has no
 // checksum for.
-#include "agent/journal/flipped.hpp"
+#include "agent/journal/schema/flipped.hpp"
 
 #include <random>
 

@@ -1,10 +1,10 @@
 // tapline's own triggers, read from the revisions: also from those of releases to come.
 #include <catch2/catch.hpp>
 
-#include "agent/journal/create_rules.hpp"
-#include "agent/journal/guards.hpp"
-#include "agent/journal/known_shapes.hpp"
-#include "agent/journal/own_objects.hpp"
+#include "agent/journal/schema/create_rules.hpp"
+#include "agent/journal/schema/guards.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/own_objects.hpp"
 
 using namespace tapline;
 

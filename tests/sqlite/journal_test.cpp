@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

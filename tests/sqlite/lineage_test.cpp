@@ -4,12 +4,12 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/check.hpp"
-#include "agent/journal/database.hpp"
+#include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/known_shapes.hpp"
-#include "agent/journal/ledger.hpp"
+#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/ledger.hpp"
 #include "common/revision/digest.hpp"
 #include "tests/sqlite/files.hpp"
 

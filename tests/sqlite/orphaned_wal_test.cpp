@@ -5,9 +5,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"

@@ -1,5 +1,5 @@
 // Runs as root only: root is who can have two users at hand.
-#include "agent/journal/owner.hpp"
+#include "agent/journal/file/owner.hpp"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,9 +8,9 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/check.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

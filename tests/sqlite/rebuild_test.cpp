@@ -2,7 +2,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/run_section.hpp"
+#include "agent/journal/schema/run_section.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/file.hpp"

@@ -10,8 +10,8 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/check.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/support/long_run.hpp"
 

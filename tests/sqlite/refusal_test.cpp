@@ -5,10 +5,10 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/check.hpp"
-#include "agent/journal/difference.hpp"
-#include "agent/journal/file_lock.hpp"
+#include "agent/journal/file/difference.hpp"
+#include "agent/journal/file/file_lock.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

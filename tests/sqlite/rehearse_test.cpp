@@ -1,5 +1,5 @@
 // What the tap's program sends is tried on a copy, before and after a migration.
-#include "agent/journal/rehearse.hpp"
+#include "agent/journal/schema/rehearse.hpp"
 
 #include <set>
 #include <sstream>
@@ -7,10 +7,10 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/check.hpp"
-#include "agent/journal/fence.hpp"
-#include "agent/journal/release_inserts.hpp"
+#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/fence.hpp"
+#include "agent/journal/schema/release_inserts.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

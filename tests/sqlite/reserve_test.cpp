@@ -1,4 +1,4 @@
-#include "agent/journal/reserve.hpp"
+#include "agent/journal/file/reserve.hpp"
 
 #include <chrono>
 #include <optional>
@@ -6,8 +6,8 @@
 #include <catch2/catch.hpp>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;

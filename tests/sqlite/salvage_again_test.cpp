@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "tests/sqlite/damage.hpp"
 #include "tests/sqlite/files.hpp"

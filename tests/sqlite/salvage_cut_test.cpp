@@ -5,9 +5,9 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/checkpoint.hpp"
-#include "agent/journal/damage_check.hpp"
+#include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/schema/damage_check.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 #include "tests/support/long_run.hpp"

@@ -10,10 +10,10 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/adopt.hpp"
+#include "agent/journal/file/kept_frames.hpp"
+#include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/kept_frames.hpp"
-#include "agent/journal/wal_file.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 

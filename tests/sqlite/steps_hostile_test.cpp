@@ -7,11 +7,11 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/adopt.hpp"
 #include "agent/journal/check.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/schema_run.hpp"
-#include "agent/journal/step_tables.hpp"
+#include "agent/journal/schema/adopt.hpp"
+#include "agent/journal/schema/schema_run.hpp"
+#include "agent/journal/schema/step_tables.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

@@ -1,9 +1,9 @@
-#include "agent/journal/writer_marks.hpp"
+#include "agent/journal/pours/writer_marks.hpp"
 
 #include <catch2/catch.hpp>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/test_pour.hpp"
+#include "agent/journal/pours/test_pour.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

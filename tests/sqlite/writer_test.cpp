@@ -3,8 +3,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "agent/journal/adopt.hpp"
-#include "agent/journal/stable_copy.hpp"
+#include "agent/journal/file/stable_copy.hpp"
+#include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

@@ -6,19 +6,23 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = ("agent", "central", "common", "bench")
+JOURNAL = ("agent/journal", "agent/journal/file", "agent/journal/pours", "agent/journal/schema")
 
 # What a folder may include of ours, besides itself (ARCHITECTURE.md, "Who may include whom").
 ALLOWED = {
     "common": set(),
     "common/revision": {"common"},
-    "agent/journal": {"common", "common/revision"},
-    "agent/salvage": {"common", "agent/journal"},
-    "agent/sync": {"common", "agent/journal"},
-    "agent/service": {"common", "common/revision", "agent/journal", "agent/salvage", "agent/sync", "agent/identity"},
+    "agent/journal/file": {"common"},
+    "agent/journal/pours": {"common", "agent/journal/file"},
+    "agent/journal/schema": {"common", "common/revision", "agent/journal/file", "agent/journal/pours"},
+    "agent/journal": {"common", "common/revision", *JOURNAL},
+    "agent/salvage": {"common", *JOURNAL},
+    "agent/sync": {"common", *JOURNAL},
+    "agent/service": {"common", "common/revision", *JOURNAL, "agent/salvage", "agent/sync", "agent/identity"},
     "agent/identity": {"common", "agent/sync"},
-    "agent/doctor": {"common", "agent/journal", "agent/sync", "agent/identity", "agent/service"},
-    "agent/handover": {"common", "agent/journal", "agent/sync", "agent/service", "agent/doctor"},
-    "agent/cli": {"common", "common/revision", "agent/journal", "agent/salvage", "agent/sync", "agent/identity", "agent/service", "agent/doctor",
+    "agent/doctor": {"common", *JOURNAL, "agent/sync", "agent/identity", "agent/service"},
+    "agent/handover": {"common", *JOURNAL, "agent/sync", "agent/service", "agent/doctor"},
+    "agent/cli": {"common", "common/revision", *JOURNAL, "agent/salvage", "agent/sync", "agent/identity", "agent/service", "agent/doctor",
                   "agent/handover"},
     "agent": {"common", "agent/cli", "agent/service"},
     "central/pg": {"common"},

@@ -1,4 +1,4 @@
-#include "agent/journal/mount.hpp"
+#include "agent/journal/file/mount.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,4 +1,4 @@
-#include "agent/journal/ages.hpp"
+#include "agent/journal/pours/ages.hpp"
 
 #include <algorithm>
 

@@ -1,0 +1,22 @@
+#include "agent/journal/file/file_key.hpp"
+
+#include <sys/stat.h>
+
+namespace tapline::journal {
+
+std::optional<FileKey> key_of(const std::filesystem::path& file) {
+    struct stat status {};
+
+    return ::stat(file.c_str(), &status) == 0 ? std::optional(FileKey{status.st_dev, status.st_ino})
+                                              : std::nullopt;
+}
+
+Error replaced_error(const std::filesystem::path& file, const std::string& what) {
+    return {
+        ErrorKind::storage,
+        "replaced",
+        file.string() + ": " + what,
+        "The agent opens it anew by itself; a verb is run again."};
+}
+
+}  // namespace tapline::journal

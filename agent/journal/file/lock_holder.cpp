@@ -1,0 +1,113 @@
+#include "agent/journal/file/lock_holder.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <fstream>
+#include <iterator>
+#include <string_view>
+#include <system_error>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <fmt/format.h>
+
+#include "common/log.hpp"
+
+namespace tapline::journal {
+
+namespace {
+
+constexpr int most_descriptors = 4'096;
+
+std::optional<FileKey> key_of_descriptor(int descriptor) {
+    struct stat status {};
+
+    return ::fstat(descriptor, &status) == 0 ? std::optional(FileKey{status.st_dev, status.st_ino})
+                                             : std::nullopt;
+}
+
+/// -1: this process hasn't got the file open.
+int own_descriptor(const FileKey& file) {
+    std::error_code unreadable;
+    int seen = 0;
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", unreadable)) {
+        const auto name = entry.path().filename().string();
+        int descriptor = -1;
+        std::from_chars(name.data(), name.data() + name.size(), descriptor);
+        if (descriptor >= 0 && key_of_descriptor(descriptor) == file) {
+            return descriptor;
+        }
+        if (++seen == most_descriptors) {
+            break;
+        }
+    }
+    return -1;
+}
+
+/// The first process whose lock a lock of ours (F_RDLCK or F_WRLCK) would meet there.
+std::optional<Pid> lock_holder(int descriptor, short kind, LockedBytes bytes) {
+    struct flock wanted {};
+
+    wanted.l_type = kind;
+    wanted.l_whence = SEEK_SET;
+    wanted.l_start = static_cast<off_t>(bytes.first);
+    wanted.l_len = static_cast<off_t>(bytes.last - bytes.first + 1);
+    const bool told = descriptor >= 0 && ::fcntl(descriptor, F_GETLK, &wanted) == 0;
+    return told && wanted.l_type != F_UNLCK ? std::optional<Pid>(std::max<pid_t>(wanted.l_pid, 0))
+                                            : std::nullopt;
+}
+
+std::optional<Pid> lock_holder(const std::filesystem::path& file, short kind, LockedBytes bytes) {
+    const auto key = key_of(file);
+    return key ? lock_holder(own_descriptor(*key), kind, bytes) : std::nullopt;
+}
+
+std::string proc_text(Pid pid, const char* name) {
+    std::ifstream file(fmt::format("/proc/{}/{}", pid, name), std::ios::binary);
+    return {std::istreambuf_iterator<char>(file), {}};
+}
+
+std::filesystem::path shm_of(const std::filesystem::path& journal) {
+    return journal.string() + "-shm";
+}
+
+}  // namespace
+
+std::optional<Pid> writer_of(const std::filesystem::path& journal) {
+    return lock_holder(shm_of(journal), F_WRLCK, write_lock_bytes);
+}
+
+std::optional<Pid> sole_user_of(const std::filesystem::path& journal) {
+    return lock_holder(journal, F_RDLCK, journal_lock_bytes);
+}
+
+std::optional<Pid> reader_of(const std::filesystem::path& journal) {
+    return lock_holder(shm_of(journal), F_WRLCK, read_mark_bytes);
+}
+
+bool others_have(const FileKey& shm) {
+    return lock_holder(own_descriptor(shm), F_WRLCK, shm_lock_bytes).has_value();
+}
+
+std::string describe_process(Pid pid, const std::string& command) {
+    if (pid == 0) {
+        return "a process in another container";
+    }
+    const auto first_end = std::min(command.find('\0'), command.size());
+    std::string shown = command.substr(0, first_end);
+    if (first_end < command.size()) {
+        // "python3 /opt/tap/main.py": the script says more than its interpreter.
+        const auto second =
+            command.substr(first_end + 1, command.find('\0', first_end + 1) - first_end - 1);
+        shown += second.starts_with('/') ? " " + second : "";
+    }
+    return shown.empty() ? fmt::format("process {}", pid)
+                         : fmt::format("process {} ({})", pid, printable(shown, 160));
+}
+
+std::string describe_process(Pid pid) {
+    return describe_process(pid, pid > 0 ? proc_text(pid, "cmdline") : std::string());
+}
+
+}  // namespace tapline::journal

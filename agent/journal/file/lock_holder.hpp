@@ -1,0 +1,60 @@
+// Which other process keeps us, or the tap's program, from a journal that is open here.
+//
+// The kernel is asked by SQLite's own descriptors. Opening another one and closing it would drop
+// the locks that this process holds, and /proc/locks tells another device than stat on btrfs and
+// overlayfs.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "agent/journal/file/file_key.hpp"
+
+namespace tapline::journal {
+
+inline constexpr std::string_view open_write_advice =
+    "End the open transaction of that process (COMMIT or ROLLBACK in a forgotten sqlite3 shell or "
+    "DB Browser), or the process itself.";
+inline constexpr std::string_view sole_user_advice =
+    "If it is the tap's program: take PRAGMA locking_mode=EXCLUSIVE out of it and restart it. Else "
+    "end that process.";
+inline constexpr std::string_view read_then_write_advice =
+    "a program that reads before it writes begins with BEGIN IMMEDIATE, and reads each SELECT to "
+    "its end";
+
+struct LockedBytes {
+    std::int64_t first = 0;
+    std::int64_t last = 0;
+};
+
+// Of the -shm (https://sqlite.org/walformat.html#wal_locks); every connection keeps the last one.
+inline constexpr LockedBytes write_lock_bytes{120, 120};
+inline constexpr LockedBytes read_mark_bytes{123, 127};
+inline constexpr LockedBytes shm_lock_bytes{120, 128};
+/// Of the journal itself: pending, reserved and shared (os_unix.c of SQLite, PENDING_BYTE).
+inline constexpr LockedBytes journal_lock_bytes{0x40000000, 0x400001ff};
+
+/// A process, by the number that this one knows it by; 0: it runs in another container.
+using Pid = std::int64_t;
+
+/// Who has a write transaction open. nullopt: nobody else, or the file isn't open here.
+[[nodiscard]] std::optional<Pid> writer_of(const std::filesystem::path& journal);
+
+/// Who keeps the whole file for itself: PRAGMA locking_mode=EXCLUSIVE, or another journal mode.
+[[nodiscard]] std::optional<Pid> sole_user_of(const std::filesystem::path& journal);
+
+/// Who has a read transaction open; of several the kernel names one.
+[[nodiscard]] std::optional<Pid> reader_of(const std::filesystem::path& journal);
+
+/// Whether another process has this -shm open.
+[[nodiscard]] bool others_have(const FileKey& shm);
+
+/// "process 812 (/usr/bin/python3 /opt/tap/main.py)": the program, without its options, for a
+/// password may be among them. `command` is its /proc/PID/cmdline.
+[[nodiscard]] std::string describe_process(Pid pid, const std::string& command);
+[[nodiscard]] std::string describe_process(Pid pid);
+
+}  // namespace tapline::journal

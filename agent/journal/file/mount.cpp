@@ -1,0 +1,287 @@
+#include "agent/journal/file/mount.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <fstream>
+#include <iterator>
+#include <sstream>
+#include <vector>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
+
+#include <fmt/format.h>
+#include <linux/magic.h>
+
+namespace tapline::journal {
+
+namespace {
+
+constexpr std::array<std::string_view, 3> stopped{"ro", "emergency_ro", "shutdown"};
+
+bool has_stopped(const std::string& options) {
+    std::istringstream words(options);
+    for (std::string word; std::getline(words, word, ',');) {
+        if (std::find(stopped.begin(), stopped.end(), word) != stopped.end()) {
+            return true;
+        }
+    }
+    return false;
+}
+
+std::string value_of(const std::string& name, const std::string& options) {
+    std::istringstream words(options);
+    for (std::string word; std::getline(words, word, ',');) {
+        if (word.starts_with(name + "=")) {
+            return word.substr(name.size() + 1);
+        }
+    }
+    return {};
+}
+
+/// A line of mountinfo (proc_pid_mountinfo(5)).
+struct Mount {
+    std::uint64_t number = 0;
+    std::string device;           ///< "major:minor"
+    std::string root;             ///< what of the file system is mounted; a space is \040
+    std::string point;            ///< where
+    bool read_only = false;       ///< this mount
+    bool system_stopped = false;  ///< the file system itself
+    std::string upper;            ///< of an overlay: where it writes
+};
+
+std::vector<Mount> mounts_of(std::string_view mountinfo) {
+    std::vector<Mount> mounts;
+    std::istringstream lines{std::string(mountinfo)};
+    for (std::string line; std::getline(lines, line);) {
+        std::istringstream words(line);
+        Mount mount;
+        std::string parent;
+        std::string options;
+        if (words >> mount.number >> parent >> mount.device >> mount.root >> mount.point >>
+            options) {
+            mount.read_only = has_stopped(options);
+            const auto of_system = line.substr(line.rfind(' ') + 1);
+            mount.system_stopped = has_stopped(of_system);
+            mount.upper = value_of("upperdir", of_system);
+            mounts.push_back(std::move(mount));
+        }
+    }
+    return mounts;
+}
+
+std::string kernel_text(const char* name) {
+    std::ifstream file(name);
+    return {std::istreambuf_iterator<char>(file), {}};
+}
+
+/// As the kernel writes a path there.
+std::string escaped(const std::string& path) {
+    std::string text;
+    for (const char c : path) {
+        const bool special = c == ' ' || c == '\t' || c == '\n' || c == '\\';
+        text +=
+            special ? fmt::format("\\{:03o}", static_cast<unsigned char>(c)) : std::string(1, c);
+    }
+    return text;
+}
+
+std::string unescaped(const std::string& text) {
+    std::string path;
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        if (text[at] == '\\' && at + 3 < text.size()) {
+            path += static_cast<char>(std::stoi(text.substr(at + 1, 3), nullptr, 8));
+            at += 3;
+        } else {
+            path += text[at];
+        }
+    }
+    return path;
+}
+
+/// Where in its file system a path beneath the mount is; both as the kernel writes them.
+std::string path_in_system(const Mount& mount, const std::string& path) {
+    if (path == mount.point) {
+        return mount.root;
+    }
+    const auto beneath = std::filesystem::path(path).lexically_relative(mount.point);
+    return (std::filesystem::path(mount.root) / beneath).lexically_normal().string();
+}
+
+/// systemd mounts a file upon itself (ReadWritePaths=): its name and its neighbours are the same.
+bool stands_in_its_place(
+    const std::vector<Mount>& mounts,
+    const std::string& point,
+    std::string_view device,
+    const std::string& root
+) {
+    const Mount* around = nullptr;
+    for (const auto& mount : mounts) {
+        const auto from = mount.point == "/" ? mount.point : mount.point + "/";
+        const bool covers = point.starts_with(from);
+        if (covers && (around == nullptr || mount.point.size() >= around->point.size())) {
+            around = &mount;
+        }
+    }
+    return around != nullptr && around->device == device && path_in_system(*around, point) == root;
+}
+
+std::string own_mountinfo() {
+    return kernel_text("/proc/self/mountinfo");
+}
+
+/// 0, which no mount has, when the kernel doesn't say.
+std::uint64_t mount_of(const std::filesystem::path& path) {
+    struct statx status {};
+
+    const int result = ::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_MNT_ID, &status);
+    return result == 0 && (status.stx_mask & STATX_MNT_ID) != 0 ? status.stx_mnt_id : 0;
+}
+
+/// 0 when it can't be told.
+std::uint32_t kind_of_system(const std::filesystem::path& path) {
+    struct statfs system {};
+
+    // Signed on some machines, and RAMFS_MAGIC has the highest bit.
+    return ::statfs(path.c_str(), &system) == 0 ? static_cast<std::uint32_t>(system.f_type) : 0;
+}
+
+/// What makes the whole card an overlay in memory: overlayroot (Bookworm), and raspi-config's own
+/// script before that, whose upper directory can't be seen once the system runs.
+bool was_started_in_memory() {
+    const auto words = kernel_text("/proc/cmdline");
+    return words.find("overlayroot=tmpfs") != std::string::npos ||
+           words.find("boot=overlay") != std::string::npos;
+}
+
+}  // namespace
+
+bool says_read_only(std::string_view mountinfo, std::string_view device) {
+    const auto mounts = mounts_of(mountinfo);
+    return std::any_of(mounts.begin(), mounts.end(), [&](const Mount& mount) {
+        return mount.device == device && mount.system_stopped;
+    });
+}
+
+bool says_shut_out(std::string_view mountinfo, std::uint64_t number) {
+    const auto mounts = mounts_of(mountinfo);
+    return std::any_of(mounts.begin(), mounts.end(), [&](const Mount& mount) {
+        return mount.number == number && mount.read_only && !mount.system_stopped;
+    });
+}
+
+std::vector<std::string> places_of_file(
+    std::string_view mountinfo, std::string_view device, const std::string& path
+) {
+    std::vector<std::string> places;
+    const auto root = escaped(path);
+    if (mountinfo.find(root) == std::string_view::npos) {
+        return places;
+    }
+    const auto mounts = mounts_of(mountinfo);
+    for (const auto& mount : mounts) {
+        if (mount.device == device && mount.root == root &&
+            !stands_in_its_place(mounts, mount.point, device, root)) {
+            places.push_back(unescaped(mount.point));
+        }
+    }
+    return places;
+}
+
+std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file) {
+    const auto own = mounts_of(own_mountinfo());
+    const auto number = mount_of(file);
+    const auto mount = std::find_if(own.begin(), own.end(), [&](const Mount& each) {
+        return each.number == number;
+    });
+    if (mount == own.end()) {
+        return std::nullopt;
+    }
+    const auto path = unescaped(path_in_system(*mount, escaped(file.string())));
+    constexpr int most_processes = 4096;
+    int looked_at = 0;
+    std::error_code ignored;
+    for (const auto& entry : std::filesystem::directory_iterator("/proc", ignored)) {
+        const auto name = entry.path().filename().string();
+        std::int64_t pid = 0;
+        const auto read = std::from_chars(name.data(), name.data() + name.size(), pid);
+        if (read.ec != std::errc() || ++looked_at > most_processes) {
+            continue;
+        }
+        const auto text = kernel_text((entry.path() / "mountinfo").c_str());
+        const auto places = places_of_file(text, mount->device, path);
+        if (!places.empty()) {
+            return MountedAlone{pid, places.front()};
+        }
+    }
+    return std::nullopt;
+}
+
+std::string describe(const MountedAlone& mounted) {
+    return fmt::format(
+        "is mounted as a single file at {} for process {}: what is poured there goes into a -wal "
+        "beside that name and never reaches this journal",
+        mounted.place,
+        mounted.pid
+    );
+}
+
+std::string upper_directory(std::string_view mountinfo, std::uint64_t number) {
+    for (auto& mount : mounts_of(mountinfo)) {
+        if (mount.number == number) {
+            return std::move(mount.upper);
+        }
+    }
+    return {};
+}
+
+bool is_in_memory(const std::filesystem::path& path) {
+    auto system = kind_of_system(path);
+    if (system == OVERLAYFS_SUPER_MAGIC) {
+        system = kind_of_system(upper_directory(own_mountinfo(), mount_of(path)));
+        if (system == 0) {
+            return was_started_in_memory();
+        }
+    }
+    return system == TMPFS_MAGIC || system == RAMFS_MAGIC;
+}
+
+bool is_read_only(const std::filesystem::path& directory) {
+    struct statvfs system {};
+
+    struct stat status {};
+
+    if (::statvfs(directory.c_str(), &system) == 0 && (system.f_flag & ST_RDONLY) != 0) {
+        return true;
+    }
+    if (::stat(directory.c_str(), &status) != 0) {
+        return false;
+    }
+    return says_read_only(
+        own_mountinfo(), fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev))
+    );
+}
+
+Error read_only_error(const std::filesystem::path& directory, const std::string& what) {
+    if (says_shut_out(own_mountinfo(), mount_of(directory))) {
+        return {
+            ErrorKind::storage,
+            "shut_out",
+            what + ": the sandbox that this program runs in can't write there, others can",
+            "systemd lets the agent write where a journal's directory was when the service "
+            "started: `sudo systemctl restart tapline-agent`. If that doesn't help: `sudo "
+            "tapline-agent journal handover FILE`."};
+    }
+    return {
+        ErrorKind::storage,
+        "read_only",
+        what + ": its file system can't be written",
+        "Linux does that when a card fails: see dmesg. Copy the journal with its -wal, then start "
+        "the machine anew; if it happens again, change the card."};
+}
+
+}  // namespace tapline::journal

@@ -1,0 +1,42 @@
+// Whether the names of a journal and its companions still lead to the files that are open.
+#pragma once
+
+#include <chrono>
+#include <optional>
+
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/file/file_key.hpp"
+
+namespace tapline::journal {
+
+class OpenedFiles {
+  public:
+    /// main: what the journal's name led to before it was opened. The database outlives this.
+    OpenedFiles(Database& database, std::optional<FileKey> main);
+
+    /// Somebody removed it, put another file in its place, or wrote over its beginning.
+    [[nodiscard]] bool lost_journal();
+    /// It has no name any more, and another program goes on pouring into it: whoever has it open is
+    /// the only one who can bring these pours to central.
+    [[nodiscard]] bool is_still_used() const;
+    /// Somebody removed the -wal: what is in ours is read by those who have it open, and nobody
+    /// else.
+    [[nodiscard]] bool lost_wal() const;
+    /// Without the -wal or the -shm: whether to open all anew. Not while somebody else has ours
+    /// open: he would write into the same -wal by another -shm, and neither would see the other.
+    /// `all_sent`: nothing would be left behind.
+    [[nodiscard]] bool should_leave(bool all_sent);
+
+  private:
+    void tell(const char* what);
+
+    Database& database_;
+    std::optional<FileKey> main_;
+    std::optional<FileKey> wal_;
+    std::optional<FileKey> shm_;
+    std::optional<std::chrono::steady_clock::time_point> wal_lost_at_;
+    bool told_ = false;
+    bool had_header_;  ///< the page may be in the -wal, and others open the file all the same
+};
+
+}  // namespace tapline::journal

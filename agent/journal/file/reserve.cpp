@@ -1,0 +1,147 @@
+#include "agent/journal/file/reserve.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+namespace tapline::journal {
+
+namespace {
+
+constexpr std::int64_t most_bytes = std::int64_t{1} << 20U;
+constexpr std::int64_t part_of_card = 8;
+/// Less isn't worth a write.
+constexpr std::int64_t least_bytes = std::int64_t{64} << 10U;
+constexpr std::int64_t little_room = std::int64_t{16} << 20U;
+constexpr std::int64_t least_free_pages = 64;
+constexpr std::int64_t new_free_pages = 128;
+constexpr std::int64_t full_auto_vacuum = 1;   // gives free pages back at once
+constexpr std::int64_t bytes_per_block = 512;  // of st_blocks, on every file system
+
+constexpr std::string_view sql_use_pages =
+    "INSERT INTO tapline_hash (batch, epoch, first_seq, last_seq, hash) "
+    "VALUES (-1, 0, 0, 0, zeroblob(?1))";
+constexpr std::string_view sql_release_pages = "DELETE FROM tapline_hash WHERE batch = -1";
+
+struct Card {
+    std::int64_t all = 0;
+    std::int64_t free = 0;
+};
+
+Card card_of(const std::filesystem::path& file) noexcept {
+    struct statvfs system {};
+
+    if (::statvfs(file.parent_path().c_str(), &system) != 0) {
+        return {};
+    }
+    const auto block = static_cast<std::int64_t>(system.f_frsize);
+    // The last blocks are root's.
+    const auto free = ::geteuid() == 0 ? system.f_bfree : system.f_bavail;
+    return {
+        static_cast<std::int64_t>(system.f_blocks) * block,
+        static_cast<std::int64_t>(free) * block};
+}
+
+struct Size {
+    std::int64_t bytes = 0;
+    std::int64_t on_card = 0;
+};
+
+Size size_and_blocks_of(const std::filesystem::path& file) noexcept {
+    struct stat status {};
+
+    return ::stat(file.c_str(), &status) == 0
+               ? Size{status.st_size, status.st_blocks * bytes_per_block}
+               : Size{};
+}
+
+int open_to_write(const std::filesystem::path& file, int flags) noexcept {
+    return ::open(file.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
+}
+
+}  // namespace
+
+Reserve::Reserve(const std::filesystem::path& real_journal)
+    : file_(real_journal.string() + ".tapline.reserve"), wal_(real_journal.string() + "-wal") {}
+
+bool Reserve::needed() const noexcept {
+    return card_of(file_).free < little_room;
+}
+
+std::int64_t Reserve::keep() noexcept {
+    hold_wal();
+    const Card card = card_of(file_);
+    const auto whole = std::min(most_bytes, card.all / part_of_card);
+    // Others have use for their room, too.
+    take(std::min(whole - size_and_blocks_of(file_).bytes, card.free / 2));
+    const auto missing = whole - size_and_blocks_of(file_).bytes;
+    return missing < least_bytes ? 0 : missing;
+}
+
+bool Reserve::is_there() const noexcept {
+    return size_and_blocks_of(file_).bytes > 0;
+}
+
+std::int64_t Reserve::give() noexcept {
+    const auto bytes = size_and_blocks_of(file_).bytes;
+    return ::unlink(file_.c_str()) == 0 ? bytes : 0;
+}
+
+void Reserve::take(std::int64_t bytes) noexcept {
+    bytes = std::min(bytes, card_of(file_).free);
+    if (bytes < least_bytes) {
+        return;
+    }
+    const auto now = size_and_blocks_of(file_).bytes;
+    const int file = open_to_write(file_, O_CREAT);
+    if (::posix_fallocate(file, 0, now + bytes) != 0) {
+        // Somebody was quicker; a part of it may have been taken.
+        [[maybe_unused]] const auto cut = ::ftruncate(file, now);
+    }
+    ::close(file);
+}
+
+void Reserve::hold_wal() noexcept {
+    const auto missing = least_wal_bytes - size_and_blocks_of(wal_).on_card;
+    const auto free = card_of(wal_).free;
+    if (missing <= 0 || missing > free + size_and_blocks_of(file_).bytes) {
+        return;
+    }
+    std::optional<Given> room;
+    if (missing > free) {
+        room.emplace(*this);
+    }
+    const int wal = open_to_write(wal_, 0);
+    // Where the file system can't, the -wal grows as it always did.
+    [[maybe_unused]] const auto held = ::fallocate(wal, FALLOC_FL_KEEP_SIZE, 0, least_wal_bytes);
+    ::close(wal);
+}
+
+void Reserve::hold_pages(Database& journal) const {
+    const auto bytes = new_free_pages * journal.integer("PRAGMA page_size");
+    // They go through the -wal, and may be what fills the card.
+    if (journal.integer("PRAGMA freelist_count") >= least_free_pages ||
+        card_of(file_).free < 4 * bytes ||
+        journal.integer("PRAGMA auto_vacuum") == full_auto_vacuum) {
+        return;
+    }
+    try {
+        Transaction transaction(journal, Manners::readers_first);
+        journal.prepare(sql_use_pages).bind(1, bytes).run();
+        journal.exec(sql_release_pages);
+        transaction.commit();
+    } catch (const Error& failure) {
+        const bool later = failure.kind() == ErrorKind::storage_busy ||
+                           failure.kind() == ErrorKind::storage_full;  // by a quota
+        if (!later) {
+            throw;
+        }
+    }
+}
+
+}  // namespace tapline::journal

@@ -1,0 +1,130 @@
+#include "agent/journal/schema/damage_check.hpp"
+
+#include <string_view>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/schema/flipped.hpp"
+#include "agent/journal/schema/step_tables.hpp"
+#include "common/error.hpp"
+
+namespace tapline::journal {
+
+namespace {
+
+constexpr std::string_view sql_find_damage = "PRAGMA quick_check(1)";
+/// The first count is the index's, which is smaller.
+constexpr std::string_view sql_difference =
+    "SELECT abs((SELECT count(*) FROM pours) - (SELECT count(*) FROM pours NOT INDEXED))";
+constexpr std::string_view sql_has_cursor =
+    "SELECT (SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'tapline_journal') "
+    "+ (SELECT count(*) FROM pragma_table_info('pours') WHERE name = 'seq')";
+constexpr std::string_view sql_lost_end =
+    "SELECT count(*) FROM tapline_journal WHERE acked_through > (SELECT COALESCE(max(seq), 0) FROM "
+    "pours)";
+/// In KiB: it reads every page once, and the agent's memory is bounded.
+constexpr std::string_view sql_small_cache = "PRAGMA cache_size=-256";
+/// An interrupt is lost on a statement that is about to begin, so it is repeated.
+constexpr std::chrono::milliseconds between_interrupts{20};
+
+}  // namespace
+
+std::string lost_end(Database& database) {
+    const bool ours = database.integer(sql_has_cursor) == 2 && !has_step_leftovers(database);
+    return ours && database.integer(sql_lost_end) != 0 ? "its newest pours are gone"
+                                                       : std::string();
+}
+
+std::string silent_damage(Database& database) {
+    for (const auto look : {flipped_schema, flipped_rows, lost_end}) {
+        if (auto found = look(database); !found.empty()) {
+            return found;
+        }
+    }
+    return {};
+}
+
+std::string quick_finding(Database& database) {
+    const RulesAside aside(database);
+    auto found = database.text(sql_find_damage);
+    if (found != "ok") {
+        return found;
+    }
+    if (auto silent = silent_damage(database); !silent.empty()) {
+        return silent;
+    }
+    const auto rows = database.integer(sql_difference);
+    return rows == 0 ? std::string()
+                     : fmt::format("table pours and its index differ by {} rows", rows);
+}
+
+/// Interrupts the connection from the end of the time, or the stop, on until it is destroyed.
+class DamageCheck::Watcher {
+  public:
+    Watcher(DamageCheck& check, Database& database, std::chrono::milliseconds limit)
+        : check_(check), thread_([this, &database, limit] { watch(database, limit); }) {}
+
+    ~Watcher() {
+        {
+            const std::lock_guard lock(check_.mutex_);
+            done_ = true;
+        }
+        check_.changed_.notify_all();
+        thread_.join();
+    }
+
+    Watcher(const Watcher&) = delete;
+    Watcher& operator=(const Watcher&) = delete;
+
+    [[nodiscard]] bool cut() {
+        const std::lock_guard lock(check_.mutex_);
+        return cut_ || check_.stopped_;
+    }
+
+  private:
+    void watch(Database& database, std::chrono::milliseconds limit) {
+        std::unique_lock lock(check_.mutex_);
+        check_.changed_.wait_for(lock, limit, [this] { return done_ || check_.stopped_; });
+        while (!done_) {
+            cut_ = true;
+            database.interrupt();
+            check_.changed_.wait_for(lock, between_interrupts, [this] { return done_; });
+        }
+    }
+
+    DamageCheck& check_;
+    bool done_ = false;
+    bool cut_ = false;
+    std::thread thread_;
+};
+
+std::string DamageCheck::run(const std::filesystem::path& file, std::chrono::milliseconds limit) {
+    try {
+        Database database(file);
+        database.exec(sql_small_cache);
+        Watcher watcher(*this, database, limit);
+        auto found = quick_finding(database);
+        // What was cut may call the pages that it didn't come to unused.
+        return watcher.cut() ? std::string() : found;
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::storage_busy) {
+            return {};
+        }
+        if (error.kind() != ErrorKind::storage_corrupt) {
+            throw;
+        }
+        return error.what();
+    }
+}
+
+void DamageCheck::stop() {
+    {
+        const std::lock_guard lock(mutex_);
+        stopped_ = true;
+    }
+    changed_.notify_all();
+}
+
+}  // namespace tapline::journal

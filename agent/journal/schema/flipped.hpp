@@ -1,0 +1,24 @@
+// Bits that a card flipped where SQLite has no checksum: integrity_check finds every tree in order
+// while each statement fails that meets the text, or a row says what was never written.
+#pragma once
+
+#include <string>
+
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/schema/ledger.hpp"
+
+namespace tapline::journal {
+
+/// The first table, index or trigger of an adopted journal whose text is that of one of our
+/// revisions but for a few bits. Empty: none. What a hand changed is no damage: own_objects.hpp
+/// tells that.
+[[nodiscard]] std::string flipped_schema(Database& database);
+
+/// The entry as it was written, as far as its own fields and the revisions tell: its digest names
+/// its revision, and a step leads to that or to its parent.
+[[nodiscard]] LogEntry as_written(LogEntry entry);
+
+/// What is wrong in the rows of the log and of the identity; empty: nothing that can be seen.
+[[nodiscard]] std::string flipped_rows(Database& database);
+
+}  // namespace tapline::journal
