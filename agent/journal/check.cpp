@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/owner.hpp"
-#include "agent/journal/schema/central_word.hpp"
 #include "agent/journal/schema/inspect.hpp"
 #include "agent/journal/schema/own_objects.hpp"
+#include "agent/journal/schema/raise.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::journal {

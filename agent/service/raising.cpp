@@ -4,7 +4,6 @@
 
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/schema/adopt.hpp"
-#include "agent/journal/schema/central_word.hpp"
 #include "agent/journal/schema/raise.hpp"
 
 namespace tapline::service {

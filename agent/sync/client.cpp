@@ -1,5 +1,9 @@
 #include "agent/sync/client.hpp"
 
+#include <array>
+#include <string_view>
+#include <utility>
+
 #include <fmt/format.h>
 
 namespace asio = boost::asio;
@@ -18,6 +22,17 @@ wire::Problem problem_of(const http::Response& response) {
     }
     return problem;
 }
+
+constexpr std::array<std::pair<std::string_view, Step>, 8> steps{{
+    {"retry", Step::retry},
+    {"hold", Step::hold},
+    {"resync", Step::resync},
+    {"fork", Step::fork},
+    {"split", Step::split},
+    {"upgrade", Step::upgrade},
+    {"renew", Step::wait},
+    {"wait", Step::wait},
+}};
 
 }  // namespace
 
@@ -95,6 +110,27 @@ asio::awaitable<PoursAnswer> Client::pours(
         co_return wire::decode_ack(response.body);
     }
     co_return problem_of(response);
+}
+
+Step advise(const wire::Problem& problem) noexcept {
+    // A proxy between the two knows nothing of our actions.
+    const bool ours = problem.code != "not_tapline";
+    for (const auto& [action, step] : steps) {
+        if (ours && problem.action == action) {
+            return step;
+        }
+    }
+    if (problem.status == 413) {
+        return Step::split;
+    }
+    if (problem.status == 409) {
+        return Step::resync;
+    }
+    if (problem.status == 426) {
+        return Step::upgrade;
+    }
+    const bool passing = problem.status == 408 || problem.status == 429 || problem.status >= 500;
+    return passing || !ours ? Step::retry : Step::wait;
 }
 
 }  // namespace tapline::sync

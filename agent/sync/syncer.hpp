@@ -14,7 +14,6 @@
 
 #include <boost/asio/awaitable.hpp>
 
-#include "agent/sync/advice.hpp"
 #include "agent/sync/client.hpp"
 #include "agent/sync/progress.hpp"
 #include "agent/sync/signal.hpp"

@@ -11,8 +11,8 @@
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/adopt.hpp"
-#include "agent/journal/schema/central_word.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/raise.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "tests/faults/campaign.hpp"
 

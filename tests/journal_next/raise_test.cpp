@@ -15,7 +15,6 @@
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/adopt.hpp"
-#include "agent/journal/schema/central_word.hpp"
 #include "agent/journal/schema/ledger.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/error.hpp"

@@ -1,8 +1,7 @@
 // tapline's own triggers, read from the revisions: also from those of releases to come.
 #include <catch2/catch.hpp>
 
-#include "agent/journal/schema/create_rules.hpp"
-#include "agent/journal/schema/guards.hpp"
+#include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 

@@ -10,7 +10,7 @@
 #include "agent/journal/check.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "agent/journal/schema/fence.hpp"
-#include "agent/journal/schema/release_inserts.hpp"
+#include "agent/journal/schema/writer_statements.hpp"
 #include "tests/sqlite/files.hpp"
 
 using namespace tapline;

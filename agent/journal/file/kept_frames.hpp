@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "agent/journal/file/file_lock.hpp"
 #include "common/error.hpp"
 
 namespace tapline::journal {
@@ -48,6 +49,17 @@ enum class Waiting { due, all };
 /// due: without those that were put off, or that nobody could mark as done.
 [[nodiscard]] std::vector<std::filesystem::path> waiting_directories(
     const std::filesystem::path& journal, Waiting which
+);
+
+// What is looked at before a journal is opened whose last holder was killed or lost power, or whose
+// tap went on after it.
+
+/// Returns `file`. Before SQLite looks at its -wal: SQLite drops every commit behind a broken frame
+/// and writes the next one over them. Throws storage_corrupt/"damaged" then, and keeps the lock's
+/// mark. Nothing is read where nobody wrote since
+/// a clean stop.
+[[nodiscard]] const std::filesystem::path& after_last_stop(
+    const std::filesystem::path& file, FileLock& lock
 );
 
 }  // namespace tapline::journal

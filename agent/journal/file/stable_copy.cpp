@@ -5,11 +5,13 @@
 #include <cerrno>
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <optional>
 #include <string>
 #include <system_error>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include <fcntl.h>
@@ -313,6 +315,21 @@ Outcome run_child(const Job& job) {
                                           : Outcome::io_error;
 }
 
+/// Older than any run takes.
+constexpr std::chrono::hours left_behind{1};
+
+void remove_leftovers(const fs::path& journal, const std::string& prefix) {
+    std::error_code error;
+    for (const auto& entry : fs::directory_iterator(journal.parent_path(), error)) {
+        const bool old = entry.path().filename().string().starts_with(prefix) &&
+                         fs::last_write_time(entry.path(), error) <
+                             fs::file_time_type::clock::now() - left_behind;
+        if (old && !error) {
+            fs::remove_all(entry.path(), error);
+        }
+    }
+}
+
 }  // namespace
 
 StableCopy::StableCopy(const fs::path& journal) : journal_(journal), directory_(journal) {
@@ -393,6 +410,36 @@ fs::path StableCopy::main() const {
 
 fs::path StableCopy::wal() const {
     return directory_.path() / (std::string(copy_name) + "-wal");
+}
+
+CopyDirectory::CopyDirectory(const fs::path& journal) {
+    const auto prefix = fmt::format(".{}.tapline-copy-", journal.filename().string());
+    remove_leftovers(journal, prefix);
+    std::string pattern = (journal.parent_path() / (prefix + "XXXXXX")).string();
+    if (::mkdtemp(pattern.data()) == nullptr) {
+        pattern = (fs::temp_directory_path() / (prefix + "XXXXXX")).string();
+        if (::mkdtemp(pattern.data()) == nullptr) {
+            throw Error(
+                ErrorKind::refused,
+                "cannot_open",
+                fmt::format("{}: {}", pattern, std::strerror(errno)),
+                "The journal's directory must be writable for its owner."
+            );
+        }
+    }
+    path_ = pattern;
+}
+
+CopyDirectory::~CopyDirectory() {
+    std::error_code ignored;
+    if (!kept_) {
+        fs::remove_all(path_, ignored);
+    }
+}
+
+void CopyDirectory::keep_as(fs::path name) noexcept {
+    path_ = std::move(name);
+    kept_ = true;
 }
 
 }  // namespace tapline::journal

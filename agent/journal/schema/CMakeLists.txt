@@ -1,6 +1,6 @@
 tapline_library(tapline_journal_schema
-    SOURCES added_columns.cpp adopt.cpp central_word.cpp compiles.cpp create_parts.cpp create_rules.cpp damage_check.cpp
-        entry.cpp extras.cpp fence.cpp flipped.cpp guards.cpp inspect.cpp known_shapes.cpp ledger.cpp own_objects.cpp
+    SOURCES added_columns.cpp adopt.cpp create_parts.cpp damage_check.cpp
+        entry.cpp extras.cpp fence.cpp flipped.cpp inspect.cpp known_shapes.cpp ledger.cpp own_objects.cpp
         raise.cpp rebuild.cpp rehearse.cpp run_section.cpp schema.cpp schema_diff.cpp schema_run.cpp shape.cpp slice.cpp
         stamp.cpp step_tables.cpp stepped.cpp totals.cpp writer_statements.cpp
     LINK tapline_journal_pours tapline_revision)

@@ -12,7 +12,6 @@
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_mode.hpp"
-#include "agent/journal/schema/central_word.hpp"
 #include "agent/journal/schema/inspect.hpp"
 #include "agent/journal/schema/raise.hpp"
 #include "agent/journal/schema/rehearse.hpp"

@@ -40,7 +40,7 @@ struct MigrateReport {
 
 /// upgrade and downgrade of a file: lock, inspection, rehearsal of an upgrade and backup as above,
 /// then the verb. An adopted file is rehearsed on a VACUUM INTO copy. By what
-/// central last said (central_word.hpp) they throw refused/"central_not_ready", "below_minimum".
+/// central last said (raise.hpp) they throw refused/"central_not_ready", "below_minimum".
 MigrateReport migrate_file(
     const std::filesystem::path& file,
     revision::Direction direction,

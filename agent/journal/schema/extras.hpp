@@ -1,6 +1,8 @@
 // What a technician added to the file: kept through every migration, or the migration is refused.
 #pragma once
 
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,5 +39,25 @@ void set_aside(Database& database, const std::vector<Extra>& extras);
 /// Makes them again. Throws FileError{"unknown_shape"} naming each that can't be made, or doesn't
 /// compile any more, on the table as it is now.
 void put_back(Database& database, const std::vector<Extra>& extras);
+
+// Whether views and triggers still compile: SQLite takes many that don't, and says so only to the
+// tap that next writes.
+
+/// Compiles without running; the error's text when that fails.
+[[nodiscard]] std::optional<std::string> compile_error(Database& database, const std::string& sql);
+
+[[nodiscard]] std::optional<std::string> view_error(Database& database, const std::string& view);
+
+/// A statement of each kind on the table compiles every trigger on it.
+[[nodiscard]] std::optional<std::string> trigger_error(
+    Database& database, const std::string& table
+);
+
+/// Triggers on the table that delete pours, or change more of them than status and attempts, which
+/// a journal refuses: by normal_name, what each does. Read from what SQLite compiles, so it is
+/// found also where a trigger has had nothing to do so far.
+[[nodiscard]] std::map<std::string, std::string> triggers_against_pours(
+    Database& database, const std::string& table
+);
 
 }  // namespace tapline::journal

@@ -1,8 +1,13 @@
 #include "agent/journal/schema/own_objects.hpp"
 
-#include "agent/journal/schema/create_rules.hpp"
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
+#include "common/spdlog.hpp"
 
 namespace tapline::journal {
 
@@ -12,6 +17,18 @@ constexpr std::string_view sql_own_objects =
     "SELECT type || ' ' || name, sql FROM sqlite_schema "
     "WHERE name LIKE 'tapline~_%' ESCAPE '~' AND name NOT IN ('tapline_revision', "
     "'tapline_salvage') AND name NOT LIKE 'tapline~_step%' ESCAPE '~' AND sql IS NOT NULL";
+
+constexpr std::string_view create = "CREATE TRIGGER ";
+constexpr std::string_view drop = "DROP TRIGGER ";
+
+/// The word after `begin`; empty when the statement is another one.
+std::string name_after(std::string_view begin, std::string_view statement) {
+    if (!statement.starts_with(begin)) {
+        return {};
+    }
+    statement.remove_prefix(begin.size());
+    return std::string(statement.substr(0, statement.find_first_of(" \n;")));
+}
 
 }  // namespace
 
@@ -30,6 +47,40 @@ ObjectMap expected_objects(const std::string& revision) {
     options.deadline.reset();
     upgrade(scratch, revision, options);
     return own_objects(scratch);
+}
+
+std::map<std::string, std::string> guards_of(const std::string& revision) {
+    const auto& lineage = journal_lineage();
+    std::map<std::string, std::string> guards;
+    for (const auto& id : lineage.in_order(lineage.with_ancestors({revision}))) {
+        for (const auto& statement : lineage.at(id).upgrade.statements) {
+            guards.erase(name_after(drop, statement.text));
+            if (const auto name = name_after(create, statement.text); !name.empty()) {
+                guards[name] = statement.text;
+            }
+        }
+    }
+    return guards;
+}
+
+void put_back_guards(Database& database, const std::string& revision) {
+    const auto found = own_objects(database);
+    for (const auto& [name, sql] : guards_of(revision)) {
+        const auto there = found.find("trigger " + name);
+        if (there != found.end() && there->second == normal_sql(sql)) {
+            continue;
+        }
+        Transaction transaction(database);
+        database.exec(fmt::format("DROP TRIGGER IF EXISTS {}", quote_name(name)));
+        database.exec(sql);
+        transaction.commit();
+        spdlog::warn(
+            "{}: trigger {} was {}; made it anew",
+            database.file().string(),
+            name,
+            there == found.end() ? "gone" : "changed"
+        );
+    }
 }
 
 }  // namespace tapline::journal

@@ -1,14 +1,29 @@
 // How far a journal may be raised, and how far down it may go. Pure.
 #pragma once
 
+#include <filesystem>
 #include <string>
 #include <string_view>
 
-#include "agent/journal/schema/central_word.hpp"
 #include "common/revision/lineage.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::journal {
+
+// What central last said of itself, beside the journal in `<realpath>.tapline.central`: the verbs
+// of a technician without a network go by it.
+
+struct CentralWord {
+    std::string revision;  ///< of central's lineage `tapline`; empty: it never said
+    std::string minimum;   ///< journal revision below which it settles nothing; empty: none
+    bool operator==(const CentralWord&) const = default;
+};
+
+/// Empty when there is no such file, or none that can be read.
+[[nodiscard]] CentralWord read_central_word(const std::filesystem::path& real_journal);
+
+/// Writes only what is new. A disk that can't take it is logged and costs nothing but the memory.
+void remember_central(const std::filesystem::path& real_journal, const CentralWord& word);
 
 /// Whether a central that reports `reported` has `required`. Ids of its lineage begin with t and a
 /// number that counts up (t0006_compat); others satisfy only themselves. Empty: nothing is

@@ -9,7 +9,6 @@
 #include <fmt/ranges.h>
 
 #include "agent/journal/schema/added_columns.hpp"
-#include "agent/journal/schema/compiles.hpp"
 #include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/extras.hpp"
 #include "common/error.hpp"

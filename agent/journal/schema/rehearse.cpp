@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/file/copy_directory.hpp"
+#include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/fence.hpp"
-#include "agent/journal/schema/release_inserts.hpp"
 #include "agent/journal/schema/schema.hpp"
+#include "agent/journal/schema/writer_statements.hpp"
 #include "common/log.hpp"
 
 namespace tapline::journal {

@@ -7,7 +7,6 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/create_parts.hpp"
-#include "agent/journal/schema/create_rules.hpp"
 #include "agent/journal/schema/extras.hpp"
 
 namespace tapline::journal {

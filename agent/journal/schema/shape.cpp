@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "agent/journal/schema/create_parts.hpp"
-#include "agent/journal/schema/create_rules.hpp"
 
 namespace tapline::journal {
 

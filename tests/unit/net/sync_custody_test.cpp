@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "agent/sync/advice.hpp"
+#include "agent/sync/client.hpp"
 #include "agent/sync/custody.hpp"
 
 using namespace std::chrono_literals;
