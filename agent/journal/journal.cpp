@@ -248,7 +248,7 @@ class SqliteJournal final : public Journal {
         Database& database, Access access
     );
     std::int64_t copy_back();
-    void settle_in_steps(const AckRecord& ack, Seq acked);
+    void confirm_in_steps(const AckRecord& ack, Seq acked);
     void confirm_in_steps(Seq after, Seq through, Manners manners);
     [[nodiscard]] std::pair<std::string, Seq> revision_of(Seq seq) const;
 
@@ -446,7 +446,7 @@ void SqliteJournal::record_ack(const AckRecord& ack) {
     witness_.check(acked);
     const auto identity = cursor_.read();
     if (ack.acked_through - identity.acked_through > rows_per_mark) {
-        settle_in_steps(ack, identity.acked_through);
+        confirm_in_steps(ack, identity.acked_through);
     }
     Transaction transaction(database_, Manners::readers_first);
     witness_.check(acked);
@@ -474,7 +474,7 @@ void SqliteJournal::record_ack(const AckRecord& ack) {
 }
 
 /// More rows than one transaction may change: all but the last of them before the cursor moves.
-void SqliteJournal::settle_in_steps(const AckRecord& ack, Seq acked) {
+void SqliteJournal::confirm_in_steps(const AckRecord& ack, Seq acked) {
     Transaction transaction(database_, Manners::readers_first);
     for (const auto seq : ack.quarantined) {
         rows_.quarantine(seq);

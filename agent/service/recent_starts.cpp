@@ -83,7 +83,7 @@ RecentStarts::~RecentStarts() {
     }
 }
 
-void RecentStarts::settled() const {
+void RecentStarts::mark_stable() const {
     if (descriptor_ >= 0) {
         write("");
     }

@@ -33,7 +33,7 @@ class RecentStarts {
     [[nodiscard]] int in_a_row() const noexcept { return in_a_row_; }
 
     /// This run counts no more.
-    void settled() const;
+    void mark_stable() const;
 
   private:
     void write(const std::string& text) const;

@@ -58,7 +58,7 @@ void Service::pause_in_a_storm() {
     settled_timer_.expires_after(settled_after);
     settled_timer_.async_wait([this](const boost::system::error_code& cancelled) {
         if (!cancelled) {
-            starts_.settled();
+            starts_.mark_stable();
             first_pause_ = {};
         }
     });
@@ -134,7 +134,7 @@ void Service::stop() {
     spdlog::info("stopping");
     notifier_.stopping();
     last_resort_.arm(all_may_take);
-    starts_.settled();
+    starts_.mark_stable();
     stopping_ = true;
     watchdog_timer_.cancel();
     status_timer_.cancel();

@@ -48,7 +48,7 @@ class Service {
     void take(Settings fresh);
     void converge();
     [[nodiscard]] bool wanted(const Served& served) const;
-    [[nodiscard]] bool trust_settled();
+    [[nodiscard]] bool trust_ready();
     void start_renewing();
     void serve(const std::string& file);
     [[nodiscard]] sync::SyncOptions sync_options(const std::string& file);

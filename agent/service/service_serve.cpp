@@ -102,7 +102,7 @@ void Service::converge() {
             served.syncer.stop();
         }
     }
-    if (!trust_settled()) {
+    if (!trust_ready()) {
         return;
     }
     bool complete = true;
@@ -123,7 +123,7 @@ void Service::converge() {
 }
 
 /// A certificate is changed when nobody shows the old one any more.
-bool Service::trust_settled() {
+bool Service::trust_ready() {
     if (!next_trust_) {
         return true;
     }

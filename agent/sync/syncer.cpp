@@ -27,7 +27,7 @@ constexpr std::chrono::milliseconds full_disk_retry = 30s;
 constexpr std::chrono::milliseconds card_look_period = 60s;
 /// Who removes the -wal removes the -shm next. An agent that had opened the journal in between
 /// would have an index of the -wal of its own, and write over what the tap pours.
-constexpr std::chrono::milliseconds files_settle = 500ms;
+constexpr std::chrono::milliseconds swap_pause = 500ms;
 constexpr std::chrono::milliseconds shut_out_patience = 5min;
 /// Some 30 s: the tap is closed meanwhile.
 constexpr int most_keep_tries = 5;
@@ -193,7 +193,7 @@ asio::awaitable<void> Syncer::round() {
         was_swapped_ = true;
         unwritten_.reset();
         upkeep_.closed();
-        auto settling = pause(files_settle);
+        auto settling = pause(swap_pause);
         co_await std::move(settling);
     }
     if (!open_) {

@@ -64,7 +64,7 @@ Tried try_down(
         before,
         options,
         [&steps](revision::Runner& runner, const auto& set, const auto& target) {
-            for (const auto& one : runner.rehearse(revision::Direction::downgrade, target).steps) {
+            for (const auto& one : runner.preview(revision::Direction::downgrade, target).steps) {
                 const std::string& id = one.step.id;
                 steps.emplace_back(id, set[one.part].lineage.at(id).downgrade);
             }

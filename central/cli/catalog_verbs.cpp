@@ -17,7 +17,7 @@
 #include "central/cli/context.hpp"
 #include "central/cli/private_server.hpp"
 #include "central/cli/version_trouble.hpp"
-#include "central/draft/reconcile.hpp"
+#include "central/draft/repair.hpp"
 #include "central/preflight/parity.hpp"
 #include "common/error.hpp"
 
@@ -165,7 +165,7 @@ void run_check(Context& context, const CatalogOptions& options) {
     }
     std::size_t stand = 0;
     check.stands = [&](const catalog::Finding&) { ++stand; };
-    preflight::ReconcileSql sql;
+    preflight::RepairSql sql;
     catalog::Owners owners;
     if (options.sql) {
         sql.listen(check);
@@ -186,7 +186,7 @@ void run_check(Context& context, const CatalogOptions& options) {
     });
     if (options.sql) {
         const std::vector<draft::Item> items = sql.about(findings);
-        print(context, {{"reconcile", preflight::reconcile_json(items)}}, draft::script_of(items));
+        print(context, {{"reconcile", preflight::repair_json(items)}}, draft::script_of(items));
         context.exit_code = findings.empty() ? 0 : 1;
     } else {
         report_findings(context, findings, stand);

@@ -97,7 +97,7 @@ void Linting::apply_needs(const revision::LineageSet& set, const revision::IdSet
                 report_.append(lint::lint_revision(catalog_, each));
             } else if (options_.schema.empty()) {
                 lint::apply(catalog_, each.upgrade, each.file);
-                catalog_.settle();
+                catalog_.mark_in_use();
             }
         }
     }

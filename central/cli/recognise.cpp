@@ -17,7 +17,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 /// What would make the live schema the nearest revision's.
-std::vector<draft::Item> reconciling(
+std::vector<draft::Item> repair_items(
     const Context& context, const RevisionOptions& options, const Recognition& one
 ) {
     if (one.is_fine() || one.nearest.heads.empty() || one.nearest.findings.empty()) {
@@ -36,7 +36,7 @@ std::vector<draft::Item> reconciling(
         }
     }
     check.heads = heads;
-    preflight::ReconcileSql sql;
+    preflight::RepairSql sql;
     sql.listen(check);
     (void)catalog::check_database(set, check);
     return sql.about(one.nearest.findings);
@@ -56,7 +56,7 @@ Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
         {"comments", one.nearest.comments},
         {"public_creates", one.nearest.public_creates},
         {"findings", findings.at("findings")},
-        {"reconcile", preflight::reconcile_json(items)}};
+        {"reconcile", preflight::repair_json(items)}};
 }
 
 /// By which rules pours are settled into these tables, or why by none. null: there is no table of
@@ -80,11 +80,11 @@ void run_recognise(Context& context, const RevisionOptions& options) {
     Json list = Json::array();
     std::string text;
     for (const Recognition& one : all) {
-        const std::vector<draft::Item> items = reconciling(context, options, one);
+        const std::vector<draft::Item> items = repair_items(context, options, one);
         list.push_back(one_json(one, items));
         text += fmt::format("{}: {}\n", to_string(one.lineage), words_of(one));
         if (!one.is_fine()) {
-            text += catalog::findings_text(one.nearest.findings) + preflight::reconcile_text(items);
+            text += catalog::findings_text(one.nearest.findings) + preflight::repair_text(items);
             context.exit_code = 1;
         }
         if (one.nearest.public_creates) {

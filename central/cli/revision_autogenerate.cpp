@@ -74,13 +74,13 @@ class Autogeneration {
         }
         sides.head = head(sides.wanted.server_major);
         sides.known = known();
-        draft::SettleOptions options;
+        draft::FinishOptions options;
         options.first = input_.first;
         options.fresh_id = input_.fresh_id;
         options.trial = [&](const std::vector<draft::DraftFile>& files) {
             return trial(files, sides.wanted, result.tried);
         };
-        result.draft = draft::settle(sides, draft::draft(sides), options);
+        result.draft = draft::finish(sides, draft::draft(sides), options);
         return result;
     }
 
@@ -180,7 +180,7 @@ class Autogeneration {
         for (const revision::Revision& each : lineage.revisions()) {
             if (there.contains(each.id)) {
                 lint::apply(known, each.upgrade, each.file);
-                known.settle();
+                known.mark_in_use();
             }
         }
         return known;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "central/cli/context.hpp"
-#include "central/draft/settle.hpp"
+#include "central/draft/finish.hpp"
 #include "central/revision/lineage_set.hpp"
 
 namespace tapline::cli {

@@ -168,7 +168,7 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     if (options.dry_run) {
         const auto json = naming_the_mend(context, options, [&] {
             return preflight::dry_run_json(
-                runner.session(), set, runner.rehearse(direction, target)
+                runner.session(), set, runner.preview(direction, target)
             );
         });
         print(context, json, preflight::dry_run_text(json));
@@ -249,12 +249,11 @@ void refuse_stamp(Context& context, const preflight::Parity& parity) {
                {"message", message},
                {"hint", hint},
                {"findings", list.at("findings")},
-               {"reconcile", preflight::reconcile_json(parity.reconcile)}}}},
+               {"reconcile", preflight::repair_json(parity.reconcile)}}}},
             ""
         );
     } else {
-        std::cerr << catalog::findings_text(findings)
-                  << preflight::reconcile_text(parity.reconcile);
+        std::cerr << catalog::findings_text(findings) << preflight::repair_text(parity.reconcile);
     }
     const Error error(ErrorKind::refused, "not_equal", message, hint);
     std::cerr << render_error(program_name, error);

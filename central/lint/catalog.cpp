@@ -157,7 +157,7 @@ Type Catalog::base_type(const Type& type) const {
     return base;
 }
 
-void Catalog::settle() {
+void Catalog::mark_in_use() {
     for (auto& each : relations) {
         each.second.fresh = false;
         for (Column& column : each.second.columns) {

@@ -108,7 +108,7 @@ struct Catalog {
     [[nodiscard]] Type base_type(const Type& type) const;
 
     /// What was made is in use from now on: the next file finds rows and clients there.
-    void settle();
+    void mark_in_use();
 };
 
 /// node: a RangeVar. "" for nothing.

@@ -69,7 +69,7 @@ Report lint_file(
         revision::parse_plain({shown, file.bytes}, Dialect::postgres, TransactionControl::keep);
     section.transaction = plain_transaction;
     Report report = lint_section(catalog, section, {shown, revision::Direction::upgrade});
-    catalog.settle();
+    catalog.mark_in_use();
     return report;
 }
 
@@ -89,7 +89,7 @@ void apply_file(Catalog& catalog, const SourceFile& file, const std::string& sho
             shown
         );
     }
-    catalog.settle();
+    catalog.mark_in_use();
 }
 
 }  // namespace tapline::lint

@@ -301,7 +301,7 @@ Report lint_revision(Catalog& catalog, const revision::Revision& revision) {
     report.append(
         lint_section(downgraded, revision.downgrade, {revision.file, Direction::downgrade})
     );
-    catalog.settle();
+    catalog.mark_in_use();
     return report;
 }
 

@@ -3,7 +3,7 @@
 //
 //     lint::Catalog catalog;                        // nothing known: every table exists, with rows
 //     lint::apply(catalog, schema_section, "schema.sql");
-//     catalog.settle();                             // what was made is in use from now on
+//     catalog.mark_in_use();                             // what was made is in use from now on
 //     lint::Report report = lint::lint_revision(catalog, revision);
 //     if (report.blocks()) …
 //

@@ -180,18 +180,16 @@ ordered_json steps_json(
 }
 
 ordered_json dry_run_json(
-    pg::Session& session,
-    const revision::LineageSet& set,
-    const revision::Runner::Rehearsal& rehearsal
+    pg::Session& session, const revision::LineageSet& set, const revision::Runner::Preview& preview
 ) {
-    ordered_json json = steps_json(set, rehearsal.heads, rehearsal.steps);
-    lint::Catalog catalog = catalog_at(set, rehearsal.heads);
-    for (std::size_t i = 0; i < rehearsal.steps.size(); ++i) {
-        const revision::PartStep& step = rehearsal.steps[i];
+    ordered_json json = steps_json(set, preview.heads, preview.steps);
+    lint::Catalog catalog = catalog_at(set, preview.heads);
+    for (std::size_t i = 0; i < preview.steps.size(); ++i) {
+        const revision::PartStep& step = preview.steps[i];
         const Revision& revision = set[step.part].lineage.at(step.step.id);
         json["steps"][i]["statements"] =
             statements_json(session, catalog, revision, step.step.direction);
-        catalog.settle();
+        catalog.mark_in_use();
     }
     json["dry_run"] = true;
     return json;

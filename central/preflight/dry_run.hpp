@@ -23,9 +23,7 @@ namespace tapline::preflight {
 /// counts other sessions that hold a lock on the table. Tables made by an earlier step have
 /// neither. Throws what lint and pg::Session throw.
 [[nodiscard]] nlohmann::ordered_json dry_run_json(
-    pg::Session& session,
-    const revision::LineageSet& set,
-    const revision::Runner::Rehearsal& rehearsal
+    pg::Session& session, const revision::LineageSet& set, const revision::Runner::Preview& preview
 );
 
 [[nodiscard]] std::string dry_run_text(const nlohmann::ordered_json& json);

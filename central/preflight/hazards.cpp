@@ -45,7 +45,7 @@ lint::Catalog catalog_at(const revision::LineageSet& set, const revision::Applie
         for (const revision::Revision& each : set[i].lineage.revisions()) {
             if (there.contains(each.id)) {
                 lint::apply(catalog, each.upgrade, each.file);
-                catalog.settle();
+                catalog.mark_in_use();
             }
         }
     }
@@ -126,7 +126,7 @@ std::vector<std::string> dropped_tables(
     const lint::Report report = lint::lint_section(
         catalog, revision.downgrade, {revision.file, revision::Direction::downgrade}
     );
-    catalog.settle();
+    catalog.mark_in_use();
     std::vector<std::string> tables;
     for (const lint::Finding& finding : report.findings) {
         if (finding.hazard != lint::Hazard::data_loss || !of_the_bar) {

@@ -9,7 +9,7 @@
 
 #include "central/catalog/expectation.hpp"
 #include "central/catalog/recognise.hpp"
-#include "central/draft/reconcile.hpp"
+#include "central/draft/repair.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -110,7 +110,7 @@ Parity compare_before_stamp(
     // Accepted already and named again: taken, with the new reason.
     std::erase_if(check.accepted, [&](const auto& one) { return reasons.contains(one.first); });
     check.heads = heads;
-    ReconcileSql sql;
+    RepairSql sql;
     sql.listen(check);
     std::vector<catalog::Finding> findings;
     if (std::any_of(heads.begin(), heads.end(), [](const auto& ids) { return !ids.empty(); })) {
@@ -132,24 +132,24 @@ Parity compare_before_stamp(
     return parity;
 }
 
-void ReconcileSql::listen(catalog::CheckOptions& options) {
+void RepairSql::listen(catalog::CheckOptions& options) {
     options.look = [this](const catalog::Catalog& expected, const catalog::Catalog& live) {
         sides_.emplace_back(expected, live);
     };
 }
 
-std::vector<draft::Item> ReconcileSql::about(const std::vector<catalog::Finding>& findings) const {
+std::vector<draft::Item> RepairSql::about(const std::vector<catalog::Finding>& findings) const {
     std::vector<draft::Item> items;
     if (findings.empty()) {
         return items;
     }
     for (const auto& [expected, live] : sides_) {
-        std::ranges::move(draft::reconciling(findings, expected, live), std::back_inserter(items));
+        std::ranges::move(draft::repair_items(findings, expected, live), std::back_inserter(items));
     }
     return items;
 }
 
-nlohmann::ordered_json reconcile_json(const std::vector<draft::Item>& items) {
+nlohmann::ordered_json repair_json(const std::vector<draft::Item>& items) {
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
     for (const draft::Item& item : items) {
         nlohmann::ordered_json decide = nullptr;
@@ -161,7 +161,7 @@ nlohmann::ordered_json reconcile_json(const std::vector<draft::Item>& items) {
     return list;
 }
 
-std::string reconcile_text(const std::vector<draft::Item>& items) {
+std::string repair_text(const std::vector<draft::Item>& items) {
     const std::string script = draft::script_of(items);
     return script.empty()
                ? ""

@@ -15,7 +15,7 @@
 namespace tapline::preflight {
 
 /// Listens to check_database. Lives as long as the options that it is put into.
-class ReconcileSql {
+class RepairSql {
   public:
     void listen(catalog::CheckOptions& options);
     /// Items about the findings, lineage by lineage.
@@ -27,9 +27,9 @@ class ReconcileSql {
 };
 
 /// [{"object", "sql", "decide"}]; decide is null where the SQL only adds.
-[[nodiscard]] nlohmann::ordered_json reconcile_json(const std::vector<draft::Item>& items);
+[[nodiscard]] nlohmann::ordered_json repair_json(const std::vector<draft::Item>& items);
 /// A heading and the SQL; "" for none.
-[[nodiscard]] std::string reconcile_text(const std::vector<draft::Item>& items);
+[[nodiscard]] std::string repair_text(const std::vector<draft::Item>& items);
 
 struct Parity {
     std::vector<catalog::Finding> blocking;

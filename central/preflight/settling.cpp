@@ -62,7 +62,7 @@ void refuse_without_rules(
             return;
         }
         lint::apply(catalog, revision.upgrade, revision.file);
-        catalog.settle();
+        catalog.mark_in_use();
     }
     const auto after = columns_of(catalog);
     // The live tables may have more than their revisions; the steps change what they name.

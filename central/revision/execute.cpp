@@ -176,7 +176,7 @@ void Runner::take_runner_lock() {
 }
 
 RunReport Runner::run(Direction direction, const std::string& target) {
-    auto [heads, steps] = rehearse(direction, target);
+    auto [heads, steps] = preview(direction, target);
     RunReport report;
     report.heads = std::move(heads);
     for (const PartStep& step : steps) {
@@ -186,7 +186,7 @@ RunReport Runner::run(Direction direction, const std::string& target) {
     return report;
 }
 
-Runner::Rehearsal Runner::rehearse(Direction direction, const std::string& target) {
+Runner::Preview Runner::preview(Direction direction, const std::string& target) {
     take_runner_lock();
     AppliedHeads heads = applied();
     refuse_unknown(heads);

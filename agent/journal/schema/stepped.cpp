@@ -20,7 +20,7 @@ constexpr std::string_view sql_next_rows =
 constexpr std::string_view sql_through = "UPDATE tapline_step SET through = ?1";
 constexpr std::string_view sql_swapped = "UPDATE tapline_step SET swapped = 1";
 constexpr std::string_view sql_changed = "SELECT row FROM tapline_step_changed LIMIT ?1";
-constexpr std::string_view sql_settled = "DELETE FROM tapline_step_changed WHERE row = ?1";
+constexpr std::string_view sql_copied_again = "DELETE FROM tapline_step_changed WHERE row = ?1";
 constexpr std::string_view sql_pour_exists = "SELECT count(*) FROM pours WHERE rowid = ?1";
 /// Rows that wait to be copied again are compared with nothing.
 constexpr std::string_view which_copied =
@@ -163,7 +163,7 @@ std::int64_t Stepped::copy_changed(std::int64_t limit) {
         return 0;
     }
     auto exists = database.prepare(sql_pour_exists);
-    auto settled = database.prepare(sql_settled);
+    auto settled = database.prepare(sql_copied_again);
     std::vector<std::int64_t> copied;
     for (const auto row : rows) {
         const ResetAtExit at_exit(exists);

@@ -39,7 +39,7 @@ TEST_CASE("RecentStarts: lives that end early count, an orderly end forgets them
     for (int life = 1; life <= 7; ++life) {
         CHECK(folder.start().in_a_row() == life);
     }
-    folder.start().settled();
+    folder.start().mark_stable();
     CHECK(folder.start().in_a_row() == 1);
     std::ofstream(folder.path / "starts-x") << "-4 what";
     CHECK(folder.start().in_a_row() == 1);

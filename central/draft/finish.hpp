@@ -35,7 +35,7 @@ struct Trial {
     std::vector<catalog::Finding> left;  ///< between what the files make and what is wanted
 };
 
-struct SettleOptions {
+struct FinishOptions {
     /// Of the first file; its sql is ours.
     revision::NewRevision first;
     /// Ids of the files after the first.
@@ -46,8 +46,8 @@ struct SettleOptions {
 
 /// No items: no files. Throws the errors of revision::compose, and Error{bug, "draft"} when a
 /// failure is in no item's text.
-[[nodiscard]] Draft settle(
-    const Sides& sides, std::vector<Item> items, const SettleOptions& options
+[[nodiscard]] Draft finish(
+    const Sides& sides, std::vector<Item> items, const FinishOptions& options
 );
 
 }  // namespace tapline::draft

@@ -1,4 +1,4 @@
-#include "central/draft/reconcile.hpp"
+#include "central/draft/repair.hpp"
 
 #include <algorithm>
 #include <set>
@@ -8,7 +8,7 @@
 
 namespace tapline::draft {
 
-std::vector<Item> reconciling(
+std::vector<Item> repair_items(
     const std::vector<catalog::Finding>& findings, catalog::Catalog expected, catalog::Catalog live
 ) {
     Sides sides;

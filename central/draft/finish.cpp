@@ -1,4 +1,4 @@
-#include "central/draft/settle.hpp"
+#include "central/draft/finish.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -24,7 +24,7 @@ std::string message_of(const std::string& message, Stage stage, bool only) {
 /// Ids stay the same from one attempt to the next.
 class Ids {
   public:
-    explicit Ids(const SettleOptions& options) : options_(options), ids_{options.first.id} {}
+    explicit Ids(const FinishOptions& options) : options_(options), ids_{options.first.id} {}
 
     const std::string& at(std::size_t index) {
         while (ids_.size() <= index) {
@@ -34,12 +34,12 @@ class Ids {
     }
 
   private:
-    const SettleOptions& options_;
+    const FinishOptions& options_;
     std::vector<std::string> ids_;
 };
 
 std::vector<DraftFile> compose(
-    const std::vector<Item>& items, const SettleOptions& options, Ids& ids
+    const std::vector<Item>& items, const FinishOptions& options, Ids& ids
 ) {
     std::vector<DraftFile> files;
     std::vector<Page> pages = pages_of(items);
@@ -190,7 +190,7 @@ bool propose_left(std::vector<Item>& items, const std::vector<catalog::Finding>&
 
 }  // namespace
 
-Draft settle(const Sides& sides, std::vector<Item> items, const SettleOptions& options) {
+Draft finish(const Sides& sides, std::vector<Item> items, const FinishOptions& options) {
     Ids ids(options);
     bool told = false;
     while (true) {

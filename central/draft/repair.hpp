@@ -10,7 +10,7 @@ namespace tapline::draft {
 
 /// Of a draft from the live catalog to the expected one, those items that are about these findings,
 /// in order; also the parts of what is missing as a whole.
-[[nodiscard]] std::vector<Item> reconciling(
+[[nodiscard]] std::vector<Item> repair_items(
     const std::vector<catalog::Finding>& findings, catalog::Catalog expected, catalog::Catalog live
 );
 
