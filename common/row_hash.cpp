@@ -7,6 +7,7 @@
 #include <openssl/sha.h>
 
 #include "common/error.hpp"
+#include "common/hex.hpp"
 
 namespace tapline {
 
@@ -71,7 +72,8 @@ std::optional<unsigned> hex_digit(char c) noexcept {
 RowHash sha256(std::string_view bytes) {
     RowHash hash{};
     SHA256_CTX context;
-    const bool ok = SHA256_Init(&context) == 1 && SHA256_Update(&context, bytes.data(), bytes.size()) == 1 &&
+    const bool ok = SHA256_Init(&context) == 1 &&
+                    SHA256_Update(&context, bytes.data(), bytes.size()) == 1 &&
                     SHA256_Final(hash.data(), &context) == 1;
     TAPLINE_CHECK(ok);
     return hash;
@@ -98,14 +100,7 @@ RowHash next_hash(const RowHash& previous, const RawPour& pour) {
 }
 
 std::string to_hex(const RowHash& hash) {
-    static constexpr std::string_view digits = "0123456789abcdef";
-    std::string hex;
-    hex.reserve(hash.size() * 2);
-    for (const auto byte : hash) {
-        hex.push_back(digits[byte >> 4U]);
-        hex.push_back(digits[byte & 0xFU]);
-    }
-    return hex;
+    return hex_of({reinterpret_cast<const char*>(hash.data()), hash.size()});
 }
 
 std::optional<RowHash> hash_from_hex(std::string_view hex) noexcept {

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/hex.hpp"
+
 namespace tapline::salvage {
 
 namespace {
@@ -25,14 +27,6 @@ std::string_view words_of(Doubt doubt) {
     return {};
 }
 
-std::string hex(std::string_view bytes) {
-    std::string text;
-    for (const char byte : bytes) {
-        text += fmt::format("{:02x}", static_cast<unsigned char>(byte));
-    }
-    return text;
-}
-
 }  // namespace
 
 std::string encode(const Evidence& evidence) {
@@ -52,7 +46,7 @@ std::string encode(const Evidence& evidence) {
         json["before"] = evidence.before;
     }
     if (!evidence.raw.empty()) {
-        json["raw_hex"] = hex(evidence.raw);
+        json["raw_hex"] = hex_of(evidence.raw);
     }
     return json.dump(-1, ' ', true, ordered_json::error_handler_t::replace);
 }

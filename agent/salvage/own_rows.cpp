@@ -5,6 +5,7 @@
 
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/salvage/record.hpp"
+#include "common/hex.hpp"
 
 namespace tapline::salvage {
 
@@ -39,16 +40,6 @@ std::optional<RowHash> hash(const Values& values, std::size_t at) {
 }
 
 /// UUID in lower case, as both ends write it.
-bool is_uuid(std::string_view id) {
-    const auto fits = [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); };
-    bool good = id.size() == 36;
-    for (std::size_t i = 0; good && i < id.size(); ++i) {
-        const bool dash = i == 8 || i == 13 || i == 18 || i == 23;
-        good = dash ? id[i] == '-' : fits(id[i]);
-    }
-    return good;
-}
-
 /// id, journal_id, epoch, fingerprint, adopted_through, acked_through, acked_hash,
 /// prunable_through, pruned_through, released_through, created_at.
 bool take_identity(const Values& values, Found& found) {

@@ -13,6 +13,7 @@
 #include "central/revision/own_tables.hpp"
 #include "central/settle/prepare.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/pour.hpp"
 
@@ -231,8 +232,8 @@ void resolve(Context& context, const QuarantineOptions& options) {
         instead.volume_ml = options.volume_ml;
     }
     pg::Session session = connect(context);
-    const bool is_key = instead.keg_id.empty() || settle::is_uuid(instead.keg_id) ||
-                        revision::has_own_tables(session);
+    const bool is_key =
+        instead.keg_id.empty() || is_uuid(instead.keg_id) || revision::has_own_tables(session);
     if (!is_key) {
         throw Error(
             ErrorKind::usage,

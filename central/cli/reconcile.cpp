@@ -17,6 +17,7 @@
 #include "central/settle/decide.hpp"
 #include "central/settle/prepare.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -72,7 +73,7 @@ void check(const ReconcileOptions& options) {
         usage("--tap wants a --day");
     }
     for (const auto* id : {&options.guest, &options.keg, &options.journal}) {
-        if (!id->empty() && *id != "all" && !settle::is_uuid(*id)) {
+        if (!id->empty() && *id != "all" && !is_uuid(*id)) {
             usage(fmt::format("'{:.40}' isn't a UUID in lower case", *id));
         }
     }

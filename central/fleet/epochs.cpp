@@ -12,6 +12,7 @@
 #include "central/settle/prepare.hpp"
 #include "central/settle/problems.hpp"
 #include "central/settle/rows.hpp"
+#include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/test_hook.hpp"
 
@@ -101,7 +102,7 @@ std::optional<wire::Problem> check_request(
 ) {
     const bool known =
         request.reason == "fork" || request.reason == "restored" || request.reason == "salvage";
-    if (!settle::is_uuid(journal_id) || !known) {
+    if (!is_uuid(journal_id) || !known) {
         return problems::malformed_epoch_request();
     }
     return std::nullopt;

@@ -16,6 +16,7 @@
 #include "central/settle/statements.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/log.hpp"
 
 namespace tapline::fleet {
@@ -81,7 +82,7 @@ std::optional<wire::Problem> check_hello(const std::string& controller, const wi
     const bool named = !controller.empty() && controller.size() <= max_name_bytes &&
                        printable(controller) == controller;
     const bool sane = hello.epoch >= 1 && hello.max_seq >= 0 && hello.acked_through >= 0;
-    if (!named || !settle::is_uuid(hello.journal_id) || !sane) {
+    if (!named || !is_uuid(hello.journal_id) || !sane) {
         return settle::problems::bad_request(
             "bad_hello", "the controller's name, the journal's id, its epoch or a seq isn't valid"
         );

@@ -10,6 +10,7 @@
 #include "central/gateway/one_batch.hpp"
 #include "central/gateway/problem.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/run_on.hpp"
 
 namespace asio = boost::asio;
@@ -62,20 +63,6 @@ bool is_name(std::string_view name) {
 }
 
 /// Lower case, as agents write it: one journal has one spelling.
-bool is_uuid(std::string_view text) {
-    if (text.size() != 36) {
-        return false;
-    }
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const bool dash = i == 8 || i == 13 || i == 18 || i == 23;
-        const bool hex = (text[i] >= '0' && text[i] <= '9') || (text[i] >= 'a' && text[i] <= 'f');
-        if (dash ? text[i] != '-' : !hex) {
-            return false;
-        }
-    }
-    return true;
-}
-
 std::optional<std::int64_t> positive(std::string_view text) {
     std::int64_t value = 0;
     const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);

@@ -6,6 +6,7 @@
 
 #include "common/error.hpp"
 #include "common/format.hpp"
+#include "common/hex.hpp"
 
 namespace tapline::pg {
 
@@ -98,17 +99,9 @@ void ArrayBuilder::real(double value) {
 }
 
 void ArrayBuilder::bytes(std::string_view value) {
-    static constexpr std::string_view digits = "0123456789abcdef";
     next();
     text_.append("\"\\\\x");
-    const std::size_t start = text_.size();
-    text_.resize(start + 2 * value.size());
-    char* out = text_.data() + start;
-    for (const char c : value) {
-        const auto byte = static_cast<unsigned char>(c);
-        *out++ = digits[byte >> 4U];
-        *out++ = digits[byte & 15U];
-    }
+    append_hex(text_, value);
     text_.push_back('"');
 }
 

@@ -13,6 +13,7 @@
 #include "central/settle/rows.hpp"
 #include "central/settle/statements.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
 
@@ -106,12 +107,7 @@ void Sampler::offer(pg::Session& session, const Prepared& prepared) {
     // Any slot: two instances that write one at the same moment would wait for each other.
     const auto slot = std::hash<std::string>{}(raw) % sample_slots;
     std::string literal = "\\x";
-    static constexpr std::string_view digits = "0123456789abcdef";
-    for (const char c : raw) {
-        const auto byte = static_cast<unsigned char>(c);
-        literal.push_back(digits[byte >> 4U]);
-        literal.push_back(digits[byte & 15U]);
-    }
+    append_hex(literal, raw);
     // A sample is worth no wait, neither for a standby nor for a lock.
     pg::Transaction transaction(session, sample_limits_sql);
     session.exec(sql::keep_sample, batch.revision, static_cast<std::int64_t>(slot), literal);

@@ -6,26 +6,9 @@
 #include <openssl/rand.h>
 
 #include "common/error.hpp"
+#include "common/hex.hpp"
 
 namespace tapline::settle {
-
-namespace {
-
-std::string to_text(const std::array<unsigned char, 16>& bytes) {
-    static constexpr std::string_view digits = "0123456789abcdef";
-    std::string text;
-    text.reserve(36);
-    for (std::size_t i = 0; i < bytes.size(); ++i) {
-        if (i == 4 || i == 6 || i == 8 || i == 10) {
-            text.push_back('-');
-        }
-        text.push_back(digits[bytes[i] >> 4U]);
-        text.push_back(digits[bytes[i] & 15U]);
-    }
-    return text;
-}
-
-}  // namespace
 
 std::vector<std::string> new_pour_ids(std::size_t count, std::int64_t utc_ms) {
     constexpr std::size_t random_bytes = 10;
@@ -50,7 +33,7 @@ std::vector<std::string> new_pour_ids(std::size_t count, std::int64_t utc_ms) {
         }
         bytes[6] = static_cast<unsigned char>((bytes[6] & 0x0FU) | 0x70U);
         bytes[8] = static_cast<unsigned char>((bytes[8] & 0x3FU) | 0x80U);
-        ids.push_back(to_text(bytes));
+        ids.push_back(uuid_text(bytes));
     }
     return ids;
 }

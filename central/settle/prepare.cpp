@@ -9,6 +9,7 @@
 
 #include "central/settle/journal_shapes.hpp"
 #include "central/settle/problems.hpp"
+#include "common/hex.hpp"
 
 namespace tapline::settle {
 
@@ -168,21 +169,6 @@ Verdict fill_rows(Prepared& prepared, std::int64_t received_us) {
 }
 
 }  // namespace
-
-bool is_uuid(std::string_view text) noexcept {
-    if (text.size() != 36) {
-        return false;
-    }
-    for (std::size_t i = 0; i < text.size(); ++i) {
-        const bool dash = i == 8 || i == 13 || i == 18 || i == 23;
-        const char c = text[i];
-        const bool hex = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-        if (dash ? c != '-' : !hex) {
-            return false;
-        }
-    }
-    return true;
-}
 
 std::string storable_id(const RawPour& row) {
     const auto* value = row.find("client_tx_id");

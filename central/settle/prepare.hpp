@@ -35,9 +35,6 @@ struct Prepared {
     std::string controller, wire::Batch batch, std::int64_t received_us
 );
 
-/// 8-4-4-4-12 lower-case hex digits.
-[[nodiscard]] bool is_uuid(std::string_view text) noexcept;
-
 /// The client_tx_id of a row as PostgreSQL can hold it; empty when it can't.
 [[nodiscard]] std::string storable_id(const RawPour& row);
 

@@ -15,6 +15,7 @@
 #include "central/settle/salvaged_twin.hpp"
 #include "central/settle/statements.hpp"
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/test_pour.hpp"
 #include "common/wire.hpp"
@@ -179,11 +180,7 @@ Item lock(pg::Session& session, std::int64_t id) {
 }
 
 std::string hex_literal(std::string_view bytes) {
-    std::string literal = "\\x";
-    for (const char c : bytes) {
-        literal += fmt::format("{:02x}", static_cast<unsigned char>(c));
-    }
-    return literal;
+    return "\\x" + hex_of(bytes);
 }
 
 void log(

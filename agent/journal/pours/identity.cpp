@@ -15,6 +15,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/row_hash.hpp"
 
 namespace tapline::journal {
@@ -56,12 +57,7 @@ std::string make_uuid() {
     TAPLINE_CHECK(got == static_cast<ssize_t>(bytes.size()));
     bytes[6] = static_cast<std::uint8_t>((bytes[6] & 0x0FU) | 0x40U);
     bytes[8] = static_cast<std::uint8_t>((bytes[8] & 0x3FU) | 0x80U);
-    std::string uuid;
-    for (std::size_t i = 0; i < bytes.size(); ++i) {
-        const bool dash = i == 4 || i == 6 || i == 8 || i == 10;
-        uuid += fmt::format("{}{:02x}", dash ? "-" : "", bytes[i]);
-    }
-    return uuid;
+    return uuid_text(bytes);
 }
 
 std::string hardware_fingerprint() {

@@ -6,6 +6,7 @@
 #include "central/settle/decide.hpp"
 #include "central/settle/pour_ids.hpp"
 #include "central/settle/prepare.hpp"
+#include "common/hex.hpp"
 
 namespace tapline::settle {
 
