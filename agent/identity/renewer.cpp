@@ -53,13 +53,11 @@ asio::awaitable<void> Renewer::run(sync::Transport& transport, std::string agent
         const auto rest = std::max<std::chrono::milliseconds>(until_due, until_allowed);
         if (rest > 0ms) {
             // A clock that is set meanwhile makes the sleep wrong: never longer than an hour.
-            auto waiting = wake_.wait(std::clamp(rest, shortest_sleep, longest_sleep));
-            static_cast<void>(co_await std::move(waiting));
+            static_cast<void>(co_await wake_.wait(std::clamp(rest, shortest_sleep, longest_sleep)));
             continue;
         }
         wanted_ = false;
-        auto renewing = renew(client);
-        const bool done = co_await std::move(renewing);
+        const bool done = co_await renew(client);
         pause_ = done ? first_pause : std::clamp(pause_ * 2, first_pause, longest_pause);
         not_before = clock_.now_mono() + pause_;
     }
@@ -70,8 +68,7 @@ asio::awaitable<bool> Renewer::renew(sync::Client& client) {
         const auto key = pki::Key::from_pem(identity_.credentials->key);
         wire::RenewRequest request;
         request.csr = pki::Request::make(key);
-        auto asking = client.renew(std::move(request), deadline);
-        const sync::EnrollAnswer answer = co_await std::move(asking);
+        const sync::EnrollAnswer answer = co_await client.renew(std::move(request), deadline);
         if (const auto* problem = std::get_if<wire::Problem>(&answer)) {
             throw refusal(*problem);
         }

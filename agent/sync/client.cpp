@@ -48,15 +48,13 @@ asio::awaitable<http::Response> Client::post(
     request.headers.push_back(http::Header{"Tapline-Controller", controller_});
     request.headers.push_back(http::Header{"User-Agent", user_agent_});
     request.body = std::move(body);
-    auto sending = transport_.send(std::move(request), deadline);
-    co_return co_await std::move(sending);
+    co_return co_await transport_.send(std::move(request), deadline);
 }
 
 asio::awaitable<HelloAnswer> Client::hello(wire::Hello hello, std::chrono::milliseconds deadline) {
     std::string target = "/v1/hello";
     std::string body = wire::encode(hello);
-    auto posting = post(std::move(target), std::move(body), deadline);
-    const http::Response response = co_await std::move(posting);
+    const http::Response response = co_await post(std::move(target), std::move(body), deadline);
     if (response.status == 200) {
         co_return wire::decode_hello_reply(response.body);
     }
@@ -68,8 +66,7 @@ asio::awaitable<EpochAnswer> Client::epoch(
 ) {
     std::string target = fmt::format("/v1/journals/{}/epochs", journal_id);
     std::string body = wire::encode(request);
-    auto posting = post(std::move(target), std::move(body), deadline);
-    const http::Response response = co_await std::move(posting);
+    const http::Response response = co_await post(std::move(target), std::move(body), deadline);
     if (response.status == 200) {
         co_return wire::decode_epoch_grant(response.body);
     }
@@ -79,22 +76,19 @@ asio::awaitable<EpochAnswer> Client::epoch(
 asio::awaitable<EnrollAnswer> Client::enroll(
     wire::EnrollRequest request, std::chrono::milliseconds deadline
 ) {
-    auto asking = ask_certificate("/v1/enroll", wire::encode(request), deadline);
-    co_return co_await std::move(asking);
+    co_return co_await ask_certificate("/v1/enroll", wire::encode(request), deadline);
 }
 
 asio::awaitable<EnrollAnswer> Client::renew(
     wire::RenewRequest request, std::chrono::milliseconds deadline
 ) {
-    auto asking = ask_certificate("/v1/renew", wire::encode(request), deadline);
-    co_return co_await std::move(asking);
+    co_return co_await ask_certificate("/v1/renew", wire::encode(request), deadline);
 }
 
 asio::awaitable<EnrollAnswer> Client::ask_certificate(
     std::string target, std::string body, std::chrono::milliseconds deadline
 ) {
-    auto posting = post(std::move(target), std::move(body), deadline);
-    const http::Response response = co_await std::move(posting);
+    const http::Response response = co_await post(std::move(target), std::move(body), deadline);
     if (response.status == 200) {
         co_return wire::decode_enrolled(response.body);
     }
@@ -104,8 +98,7 @@ asio::awaitable<EnrollAnswer> Client::ask_certificate(
 asio::awaitable<PoursAnswer> Client::pours(
     std::string target, std::string body, std::chrono::milliseconds deadline
 ) {
-    auto posting = post(std::move(target), std::move(body), deadline);
-    const http::Response response = co_await std::move(posting);
+    const http::Response response = co_await post(std::move(target), std::move(body), deadline);
     if (response.status == 200) {
         co_return wire::decode_ack(response.body);
     }

@@ -242,8 +242,7 @@ asio::awaitable<http::Response> HttpsTransport::send(
         connection_.reset();
     }
     if (!connection_) {
-        auto connecting = connect(deadline);
-        co_await std::move(connecting);
+        co_await connect(deadline);
     }
     // Only a whole exchange gives the connection back: after anything else it is unusable.
     std::unique_ptr<Connection> connection = std::move(connection_);
@@ -267,8 +266,7 @@ asio::awaitable<http::Response> HttpsTransport::send(
     beast::http::response_parser<beast::http::string_body> parser;
     parser.body_limit(limits_.max_answer_bytes);
     parser.header_limit(static_cast<std::uint32_t>(limits_.max_header_bytes));
-    auto reading = stream.read(connection->buffer(), parser);
-    const boost::system::error_code failure = co_await std::move(reading);
+    const boost::system::error_code failure = co_await stream.read(connection->buffer(), parser);
     if (failure) {
         const auto& why = write_failure ? write_failure : failure;
         throw unreachable(address_, fmt::format("gave no whole answer: {}", why.message()));

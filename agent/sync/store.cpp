@@ -12,14 +12,12 @@ asio::awaitable<void> Store::open() {
         journal_ = open_();
         ++generation_;
     };
-    auto running = run_on(storage_, job);
-    co_await std::move(running);
+    co_await run_on(storage_, job);
 }
 
 asio::awaitable<void> Store::close() {
     auto job = [this] { journal_.reset(); };
-    auto running = run_on(storage_, job);
-    co_await std::move(running);
+    co_await run_on(storage_, job);
 }
 
 journal::Journal& Store::journal() const {

@@ -37,8 +37,7 @@ class Store {
         Work work
     ) {
         auto job = [this, work = std::move(work)]() mutable { return work(journal()); };
-        auto running = run_on(storage_, std::move(job));
-        co_return co_await std::move(running);
+        co_return co_await run_on(storage_, std::move(job));
     }
 
     [[nodiscard]] const boost::asio::any_io_executor& executor() const noexcept { return storage_; }

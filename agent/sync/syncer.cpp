@@ -98,8 +98,7 @@ asio::awaitable<void> Syncer::run() {
     auto checks = run_checks();
     auto all = std::move(rounds) && std::move(upkeep) && std::move(checks);
     co_await std::move(all);
-    auto closing = store_.close();
-    co_await std::move(closing);
+    co_await store_.close();
     progress_.ended();
 }
 
@@ -153,12 +152,10 @@ asio::awaitable<void> Syncer::run_rounds() {
         std::optional<Error> failure;
         progress_.step("turn", 0ms);
         if (test_hangs_at("turn")) {
-            auto hanging = clock_.sleep(24h);
-            co_await std::move(hanging);
+            co_await clock_.sleep(24h);
         }
         try {
-            auto going = round();
-            co_await std::move(going);
+            co_await round();
         } catch (const Error& caught) {
             failure = caught;
         }
@@ -167,8 +164,7 @@ asio::awaitable<void> Syncer::run_rounds() {
         while (failure && !stopping_) {
             Error met = *std::exchange(failure, std::nullopt);
             try {
-                auto recovering = recover(std::move(met));
-                co_await std::move(recovering);
+                co_await recover(std::move(met));
             } catch (const Error& caught) {
                 failure = caught;
             }
@@ -176,15 +172,13 @@ asio::awaitable<void> Syncer::run_rounds() {
     }
     upkeep_.stop();
     if (open_) {
-        auto closing = close();
-        co_await std::move(closing);
+        co_await close();
     }
 }
 
 asio::awaitable<void> Syncer::round() {
     if (reopen_ && open_) {
-        auto keeping = keep_unsent();
-        const bool kept = co_await std::move(keeping);
+        const bool kept = co_await keep_unsent();
         if (!kept) {
             co_return;
         }
@@ -193,36 +187,30 @@ asio::awaitable<void> Syncer::round() {
         was_swapped_ = true;
         unwritten_.reset();
         upkeep_.closed();
-        auto settling = pause(swap_pause);
-        co_await std::move(settling);
+        co_await pause(swap_pause);
     }
     if (!open_) {
         progress_.step("open", disk_limit);
-        auto opening = open();
-        co_await std::move(opening);
+        co_await open();
     }
     if (options_.first_pause.count() > 0) {
         const auto rest = std::exchange(options_.first_pause, {});
         upkeep_.expect_ack(false);
-        auto resting = pause(rest);
-        co_await std::move(resting);
+        co_await pause(rest);
         co_return;
     }
     if (!damage_.empty()) {
         throw Error(ErrorKind::storage_corrupt, "damaged", options_.file + ": " + damage_, "");
     }
     if (hello_due_) {
-        auto greeting = greet();
-        co_await std::move(greeting);
+        co_await greet();
     }
     if (hello_due_) {
         co_return;
     }
-    auto draining = drain();
-    co_await std::move(draining);
+    co_await drain();
     if (!hello_due_ && damage_.empty()) {
-        auto waiting = wait_for_rows();
-        co_await std::move(waiting);
+        co_await wait_for_rows();
     }
 }
 
@@ -234,8 +222,7 @@ asio::awaitable<bool> Syncer::keep_unsent() {
     std::string copy;
     std::optional<Error> failure;
     try {
-        auto keeping = store_.with(work);
-        copy = co_await std::move(keeping);
+        copy = co_await store_.with(work);
     } catch (const Error& caught) {
         failure = caught;
     }
@@ -250,8 +237,7 @@ asio::awaitable<bool> Syncer::keep_unsent() {
     }
     if (failure) {
         complain(SyncState::storage_error, *failure);
-        auto resting = pause(storage_backoff_.next());
-        co_await std::move(resting);
+        co_await pause(storage_backoff_.next());
         co_return false;
     }
     if (!copy.empty()) {
@@ -271,23 +257,19 @@ asio::awaitable<void> Syncer::recover(Error failure) {
         co_return;
     }
     if (is_damage(failure)) {
-        auto mending = mend(std::move(failure));
-        co_await std::move(mending);
+        co_await mend(std::move(failure));
         co_return;
     }
     if (looks_odd(failure)) {
-        auto looking = look_for_damage();
-        const std::string found = co_await std::move(looking);
+        const std::string found = co_await look_for_damage();
         if (!found.empty()) {
             Error damage(ErrorKind::storage_corrupt, "damaged", options_.file + ": " + found, "");
-            auto mending = mend(std::move(damage));
-            co_await std::move(mending);
+            co_await mend(std::move(damage));
             co_return;
         }
     }
     if (!open_ && failure.code() == "newer_revision") {
-        auto lowering = lower(std::move(failure));
-        co_await std::move(lowering);
+        co_await lower(std::move(failure));
         co_return;
     }
     if (!open_) {
@@ -305,8 +287,7 @@ asio::awaitable<void> Syncer::recover(Error failure) {
             options_.fresh_start_wanted();
         }
         let_in_ = let_in_ || !shut_out;
-        auto resting = pause(options_.reopen_pause);
-        co_await std::move(resting);
+        co_await pause(options_.reopen_pause);
         co_return;
     }
     if (failure.code() == "journal_closed") {
@@ -318,8 +299,7 @@ asio::awaitable<void> Syncer::recover(Error failure) {
         co_return;
     }
     if (failure.kind() == ErrorKind::storage_busy) {
-        auto resting = pause(busy_pause);
-        co_await std::move(resting);
+        co_await pause(busy_pause);
         co_return;
     }
     const bool wire =
@@ -327,38 +307,31 @@ asio::awaitable<void> Syncer::recover(Error failure) {
     if (wire) {
         hello_due_ = true;
         if (clock_.now_mono() >= look_at_card_at_) {
-            auto looking = look_at_card();
-            co_await std::move(looking);
+            co_await look_at_card();
         }
         // A card that takes no pours is the worse of the two.
         if (!read_only_) {
             complain(SyncState::away, failure);
         }
         upkeep_.expect_ack(false);
-        auto writing = write_down();
-        co_await std::move(writing);
-        auto resting = pause(backoff_.next());
-        co_await std::move(resting);
+        co_await write_down();
+        co_await pause(backoff_.next());
         co_return;
     }
     complain(SyncState::storage_error, failure);
     open_ = false;
     unwritten_.reset();
     upkeep_.closed();
-    auto closing = store_.close();
-    co_await std::move(closing);
-    auto resting = pause(storage_backoff_.next());
-    co_await std::move(resting);
+    co_await store_.close();
+    co_await pause(storage_backoff_.next());
 }
 
 asio::awaitable<void> Syncer::open() {
-    auto opening = store_.open();
-    co_await std::move(opening);
+    co_await store_.open();
     auto work = [](journal::Journal& journal) {
         return Opened{journal.identity(), journal.needs_check(), journal.left_wal_mode()};
     };
-    auto asking = store_.with(work);
-    const Opened opened = co_await std::move(asking);
+    const Opened opened = co_await store_.with(work);
     const journal::Identity& identity = opened.identity;
     open_ = true;
     let_in_ = true;
@@ -404,26 +377,22 @@ asio::awaitable<void> Syncer::open() {
 asio::awaitable<void> Syncer::leave() {
     // The file may have been removed a moment ago.
     if (open_ && !std::exchange(left_, true)) {
-        auto keeping = keep_unsent();
-        static_cast<void>(co_await std::move(keeping));
+        static_cast<void>(co_await keep_unsent());
     }
 }
 
 /// The last act before the process ends: nothing may be left for the writer's own checkpoint.
 asio::awaitable<void> Syncer::close() {
-    auto leaving = leave();
-    co_await std::move(leaving);
+    co_await leave();
     progress_.step("close", disk_limit);
     try {
-        auto writing = write_down();
-        co_await std::move(writing);
+        co_await write_down();
         const auto running = upkeep_.running();
         auto work = [running](journal::Journal& journal) {
             journal.note_running(running);
             return journal.checkpoint();
         };
-        auto checkpointing = store_.with(work);
-        static_cast<void>(co_await std::move(checkpointing));
+        static_cast<void>(co_await store_.with(work));
     } catch (const Error& failure) {
         // Beside a busy tap the next start does it.
         if (failure.kind() != ErrorKind::storage_busy) {
@@ -442,8 +411,7 @@ asio::awaitable<void> Syncer::look_at_card() {
         }
         return read_only;
     };
-    auto asking = store_.with(work);
-    read_only_ = co_await std::move(asking);
+    read_only_ = co_await store_.with(work);
     look_at_card_at_ = clock_.now_mono() + card_look_period;
     if (read_only_) {
         const auto directory = std::filesystem::path(options_.file).parent_path();
@@ -453,8 +421,7 @@ asio::awaitable<void> Syncer::look_at_card() {
 
 asio::awaitable<void> Syncer::wait_for_rows() {
     if (clock_.now_mono() >= look_at_card_at_) {
-        auto looking = look_at_card();
-        co_await std::move(looking);
+        co_await look_at_card();
     }
     const auto now = clock_.now_mono();
     if (now >= heartbeat_at_) {
@@ -472,8 +439,7 @@ asio::awaitable<void> Syncer::wait_for_rows() {
         limit = std::min<std::chrono::milliseconds>(limit, full_disk_retry);
     }
     progress_.step("wait for pours", limit);
-    auto waiting = rows_.wait(limit);
-    static_cast<void>(co_await std::move(waiting));
+    static_cast<void>(co_await rows_.wait(limit));
 }
 
 asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
@@ -485,8 +451,7 @@ asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
         on_change_();
     }
     while (!stopping_ && reopen_ == known_swap && clock_.now_mono() < until) {
-        auto waiting = stop_.wait(until - clock_.now_mono());
-        static_cast<void>(co_await std::move(waiting));
+        static_cast<void>(co_await stop_.wait(until - clock_.now_mono()));
     }
     status_.next_try.reset();
 }

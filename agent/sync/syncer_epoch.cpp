@@ -33,8 +33,7 @@ asio::awaitable<wire::EpochRequest> Syncer::compose_epoch_request() {
         request.depth = counts.depth;
         return request;
     };
-    auto asking = store_.with(work);
-    wire::EpochRequest request = co_await std::move(asking);
+    wire::EpochRequest request = co_await store_.with(work);
     request.fingerprint = options_.fingerprint;
     request.clock.utc_ms = clock_.now_utc().time_since_epoch().count();
     request.clock.boot_id = options_.upkeep.boot.id();
@@ -43,21 +42,18 @@ asio::awaitable<wire::EpochRequest> Syncer::compose_epoch_request() {
 
 asio::awaitable<std::optional<wire::Problem>> Syncer::repair(std::string reason) {
     // What central has acked belongs to the old epoch.
-    auto writing = write_down();
-    co_await std::move(writing);
+    co_await write_down();
     progress_.step("epoch", options_.request_deadline + disk_limit);
-    auto composing = compose_epoch_request();
-    wire::EpochRequest request = co_await std::move(composing);
+    wire::EpochRequest request = co_await compose_epoch_request();
     request.reason = std::move(reason);
     std::string journal_id = status_.journal_id;
-    auto calling =
-        client_.epoch(std::move(journal_id), std::move(request), options_.request_deadline);
-    EpochAnswer answer = co_await std::move(calling);
+    EpochAnswer answer = co_await client_.epoch(
+        std::move(journal_id), std::move(request), options_.request_deadline
+    );
     if (auto* problem = std::get_if<wire::Problem>(&answer)) {
         co_return std::move(*problem);
     }
-    auto taking = take_epoch(std::get<wire::EpochGrant>(answer));
-    co_await std::move(taking);
+    co_await take_epoch(std::get<wire::EpochGrant>(answer));
     co_return std::nullopt;
 }
 
@@ -72,8 +68,7 @@ asio::awaitable<void> Syncer::take_epoch(wire::EpochGrant grant) {
         }
         return same;
     };
-    auto starting = store_.with(work);
-    const bool same = co_await std::move(starting);
+    const bool same = co_await store_.with(work);
     if (!same) {
         throw Error(
             ErrorKind::protocol,

@@ -70,8 +70,7 @@ asio::awaitable<void> Syncer::drain() {
         }
         if (!ready_) {
             const auto before = upkeep_.custody().glance(clock_.now_mono());
-            auto reading = read_after(position_);
-            ready_ = co_await std::move(reading);
+            ready_ = co_await read_after(position_);
             if (!ready_) {
                 upkeep_.custody().nothing_left(before);
                 break;
@@ -97,8 +96,7 @@ asio::awaitable<void> Syncer::drain() {
             // A long backlog is no silence: central tells two live copies by who says hello.
             hello_due_ = hello_due_ || clock_.now_mono() >= heartbeat_at_;
         } else if (answered.answer) {
-            auto obeying = obey(std::get<wire::Problem>(std::move(*answered.answer)));
-            co_await std::move(obeying);
+            co_await obey(std::get<wire::Problem>(std::move(*answered.answer)));
         }
         if (answered.failure) {
             throw Error(*answered.failure);
@@ -107,8 +105,7 @@ asio::awaitable<void> Syncer::drain() {
             throw Error(*prepared.failure);
         }
     }
-    auto writing = write_down();
-    co_await std::move(writing);
+    co_await write_down();
 }
 
 asio::awaitable<std::optional<Syncer::Parcel>> Syncer::read_after(Position position) {
@@ -133,8 +130,7 @@ asio::awaitable<std::optional<Syncer::Parcel>> Syncer::read_after(Position posit
         parcel.more = parcel.last_seq < journal.max_seq();
         return parcel;
     };
-    auto reading = store_.with(work);
-    co_return co_await std::move(reading);
+    co_return co_await store_.with(work);
 }
 
 // send and prepare run side by side; each keeps its failure, so that neither cancels the other.
@@ -142,8 +138,8 @@ asio::awaitable<Syncer::Answered> Syncer::send(Parcel parcel) {
     Answered answered;
     try {
         test_stop_at("send");
-        auto calling = client_.pours(target_, std::move(parcel.body), options_.request_deadline);
-        answered.answer = co_await std::move(calling);
+        answered.answer =
+            co_await client_.pours(target_, std::move(parcel.body), options_.request_deadline);
         test_stop_at("sent");
     } catch (const Error& failure) {
         answered.failure = failure;
@@ -154,11 +150,9 @@ asio::awaitable<Syncer::Answered> Syncer::send(Parcel parcel) {
 asio::awaitable<Syncer::Prepared> Syncer::prepare(std::optional<Position> next) {
     Prepared prepared;
     try {
-        auto writing = write_down();
-        co_await std::move(writing);
+        co_await write_down();
         if (next) {
-            auto reading = read_after(*next);
-            prepared.ahead = co_await std::move(reading);
+            prepared.ahead = co_await read_after(*next);
         }
     } catch (const Error& failure) {
         prepared.failure = failure;
@@ -168,8 +162,7 @@ asio::awaitable<Syncer::Prepared> Syncer::prepare(std::optional<Position> next) 
 
 asio::awaitable<void> Syncer::write_down() {
     if (unmoved_) {
-        auto writing = write_move();
-        co_await std::move(writing);
+        co_await write_move();
     }
     if (!unwritten_ || unmoved_) {
         co_return;
@@ -183,8 +176,7 @@ asio::awaitable<void> Syncer::write_down() {
         test_stop_at("marked");
     };
     try {
-        auto writing = store_.with(work);
-        co_await std::move(writing);
+        co_await store_.with(work);
     } catch (const Error& failure) {
         if (failure.kind() != ErrorKind::storage_full) {
             throw;
@@ -264,8 +256,7 @@ asio::awaitable<void> Syncer::obey(wire::Problem problem) {
         // An epoch that central doesn't know was granted after its backup.
         const std::string_view known = problem.code == "unknown_epoch" ? "restored" : "fork";
         std::string reason(salvaged_ ? "salvage" : known);
-        auto repairing = repair(std::move(reason));
-        std::optional<wire::Problem> refused = co_await std::move(repairing);
+        std::optional<wire::Problem> refused = co_await repair(std::move(reason));
         if (!refused) {
             co_return;
         }
@@ -330,10 +321,8 @@ asio::awaitable<void> Syncer::obey(wire::Problem problem) {
         complain(state, failure);
         upkeep_.expect_ack(false);
     }
-    auto writing = write_down();
-    co_await std::move(writing);
-    auto resting = pause(rest);
-    co_await std::move(resting);
+    co_await write_down();
+    co_await pause(rest);
 }
 
 /// Halves the batch; false when it can't become smaller.

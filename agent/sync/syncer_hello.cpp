@@ -23,8 +23,7 @@ asio::awaitable<wire::Hello> Syncer::compose_hello() {
     auto work = [position](journal::Journal& journal) {
         return hello_of(journal, position.seq, position.hash);
     };
-    auto asking = store_.with(work);
-    wire::Hello hello = co_await std::move(asking);
+    wire::Hello hello = co_await store_.with(work);
     hello.agent_version = options_.agent_version;
     hello.controller = options_.controller;
     hello.fingerprint = options_.fingerprint;
@@ -35,8 +34,7 @@ asio::awaitable<wire::Hello> Syncer::compose_hello() {
 
 asio::awaitable<void> Syncer::greet() {
     progress_.step("hello", options_.request_deadline + disk_limit);
-    auto composing = compose_hello();
-    wire::Hello hello = co_await std::move(composing);
+    wire::Hello hello = co_await compose_hello();
     status_.max_seq = hello.max_seq;
     status_.depth = hello.depth;
     status_.free_bytes = hello.free_bytes;
@@ -44,19 +42,16 @@ asio::awaitable<void> Syncer::greet() {
     if (on_change_) {
         on_change_();
     }
-    auto calling = client_.hello(std::move(hello), options_.request_deadline);
-    HelloAnswer answer = co_await std::move(calling);
+    HelloAnswer answer = co_await client_.hello(std::move(hello), options_.request_deadline);
     status_.asked_at.reset();
     if (auto* problem = std::get_if<wire::Problem>(&answer)) {
         if (!problem->central_revision.empty()) {
-            auto heeding = heed(problem->central_revision, problem->journal_minimum);
-            co_await std::move(heeding);
+            co_await heed(problem->central_revision, problem->journal_minimum);
         }
         if (!open_) {
             co_return;  // it was raised: as what it is now it may be served
         }
-        auto obeying = obey(std::move(*problem));
-        co_await std::move(obeying);
+        co_await obey(std::move(*problem));
         co_return;
     }
     if (salvaged_) {
@@ -66,12 +61,10 @@ asio::awaitable<void> Syncer::greet() {
         due.code = "salvaged";
         due.action = "fork";
         due.detail = "this journal was salvaged and goes on in a new epoch";
-        auto obeying = obey(std::move(due));
-        co_await std::move(obeying);
+        co_await obey(std::move(due));
         co_return;
     }
-    auto taking = take_cursor(std::get<wire::HelloReply>(std::move(answer)));
-    co_await std::move(taking);
+    co_await take_cursor(std::get<wire::HelloReply>(std::move(answer)));
 }
 
 asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
@@ -80,8 +73,7 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
     auto work = [cursor](journal::Journal& journal) {
         return cursor == 0 ? std::optional<RowHash>(RowHash{}) : journal.hash_at(cursor);
     };
-    auto looking = store_.with(work);
-    const std::optional<RowHash> ours = co_await std::move(looking);
+    const std::optional<RowHash> ours = co_await store_.with(work);
     if (!ours || *ours != reply.hash_at_cursor) {
         const std::string reason =
             ours ? "the row hashes there differ"
@@ -94,8 +86,7 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
         fork.action = "fork";
         fork.detail =
             fmt::format("central has settled this journal through {}, but {}", cursor, reason);
-        auto obeying = obey(std::move(fork));
-        co_await std::move(obeying);
+        co_await obey(std::move(fork));
         co_return;
     }
     limits_of_central_.rows = std::clamp<std::int64_t>(reply.batch_rows, 1, wire::max_batch_rows);
@@ -121,8 +112,7 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
     if (options_.central_time) {
         options_.central_time(reply.server_utc_ms);
     }
-    auto noting = note_prunable(reply.prunable_through);
-    co_await std::move(noting);
+    co_await note_prunable(reply.prunable_through);
     hello_due_ = false;
     repairs_ = 0;
     status_.last_error.clear();
@@ -132,8 +122,7 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
         backoff_.return_within(std::chrono::seconds(*reply.directives.return_s));
     }
     take_directives(reply.directives);
-    auto heeding = heed(std::move(reply.central_revision), std::move(reply.journal_minimum));
-    co_await std::move(heeding);
+    co_await heed(std::move(reply.central_revision), std::move(reply.journal_minimum));
 }
 
 /// An idle journal hears of a verified backup by hello only.
@@ -144,8 +133,7 @@ asio::awaitable<void> Syncer::note_prunable(Seq through) {
     }
     auto work = [allowed](journal::Journal& journal) { journal.note_prunable(allowed); };
     try {
-        auto noting = store_.with(work);
-        co_await std::move(noting);
+        co_await store_.with(work);
         upkeep_.wrote();
         prunable_through_ = allowed;
     } catch (const Error& failure) {
@@ -161,16 +149,14 @@ asio::awaitable<void> Syncer::move_cursor(Position to) {
     unmoved_ = to;
     position_ = to;
     status_.acked_through = to.seq;
-    auto writing = write_move();
-    co_await std::move(writing);
+    co_await write_move();
 }
 
 asio::awaitable<void> Syncer::write_move() {
     const Position to = *unmoved_;
     auto work = [to](journal::Journal& journal) { journal.move_cursor(to.seq, to.hash); };
     try {
-        auto moving = store_.with(work);
-        co_await std::move(moving);
+        co_await store_.with(work);
         upkeep_.wrote();
     } catch (const Error& failure) {
         if (failure.kind() != ErrorKind::storage_full) {

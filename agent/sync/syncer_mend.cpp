@@ -43,8 +43,7 @@ asio::awaitable<std::string> Syncer::look_for_damage() {
     }
     try {
         auto job = [&mending = options_.mending] { return mending.check(); };
-        auto checking = run_on(options_.mending.thread, job);
-        found = co_await std::move(checking);
+        found = co_await run_on(options_.mending.thread, job);
     } catch (const Error& failure) {
         // The rounds meet the same trouble and report it.
         spdlog::debug("{}: no check: {}", options_.file, printable(failure.what()));
@@ -60,14 +59,12 @@ asio::awaitable<void> Syncer::run_checks() {
             if (now < check_at_) {
                 pause = std::min(pause, check_at_ - now);
             }
-            auto waiting = check_.wait(pause);
-            static_cast<void>(co_await std::move(waiting));
+            static_cast<void>(co_await check_.wait(pause));
             continue;
         }
         check_at_ = now + options_.mending.check_period;
         const auto next = check_at_;
-        auto looking = look_for_damage();
-        const std::string found = co_await std::move(looking);
+        const std::string found = co_await look_for_damage();
         // Another opening asks for a check of its own.
         if (!found.empty() && open_ && check_at_ == next) {
             damage_ = found;
@@ -85,8 +82,7 @@ asio::awaitable<void> Syncer::mend(Error damage) {
     unwritten_.reset();
     damage_.clear();
     upkeep_.closed();
-    auto closing = store_.close();
-    co_await std::move(closing);
+    co_await store_.close();
     const auto now = clock_.now_mono();
     const bool may_try = options_.mending.run && (!mend_not_before_ || now >= *mend_not_before_);
     if (may_try) {
@@ -95,8 +91,7 @@ asio::awaitable<void> Syncer::mend(Error damage) {
         mend_not_before_ = now + options_.mending.again_after;
         try {
             auto job = [&mending = options_.mending] { return mending.run(); };
-            auto running = run_on(options_.mending.thread, job);
-            const std::string done = co_await std::move(running);
+            const std::string done = co_await run_on(options_.mending.thread, job);
             spdlog::warn("{}: {}", options_.file, printable(done));
         } catch (const Error& caught) {
             // Its -wal waits for somebody to put the file back: at once then.
@@ -114,8 +109,7 @@ asio::awaitable<void> Syncer::mend(Error damage) {
             complain(SyncState::damaged, *mend_failure_);
         }
     }
-    auto resting = pause(storage_backoff_.next());
-    co_await std::move(resting);
+    co_await pause(storage_backoff_.next());
 }
 
 }  // namespace tapline::sync

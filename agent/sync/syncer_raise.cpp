@@ -19,35 +19,30 @@ asio::awaitable<void> Syncer::heed(std::string central, std::string minimum) {
     auto work = [&raising, central, minimum](journal::Journal&) {
         raising.remember(central, minimum);
     };
-    auto remembering = store_.with(work);
-    co_await std::move(remembering);
+    co_await store_.with(work);
     const bool may_try = !raise_not_before_ || clock_.now_mono() >= *raise_not_before_;
     std::string target = raising.target(status_.revision, central);
     if (target.empty() || !may_try || stopping_) {
         co_return;
     }
-    auto going_up = raise(std::move(target));
-    co_await std::move(going_up);
+    co_await raise(std::move(target));
 }
 
 /// Whatever comes of it, the journal is opened again and says hello as what it is then.
 asio::awaitable<void> Syncer::raise(std::string target) {
-    auto writing = write_down();
-    co_await std::move(writing);
+    co_await write_down();
     spdlog::info("{}: {} -> {}, central is ready", options_.file, status_.revision, target);
     upkeep_.closed();
     open_ = false;
     hello_due_ = true;
     unwritten_.reset();
-    auto closing = store_.close();
-    co_await std::move(closing);
+    co_await store_.close();
     progress_.step("raise the journal", options_.raising.limit);
     std::optional<Error> failure;
     try {
         const Raising& raising = options_.raising;
         auto job = [&raising, target] { raising.run(target); };
-        auto running = run_on(raising.thread, job);
-        co_await std::move(running);
+        co_await run_on(raising.thread, job);
     } catch (const Error& caught) {
         failure = caught;
     }
@@ -68,8 +63,7 @@ asio::awaitable<void> Syncer::lower(Error newer) {
         lower_failure_.reset();
         try {
             auto job = [&raising = options_.raising] { return raising.lower(); };
-            auto running = run_on(options_.raising.thread, job);
-            const std::string revision = co_await std::move(running);
+            const std::string revision = co_await run_on(options_.raising.thread, job);
             spdlog::warn(
                 "{}: stepped down to {}, the highest of this agent", options_.file, revision
             );
@@ -82,8 +76,7 @@ asio::awaitable<void> Syncer::lower(Error newer) {
         }
     }
     complain(SyncState::refused, lower_failure_.value_or(newer));
-    auto resting = pause(options_.reopen_pause);
-    co_await std::move(resting);
+    co_await pause(options_.reopen_pause);
 }
 
 }  // namespace tapline::sync

@@ -51,14 +51,12 @@ asio::awaitable<void> Upkeep::run() {
                 limit = std::min(forever, due.at - now);
             }
             progress_.step("wait for upkeep", limit);
-            auto waiting = signal_.wait(limit);
-            static_cast<void>(co_await std::move(waiting));
+            static_cast<void>(co_await signal_.wait(limit));
             continue;
         }
         progress_.step("upkeep", disk_limit);
         try {
-            auto performing = perform(due.task);
-            co_await std::move(performing);
+            co_await perform(due.task);
         } catch (const Error& failure) {
             if (failure.code() == "journal_closed") {
                 open_ = false;
@@ -186,38 +184,31 @@ asio::awaitable<void> Upkeep::perform(Task task) {
         case Task::none:
             co_return;
         case Task::clock: {
-            auto noting = note_clock();
-            co_await std::move(noting);
+            co_await note_clock();
             co_return;
         }
         case Task::mark: {
-            auto marking = mark();
-            co_await std::move(marking);
+            co_await mark();
             co_return;
         }
         case Task::checkpoint: {
-            auto checkpointing = checkpoint();
-            co_await std::move(checkpointing);
+            co_await checkpoint();
             co_return;
         }
         case Task::prune: {
-            auto pruning = prune();
-            co_await std::move(pruning);
+            co_await prune();
             co_return;
         }
         case Task::count: {
-            auto counting = count();
-            co_await std::move(counting);
+            co_await count();
             co_return;
         }
         case Task::make_room: {
-            auto making = make_room();
-            co_await std::move(making);
+            co_await make_room();
             co_return;
         }
         case Task::heal: {
-            auto healing = heal();
-            co_await std::move(healing);
+            co_await heal();
             co_return;
         }
     }
@@ -229,8 +220,7 @@ asio::awaitable<void> Upkeep::mark() {
     auto work = [limit](journal::Journal& journal) {
         return journal.mark_held(std::numeric_limits<Seq>::max(), limit);
     };
-    auto marking = store_.with(work);
-    const journal::Marked marked = co_await std::move(marking);
+    const journal::Marked marked = co_await store_.with(work);
     if (marked.rows > 0) {
         wrote();
         // Until central answers, no guest waits for it again.
@@ -246,8 +236,7 @@ asio::awaitable<void> Upkeep::checkpoint() {
     const auto activity = last_activity_;
     const auto before = status_.wal_pages;
     auto work = [](journal::Journal& journal) { return journal.checkpoint(); };
-    auto running = store_.with(work);
-    status_.wal_pages = co_await std::move(running);
+    status_.wal_pages = co_await store_.with(work);
     if (on_counted_) {
         on_counted_();
     }
@@ -274,10 +263,8 @@ void Upkeep::pause_checkpoints(std::chrono::milliseconds least, std::chrono::mil
 /// A WAL that is copied back is written from its beginning again, which takes no room; and what may
 /// be pruned can only be once something can be written.
 asio::awaitable<void> Upkeep::make_room() {
-    auto counting = count();
-    co_await std::move(counting);
-    auto checkpointing = checkpoint();
-    co_await std::move(checkpointing);
+    co_await count();
+    co_await checkpoint();
     disk_full_ = false;
     if (on_room_) {
         on_room_();
@@ -293,8 +280,7 @@ asio::awaitable<void> Upkeep::count() {
     count_at_.reset();
     const bool others_wrote = std::exchange(others_wrote_, false);
     auto work = [](journal::Journal& journal) { return journal.counts(); };
-    auto counting = store_.with(work);
-    const journal::Counts counts = co_await std::move(counting);
+    const journal::Counts counts = co_await store_.with(work);
     // A person who wants old pours sent again sets them to `new`, and the tap refuses guests. A new
     // pour may hide that, so they are looked at a while after one, too. The old sync loop writes
     // marks all the time, so not at once each time.
@@ -334,8 +320,7 @@ asio::awaitable<void> Upkeep::heal() {
         }
         return journal.heal_settled();
     };
-    auto healing = store_.with(work);
-    const journal::Marked healed = co_await std::move(healing);
+    const journal::Marked healed = co_await store_.with(work);
     if (anew) {
         custody_.rows_arrived(clock_.now_mono());
     }
@@ -365,8 +350,7 @@ asio::awaitable<void> Upkeep::prune() {
     // For a job that fails.
     prune_at_ = clock_.now_mono() + rules_.first_prune;
     auto work = [order](journal::Journal& journal) { return journal.prune(order); };
-    auto pruning = store_.with(work);
-    const journal::Pruned pruned = co_await std::move(pruning);
+    const journal::Pruned pruned = co_await store_.with(work);
     status_.pruned_through = pruned.through;
     pours_per_day_ = pruned.pours_per_day;
     prune_begun_ = pruned.more;
@@ -417,8 +401,7 @@ asio::awaitable<void> Upkeep::note_clock() {
         auto work = [now, delta](journal::Journal& journal) {
             return wire::ClockStep{journal.last_before_step(now, delta), delta.count()};
         };
-        auto looking = store_.with(work);
-        const wire::ClockStep step = co_await std::move(looking);
+        const wire::ClockStep step = co_await store_.with(work);
         steps_.push_back(step);
         clock_offset_ = offset;
     }
@@ -432,8 +415,7 @@ asio::awaitable<void> Upkeep::note_clock() {
         noted.first_seq = journal.max_seq() + 1;
         journal.note_clock(noted);
     };
-    auto noting = store_.with(work);
-    co_await std::move(noting);
+    co_await store_.with(work);
     steps_.clear();
     synchronized_ = boot.synchronized;
     clock_due_ = false;

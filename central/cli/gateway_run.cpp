@@ -23,8 +23,7 @@ asio::awaitable<http::Response> measured(
 ) {
     const auto route = gateway::route_of(request.target);
     const auto began = std::chrono::steady_clock::now();
-    auto handling = routes.handle(std::move(request));
-    http::Response response = co_await std::move(handling);
+    http::Response response = co_await routes.handle(std::move(request));
     metrics.request(route, response.status, std::chrono::steady_clock::now() - began);
     co_return response;
 }

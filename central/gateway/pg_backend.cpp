@@ -74,8 +74,7 @@ asio::awaitable<Outcome> PgBackend::ask(std::string what, Work work) {
     auto job = [this, what = std::move(what), work = std::move(work)]() mutable {
         return with_session<Outcome>(what, work);
     };
-    auto running = run_on(threads_.get_executor(), std::move(job));
-    co_return co_await std::move(running);
+    co_return co_await run_on(threads_.get_executor(), std::move(job));
 }
 
 template <typename Outcome, typename Work>
@@ -106,8 +105,7 @@ asio::awaitable<HelloOutcome> PgBackend::hello(
                  journals_per_s](pg::Session& session) -> HelloOutcome {
         return fleet::hello(session, controller, hello, journals_per_s);
     };
-    auto asking = ask<HelloOutcome>(what, std::move(work));
-    co_return co_await std::move(asking);
+    co_return co_await ask<HelloOutcome>(what, std::move(work));
 }
 
 asio::awaitable<EpochOutcome> PgBackend::epoch(
@@ -119,8 +117,7 @@ asio::awaitable<EpochOutcome> PgBackend::epoch(
                  request = std::move(request)](pg::Session& session) -> EpochOutcome {
         return fleet::ask_epoch(session, controller, journal_id, request);
     };
-    auto asking = ask<EpochOutcome>(what, std::move(work));
-    co_return co_await std::move(asking);
+    co_return co_await ask<EpochOutcome>(what, std::move(work));
 }
 
 asio::awaitable<AdmitOutcome> PgBackend::admit(fleet::Caller caller, bool fresh) {
@@ -133,8 +130,7 @@ asio::awaitable<AdmitOutcome> PgBackend::admit(fleet::Caller caller, bool fresh)
         remember(caller, standing);
         return standing;
     };
-    auto asking = ask<AdmitOutcome>("standing of " + caller.name, std::move(work));
-    co_return co_await std::move(asking);
+    co_return co_await ask<AdmitOutcome>("standing of " + caller.name, std::move(work));
 }
 
 asio::awaitable<EnrollOutcome> PgBackend::enroll(wire::EnrollRequest request, std::string address) {
@@ -146,8 +142,7 @@ asio::awaitable<EnrollOutcome> PgBackend::enroll(wire::EnrollRequest request, st
     auto work = [by, request = std::move(request), address = std::move(address)](
                     pg::Session& session
                 ) -> EnrollOutcome { return fleet::enroll(session, *by, request, address); };
-    auto asking = ask<EnrollOutcome>(what, std::move(work));
-    co_return co_await std::move(asking);
+    co_return co_await ask<EnrollOutcome>(what, std::move(work));
 }
 
 asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::RenewRequest request) {
@@ -158,8 +153,7 @@ asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::Rene
     const std::string what = "renewal of " + caller.name;
     auto work = [by, caller = std::move(caller), request = std::move(request)](pg::Session& session
                 ) -> EnrollOutcome { return fleet::renew(session, *by, caller, request); };
-    auto asking = ask<EnrollOutcome>(what, std::move(work));
-    co_return co_await std::move(asking);
+    co_return co_await ask<EnrollOutcome>(what, std::move(work));
 }
 
 void PgBackend::use(std::shared_ptr<const fleet::Issuer> issuer) {
@@ -192,8 +186,7 @@ asio::awaitable<StatusOutcome> PgBackend::status() {
     auto work = [](pg::Session& session) -> StatusOutcome {
         return std::string(session.exec(find_status)[0].text(0));
     };
-    auto asking = ask<StatusOutcome>("status", std::move(work));
-    co_return co_await std::move(asking);
+    co_return co_await ask<StatusOutcome>("status", std::move(work));
 }
 
 asio::awaitable<std::optional<wire::Problem>> PgBackend::obstacle() {
@@ -202,8 +195,7 @@ asio::awaitable<std::optional<wire::Problem>> PgBackend::obstacle() {
     }
     const Waiting waiting(waiting_);
     auto job = [this] { return look_at_schema(); };
-    auto running = run_on(threads_.get_executor(), std::move(job));
-    co_return co_await std::move(running);
+    co_return co_await run_on(threads_.get_executor(), std::move(job));
 }
 
 std::optional<wire::Problem> PgBackend::look_at_schema() {

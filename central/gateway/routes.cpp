@@ -176,8 +176,7 @@ asio::awaitable<Decoded<Message>> decode_on(
         co_return decode(body, decoder);
     }
     auto job = [body = std::move(body), decoder] { return decode(body, decoder); };
-    auto running = run_on(parsers, std::move(job));
-    co_return co_await std::move(running);
+    co_return co_await run_on(parsers, std::move(job));
 }
 
 }  // namespace
@@ -192,16 +191,14 @@ asio::awaitable<http::Response> Routes::handle(http::Request request) {
         if (!get) {
             co_return refuse_method("GET");
         }
-        auto looking = backend_.obstacle();
-        const auto obstacle = co_await std::move(looking);
+        const auto obstacle = co_await backend_.obstacle();
         co_return obstacle ? to_response(*obstacle) : plain(200, "ready\n");
     }
     if (parts.size() == 2 && parts[0] == "v1" && parts[1] == "status") {
         if (!get) {
             co_return refuse_method("GET");
         }
-        auto asking = backend_.status();
-        auto outcome = co_await std::move(asking);
+        auto outcome = co_await backend_.status();
         co_return status_response(std::move(outcome));
     }
     const bool v1 = parts.size() >= 2 && parts[0] == "v1";
@@ -216,8 +213,7 @@ asio::awaitable<http::Response> Routes::handle(http::Request request) {
     if (request.method != "POST") {
         co_return refuse_method("POST");
     }
-    auto posting = post(std::move(request), parts);
-    co_return co_await std::move(posting);
+    co_return co_await post(std::move(request), parts);
 }
 
 asio::awaitable<http::Response> Routes::post(
@@ -227,16 +223,13 @@ asio::awaitable<http::Response> Routes::post(
         co_return to_response(*problem);
     }
     if (parts[1] == "hello") {
-        auto answering = hello(std::move(request));
-        co_return co_await std::move(answering);
+        co_return co_await hello(std::move(request));
     }
     if (parts[1] == "enroll") {
-        auto answering = enroll(std::move(request));
-        co_return co_await std::move(answering);
+        co_return co_await enroll(std::move(request));
     }
     if (parts[1] == "renew") {
-        auto answering = renew(std::move(request));
-        co_return co_await std::move(answering);
+        co_return co_await renew(std::move(request));
     }
     if (parts.size() == 4) {
         auto answering = epoch(std::move(request), parts[2]);
@@ -266,8 +259,7 @@ asio::awaitable<Routes::Admission> Routes::admit(http::Request request, bool fre
         co_return std::move(*problem);
     }
     admitted.controller = request.peer.name;
-    auto asking = backend_.admit(caller_of(request.peer), fresh);
-    const AdmitOutcome outcome = co_await std::move(asking);
+    const AdmitOutcome outcome = co_await backend_.admit(caller_of(request.peer), fresh);
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         co_return *problem;
     }
@@ -287,16 +279,14 @@ asio::awaitable<http::Response> Routes::enroll(http::Request request) {
     if (!attempts_.may_try(address, clock_.now_mono())) {
         co_return to_response(too_many_attempts());
     }
-    auto decoding = decode_on<wire::EnrollRequest>(
+    auto decoded = co_await decode_on<wire::EnrollRequest>(
         parsers_, std::move(request.body), &wire::decode_enroll_request
     );
-    auto decoded = co_await std::move(decoding);
     if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
         co_return to_response(*problem);
     }
     auto message = std::get<wire::EnrollRequest>(std::move(decoded));
-    auto asking = backend_.enroll(std::move(message), address);
-    const EnrollOutcome outcome = co_await std::move(asking);
+    const EnrollOutcome outcome = co_await backend_.enroll(std::move(message), address);
     const auto* problem = std::get_if<wire::Problem>(&outcome);
     if (problem != nullptr && problem->status < 500) {
         attempts_.failed(address, clock_.now_mono());
@@ -311,16 +301,15 @@ asio::awaitable<http::Response> Routes::renew(http::Request request) {
     if (const auto problem = check_certificate(request.peer, clock_.now_utc(), true)) {
         co_return to_response(*problem);
     }
-    auto decoding = decode_on<wire::RenewRequest>(
+    auto decoded = co_await decode_on<wire::RenewRequest>(
         parsers_, std::move(request.body), &wire::decode_renew_request
     );
-    auto decoded = co_await std::move(decoding);
     if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
         co_return to_response(*problem);
     }
     auto message = std::get<wire::RenewRequest>(std::move(decoded));
-    auto asking = backend_.renew(caller_of(request.peer), std::move(message));
-    const EnrollOutcome outcome = co_await std::move(asking);
+    const EnrollOutcome outcome =
+        co_await backend_.renew(caller_of(request.peer), std::move(message));
     co_return answer_of(outcome);
 }
 
@@ -330,15 +319,14 @@ std::int64_t Routes::hold_pause_s() const noexcept {
 }
 
 asio::awaitable<http::Response> Routes::hello(http::Request request) {
-    auto admitting = admit(head_of(request), true);
-    const Admission admission = co_await std::move(admitting);
+    const Admission admission = co_await admit(head_of(request), true);
     if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
         co_return to_response(*problem);
     }
     const auto& admitted = std::get<Admitted>(admission);
     std::string controller = admitted.controller;
-    auto decoding = decode_on<wire::Hello>(parsers_, std::move(request.body), &wire::decode_hello);
-    auto decoded = co_await std::move(decoding);
+    auto decoded =
+        co_await decode_on<wire::Hello>(parsers_, std::move(request.body), &wire::decode_hello);
     if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
         co_return to_response(*problem);
     }
@@ -349,8 +337,8 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
             co_return to_response(not_your_turn(*wait));
         }
     }
-    auto asking = backend_.hello(std::move(controller), std::move(message), rules_.pace.per_second);
-    HelloOutcome outcome = co_await std::move(asking);
+    HelloOutcome outcome =
+        co_await backend_.hello(std::move(controller), std::move(message), rules_.pace.per_second);
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         co_return to_response(*problem);
     }
@@ -371,8 +359,7 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
 asio::awaitable<http::Response> Routes::pours(
     http::Request request, std::string journal_id, std::int64_t epoch
 ) {
-    auto admitting = admit(head_of(request), false);
-    const Admission admission = co_await std::move(admitting);
+    const Admission admission = co_await admit(head_of(request), false);
     if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
         co_return to_response(*problem);
     }
@@ -385,8 +372,8 @@ asio::awaitable<http::Response> Routes::pours(
         co_return to_response(journal_busy());
     }
     std::string controller = admitted.controller;
-    auto decoding = decode_on<wire::Batch>(parsers_, std::move(request.body), &wire::decode_batch);
-    auto decoded = co_await std::move(decoding);
+    auto decoded =
+        co_await decode_on<wire::Batch>(parsers_, std::move(request.body), &wire::decode_batch);
     if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
         co_return to_response(*problem);
     }
@@ -395,8 +382,8 @@ asio::awaitable<http::Response> Routes::pours(
     batch.epoch = epoch;
     const std::size_t rows = batch.rows.size();
     const auto began = std::chrono::steady_clock::now();
-    auto settling = backend_.pours(std::move(controller), std::move(batch));
-    const settle::Outcome outcome = co_await std::move(settling);
+    const settle::Outcome outcome =
+        co_await backend_.pours(std::move(controller), std::move(batch));
     if (observer_) {
         observer_(rows, outcome, std::chrono::steady_clock::now() - began);
     }
@@ -411,8 +398,7 @@ asio::awaitable<http::Response> Routes::pours(
 }
 
 asio::awaitable<http::Response> Routes::epoch(http::Request request, std::string journal_id) {
-    auto admitting = admit(head_of(request), true);
-    const Admission admission = co_await std::move(admitting);
+    const Admission admission = co_await admit(head_of(request), true);
     if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
         co_return to_response(*problem);
     }
@@ -424,16 +410,15 @@ asio::awaitable<http::Response> Routes::epoch(http::Request request, std::string
         co_return to_response(malformed("the path must hold the journal's UUID in lower case"));
     }
     std::string controller = admitted.controller;
-    auto decoding = decode_on<wire::EpochRequest>(
+    auto decoded = co_await decode_on<wire::EpochRequest>(
         parsers_, std::move(request.body), &wire::decode_epoch_request
     );
-    auto decoded = co_await std::move(decoding);
     if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
         co_return to_response(*problem);
     }
     auto message = std::get<wire::EpochRequest>(std::move(decoded));
-    auto asking = backend_.epoch(std::move(controller), std::move(journal_id), std::move(message));
-    const EpochOutcome outcome = co_await std::move(asking);
+    const EpochOutcome outcome =
+        co_await backend_.epoch(std::move(controller), std::move(journal_id), std::move(message));
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         co_return to_response(*problem);
     }

@@ -27,13 +27,11 @@ asio::awaitable<bool> Server::Impl::answer(Place session, Request message) {
     }
     request.body = std::move(message.body());
     request.peer = session->peer;
-    auto handling = handle(std::move(request));
-    http::Response response = co_await std::move(handling);
+    http::Response response = co_await handle(std::move(request));
     if (head) {
         response.body.clear();
     }
-    auto writing = write(session, std::move(response), version, keep);
-    co_return co_await std::move(writing);
+    co_return co_await write(session, std::move(response), version, keep);
 }
 
 /// One request: the only line that it logs, and the only place that its failure can reach.
@@ -43,8 +41,7 @@ asio::awaitable<http::Response> Server::Impl::handle(http::Request request) {
     http::Response response;
     std::string why;
     try {
-        auto handling = handler_(std::move(request));
-        response = co_await std::move(handling);
+        response = co_await handler_(std::move(request));
     } catch (const std::exception& failure) {
         why = failure.what();
         response = to_response(internal());

@@ -56,23 +56,19 @@ Server::Impl::Session::Session(asio::ip::tcp::socket socket, TlsContext tls)
     : stream(std::move(socket), std::move(tls)), buffer(max_buffer_bytes) {}
 
 asio::awaitable<void> Server::Impl::serve(Place session) {
-    auto shaking = shake_hands(session);
-    const bool agreed = co_await std::move(shaking);
+    const bool agreed = co_await shake_hands(session);
     if (agreed && !admit_device(session)) {
-        auto saying = say(session, too_many_connections());
-        co_await std::move(saying);
+        co_await say(session, too_many_connections());
         co_return;
     }
     while (agreed && !stopping_) {
         session->idle = true;
-        auto waiting = wait_for_bytes(session);
-        const bool arrived = co_await std::move(waiting);
+        const bool arrived = co_await wait_for_bytes(session);
         if (!arrived) {
             co_return;
         }
         session->idle = false;
-        auto serving = serve_one(session);
-        const bool keep = co_await std::move(serving);
+        const bool keep = co_await serve_one(session);
         if (!keep) {
             break;
         }
@@ -107,13 +103,11 @@ asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
     }
     const auto until = std::chrono::steady_clock::now() + options_.handshake_deadline;
     session->stream.tcp().expires_at(until);
-    auto hearing = hear_hello(session);
-    const bool heard = co_await std::move(hearing);
+    const bool heard = co_await hear_hello(session);
     if (!heard) {
         co_return false;
     }
-    auto entering = handshakes_.enter(until);
-    const bool entered = co_await std::move(entering);
+    const bool entered = co_await handshakes_.enter(until);
     if (!entered) {
         tally_.count(Refusal::handshakes);
         co_return false;
@@ -127,8 +121,7 @@ asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
     auto token = asio::redirect_error(asio::use_awaitable, failure);
     const auto said = session->buffer.cdata();
     session->stream.tcp().expires_at(until);
-    auto welcoming = session->stream.async_welcome(said, std::move(judge), token);
-    const std::size_t taken = co_await std::move(welcoming);
+    const std::size_t taken = co_await session->stream.async_welcome(said, std::move(judge), token);
     session->buffer.consume(taken);
     if (failure || session->buffer.size() > 0) {
         const bool late = failure == beast::error::timeout;
@@ -194,47 +187,38 @@ asio::awaitable<bool> Server::Impl::serve_one(Place session) {
     parser->header_limit(static_cast<std::uint32_t>(options_.max_header_bytes));
     parser->body_limit(stranger ? options_.max_stranger_body_bytes : options_.max_body_bytes);
     session->stream.tcp().expires_after(options_.read_deadline);
-    auto reading = session->stream.read_header(session->buffer, *parser);
-    const error_code failure = co_await std::move(reading);
+    const error_code failure = co_await session->stream.read_header(session->buffer, *parser);
     if (failure) {
-        auto giving_up = give_up(session, failure);
-        co_return co_await std::move(giving_up);
+        co_return co_await give_up(session, failure);
     }
     if (parser->is_done()) {
-        auto answering = answer(session, parser->release());
-        co_return co_await std::move(answering);
+        co_return co_await answer(session, parser->release());
     }
     const std::size_t places = stranger ? options_.max_stranger_requests : options_.max_requests;
     std::size_t& taken = stranger ? stranger_requests_ : requests_;
     if (taken >= places) {
-        auto refusing = refuse_body(session, std::move(parser));
-        co_return co_await std::move(refusing);
+        co_return co_await refuse_body(session, std::move(parser));
     }
     const Counted counted(taken);
-    auto serving = serve_body(session, std::move(parser));
-    co_return co_await std::move(serving);
+    co_return co_await serve_body(session, std::move(parser));
 }
 
 asio::awaitable<bool> Server::Impl::serve_body(Place session, std::shared_ptr<Parser> parser) {
     error_code failure;
     if (beast::iequals(parser->get()[beast::http::field::expect], "100-continue")) {
         const HttpStream::Response go_on(beast::http::status::continue_, 11);
-        auto writing = session->stream.write(go_on);
-        failure = co_await std::move(writing);
+        failure = co_await session->stream.write(go_on);
     }
     if (!failure) {
         // Beast asks the socket for no more than the buffer has room for, and an idle one is small.
         const auto rest = parser->content_length_remaining().value_or(max_buffer_bytes);
         session->buffer.reserve(std::min<std::size_t>(rest, max_buffer_bytes));
-        auto reading = session->stream.read(session->buffer, *parser);
-        failure = co_await std::move(reading);
+        failure = co_await session->stream.read(session->buffer, *parser);
     }
     if (failure) {
-        auto giving_up = give_up(session, failure);
-        co_return co_await std::move(giving_up);
+        co_return co_await give_up(session, failure);
     }
-    auto answering = answer(session, parser->release());
-    co_return co_await std::move(answering);
+    co_return co_await answer(session, parser->release());
 }
 
 /// Reads the body into nowhere and keeps the connection: another one would cost a handshake, and
@@ -246,8 +230,7 @@ asio::awaitable<bool> Server::Impl::refuse_body(Place session, std::shared_ptr<P
     ++tally_.requests_refused[problem.code];
     if (parser->get().find(beast::http::field::expect) != parser->get().end()) {
         // It waits for a word before it sends the body, and this is the word.
-        auto saying = say(session, problem);
-        co_await std::move(saying);
+        co_await say(session, problem);
         co_return false;
     }
     beast::http::request_parser<beast::http::buffer_body> rest(std::move(*parser));
@@ -256,18 +239,15 @@ asio::awaitable<bool> Server::Impl::refuse_body(Place session, std::shared_ptr<P
     while (!failure && !rest.is_done()) {
         rest.get().body().data = scratch.data();
         rest.get().body().size = scratch.size();
-        auto reading = session->stream.read(session->buffer, rest);
-        failure = co_await std::move(reading);
+        failure = co_await session->stream.read(session->buffer, rest);
         if (failure == beast::http::error::need_buffer) {
             failure = {};
         }
     }
     if (failure) {
-        auto giving_up = give_up(session, failure);
-        co_return co_await std::move(giving_up);
+        co_return co_await give_up(session, failure);
     }
-    auto writing = write(session, to_response(problem), 11, rest.get().keep_alive());
-    co_return co_await std::move(writing);
+    co_return co_await write(session, to_response(problem), 11, rest.get().keep_alive());
 }
 
 /// What can't be read any further; always false.
@@ -284,17 +264,14 @@ asio::awaitable<bool> Server::Impl::give_up(Place session, error_code failure) {
     if (problem) {
         ++tally_.requests_refused[problem->code];
         spdlog::info("refused a request: {} {}", problem->status, problem->code);
-        auto saying = say(session, *problem);
-        co_await std::move(saying);
+        co_await say(session, *problem);
     }
     co_return false;
 }
 
 asio::awaitable<void> Server::Impl::say(Place session, wire::Problem problem) {
-    auto writing = write(session, to_response(problem), 11, false);
-    static_cast<void>(co_await std::move(writing));
-    auto lingering = linger(session);
-    co_await std::move(lingering);
+    static_cast<void>(co_await write(session, to_response(problem), 11, false));
+    co_await linger(session);
 }
 
 /// True when the connection may serve another request.
@@ -312,8 +289,7 @@ asio::awaitable<bool> Server::Impl::write(
     message.body() = std::move(response.body);
     message.prepare_payload();
     session->stream.tcp().expires_after(options_.write_deadline);
-    auto writing = session->stream.write(message);
-    const error_code failure = co_await std::move(writing);
+    const error_code failure = co_await session->stream.write(message);
     if (failure == beast::error::timeout) {
         tally_.count(Deadline::answer);
     }

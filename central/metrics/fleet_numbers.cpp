@@ -68,8 +68,7 @@ asio::awaitable<FleetView> FleetNumbers::get() {
     }
     asking_ = true;
     auto job = [this] { return ask(); };
-    auto running = run_on(thread_.get_executor(), std::move(job));
-    last_ = co_await std::move(running);
+    last_ = co_await run_on(thread_.get_executor(), std::move(job));
     asking_ = false;
     co_return *last_;
 }

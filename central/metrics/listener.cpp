@@ -45,8 +45,7 @@ asio::awaitable<http::Response> Listener::handle(http::Request request) {
         refused.headers.push_back(http::Header{"Allow", "GET"});
         co_return refused;
     }
-    auto asking = fleet_.get();
-    FleetView fleet = co_await std::move(asking);
+    FleetView fleet = co_await fleet_.get();
     Moment moment = look_ ? look_() : Moment{};
     moment.fleet = std::move(fleet);
     http::Response response(200);
