@@ -12,7 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/identity/identity.hpp"
-#include "agent/service/child.hpp"
+#include "common/child.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -136,15 +136,15 @@ Part PartMaker::child(
         part.note = "not made: the time was over";
         return finished(std::move(part));
     }
-    auto ran = service::run_child(argv, std::min(limit, left), max_part_bytes);
+    auto ran = run_tool(argv, std::min(limit, left), max_part_bytes);
     part.took = since(begin);
-    part.text = std::move(ran.output);
+    part.text = std::move(ran.out);
     if (ran.late) {
         part.note = fmt::format("it was ended after {} s", std::min(limit, left).count() / 1000);
     } else if (ran.cut) {
         part.note = "it was cut";
     } else if (part.text.empty() && ran.exit_code != 0) {
-        part.note = fmt::format("exit {}: {}", ran.exit_code, printable(ran.errors));
+        part.note = fmt::format("exit {}: {}", ran.exit_code, printable(ran.err));
     }
     return finished(std::move(part));
 }

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "agent/service/child.hpp"
+#include "common/child.hpp"
 
 namespace tapline::doctor {
 
@@ -72,11 +72,10 @@ std::optional<std::uint64_t> ask_firmware(const Look& look) {
     if (!look.exists(tool)) {
         return std::nullopt;
     }
-    const auto ran =
-        service::run_child({look.at(tool).string(), "get_throttled"}, limit, max_bytes);
-    const auto equals = ran.output.find('=');
+    const auto ran = run_tool({look.at(tool).string(), "get_throttled"}, limit, max_bytes);
+    const auto equals = ran.out.find('=');
     return ran.exit_code == 0 && equals != std::string::npos
-               ? hex_number(ran.output.substr(equals + 1))
+               ? hex_number(ran.out.substr(equals + 1))
                : std::nullopt;
 }
 

@@ -4,8 +4,8 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "agent/service/child.hpp"
 #include "agent/service/systemd_unit.hpp"
+#include "common/child.hpp"
 #include "common/log.hpp"
 
 namespace tapline::doctor {
@@ -67,7 +67,7 @@ void look_at_service(const Look& look, const Tell& tell) {
         tell({"service_state", Verdict::skip, "no systemd runs here", "", ""});
         return;
     }
-    const auto ran = service::run_child(
+    const auto ran = run_tool(
         {look.at(systemctl).string(),
          "show",
          "--property=LoadState,ActiveState,SubState,UnitFileState,Result,ExecMainStatus,NRestarts",
@@ -76,11 +76,11 @@ void look_at_service(const Look& look, const Tell& tell) {
         max_answer_bytes
     );
     if (ran.late || ran.exit_code != 0) {
-        const auto why = ran.late ? "doesn't answer" : printable(ran.errors, 200);
+        const auto why = ran.late ? "doesn't answer" : printable(ran.err, 200);
         tell({"service_state", Verdict::unknown, fmt::format("systemctl: {}", why), "", ""});
         return;
     }
-    auto properties = properties_of(ran.output);
+    auto properties = properties_of(ran.out);
     const auto state = state_of(properties, look.exists(service::drop_in_file));
     tell(state);
     if (state.verdict == Verdict::skip) {

@@ -9,9 +9,9 @@
 #include "agent/doctor/group.hpp"
 #include "agent/handover/texts.hpp"
 #include "agent/journal/file/owner.hpp"
-#include "agent/service/child.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
+#include "common/child.hpp"
 #include "common/log.hpp"
 #include "common/secret_file.hpp"
 
@@ -102,7 +102,7 @@ std::optional<std::string> ask_systemd(
 ) {
     std::vector<std::string> command{order.look.at(systemctl).string()};
     command.insert(command.end(), words.begin(), words.end());
-    const auto ran = service::run_child(command, systemctl_limit, max_answer_bytes);
+    const auto ran = run_tool(command, systemctl_limit, max_answer_bytes);
     if (ran.exit_code == 0) {
         return std::nullopt;
     }
@@ -111,7 +111,7 @@ std::optional<std::string> ask_systemd(
         asked += " " + word;
     }
     return fmt::format(
-        "systemctl{}: {}", asked, ran.late ? "doesn't answer" : printable(ran.errors, 300)
+        "systemctl{}: {}", asked, ran.late ? "doesn't answer" : printable(ran.err, 300)
     );
 }
 

@@ -111,7 +111,7 @@ std::chrono::milliseconds restore_into(
         server_major = session.server_version() / 10'000;
     }
     const auto programs = pg::client_programs(server_major, true);
-    pg::Child child = pg::client_child(programs / "pg_restore", work.connect);
+    Child child = pg::client_child(programs / "pg_restore", work.connect);
     // A copy that a power cut takes is made anew.
     child.environment.emplace("PGOPTIONS", "-c synchronous_commit=off");
     child.arguments.insert(

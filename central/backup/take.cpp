@@ -216,7 +216,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     // The name that pg_dump has everywhere: a change doesn't begin beside one.
     pg::ConnectOptions dumper = work.connect;
     dumper.application_name = "pg_dump";
-    pg::Child child = pg::client_child(programs / "pg_dump", dumper);
+    Child child = pg::client_child(programs / "pg_dump", dumper);
     child.arguments.insert(
         child.arguments.end(),
         {"--format=custom",

@@ -109,7 +109,7 @@ std::string_view advice_for(const std::string& line) {
     return "the message above is the program's own; put its cause right, then take another one";
 }
 
-void check_end(const pg::ChildEnd& end, const std::string& program) {
+void check_end(const ChildEnd& end, const std::string& program) {
     if (end.exit_code == 0) {
         return;
     }
@@ -134,13 +134,13 @@ void check_end(const pg::ChildEnd& end, const std::string& program) {
 }  // namespace
 
 void run_watched(
-    const Work& work, const pg::Child& child, std::int64_t total, const std::string& doing
+    const Work& work, const Child& child, std::int64_t total, const std::string& doing
 ) {
-    pg::ChildLimits limits{longest};
+    ChildLimits limits{longest};
     limits.stop = work.stop;
     const std::string application = work.connect.application_name;
     auto running =
-        std::async(std::launch::async, [&child, &limits] { return pg::run_child(child, limits); });
+        std::async(std::launch::async, [&child, &limits] { return run_child(child, limits); });
     const auto begun = steady_clock::now();
     auto told = begun;
     std::optional<Copied> copied;

@@ -6,8 +6,8 @@
 #include <future>
 #include <string>
 
-#include "central/pg/child.hpp"
 #include "central/pg/session.hpp"
+#include "common/child.hpp"
 
 namespace tapline::backup {
 
@@ -22,7 +22,7 @@ struct Work {
 /// Throws Error{refused, "stopped"}; Error{storage_full, "disk_full"}; Error{pg, "program_failed"}
 /// with the program's last words.
 void run_watched(
-    const Work& work, const pg::Child& child, std::int64_t total, const std::string& doing
+    const Work& work, const Child& child, std::int64_t total, const std::string& doing
 );
 
 }  // namespace tapline::backup

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "central/pg/child.hpp"
+#include "common/child.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -58,10 +58,10 @@ std::string quoted(const std::string& text) {
     return out + "\"";
 }
 
-pg::ChildEnd curl(const std::string& config) {
+ChildEnd curl(const std::string& config) {
     const Desk desk;
     const auto environment = process_environment();
-    pg::Child child{
+    Child child{
         {"/usr/bin/curl", "--disable", "--config", desk.put("config", config)},
         {{"PATH", "/usr/bin:/bin"}},
         "/"};
@@ -70,7 +70,7 @@ pg::ChildEnd curl(const std::string& config) {
             child.environment[name] = *value;
         }
     }
-    return pg::run_child(child, {longest, most_bytes});
+    return run_child(child, {longest, most_bytes});
 }
 
 constexpr std::string_view common_options =
@@ -80,8 +80,7 @@ constexpr std::string_view common_options =
 
 std::optional<std::string> fetch(const std::string& url) {
     try {
-        pg::ChildEnd end =
-            curl(fmt::format("{}max-time = 5\nurl = {}\n", common_options, quoted(url)));
+        ChildEnd end = curl(fmt::format("{}max-time = 5\nurl = {}\n", common_options, quoted(url)));
         return end.exit_code == 0 ? std::optional(std::move(end.out)) : std::nullopt;
     } catch (const Error&) {
         return std::nullopt;
@@ -91,7 +90,7 @@ std::optional<std::string> fetch(const std::string& url) {
 std::string post_json(const std::string& url, const std::string& body) {
     try {
         const Desk desk;
-        const pg::ChildEnd end = curl(fmt::format(
+        const ChildEnd end = curl(fmt::format(
             "{}max-time = 10\nheader = \"Content-Type: application/json\"\ndata-binary = "
             "{}\noutput = \"/dev/null\"\nwrite-out = \"%{{http_code}}\"\nurl = {}\n",
             common_options,

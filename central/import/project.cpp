@@ -191,12 +191,11 @@ void Project::use(const Target& target) {
     out << ini_for(ini_, fs::path(options_.config).parent_path(), url);
 }
 
-pg::ChildEnd Project::run(std::vector<std::string> arguments) const {
-    pg::Child child{
-        {program_.string(), "-c", (scratch_ / "alembic.ini").string()}, environment_, {}};
+ChildEnd Project::run(std::vector<std::string> arguments) const {
+    Child child{{program_.string(), "-c", (scratch_ / "alembic.ini").string()}, environment_, {}};
     child.directory = options_.directory;
     child.arguments.insert(child.arguments.end(), arguments.begin(), arguments.end());
-    pg::ChildEnd end = pg::run_child(child, options_.limits);
+    ChildEnd end = run_child(child, options_.limits);
     // Ctrl-C reaches the child as well; what it says then is no finding.
     if (options_.stop != nullptr && *options_.stop) {
         throw Error(ErrorKind::refused, "stopped", "stopped", "nothing was written");
@@ -206,7 +205,7 @@ pg::ChildEnd Project::run(std::vector<std::string> arguments) const {
 
 std::vector<AlembicRevision> Project::revisions() const {
     const auto listed = [&](std::vector<std::string> arguments) {
-        const pg::ChildEnd end = run(arguments);
+        const ChildEnd end = run(arguments);
         if (end.exit_code != 0) {
             throw Error(
                 ErrorKind::usage,
@@ -245,7 +244,7 @@ std::vector<AlembicRevision> Project::revisions() const {
 /// What a run in one go tells; steps that it can't tell are left out.
 void Project::render_range(const std::string& verb, const std::string& range, Rendered& known)
     const {
-    const pg::ChildEnd end = run({verb, range, "--sql"});
+    const ChildEnd end = run({verb, range, "--sql"});
     Rendered found = read_rendered(end.out, ids_);
     if (end.exit_code != 0 && !found.order.empty()) {
         found.steps.erase(found.order.back());
@@ -272,7 +271,7 @@ Half Project::render_one(const AlembicRevision& revision, Direction direction, R
     Half half;
     for (const std::string& other : others) {
         const std::string range = up ? other + ":" + revision.id : revision.id + ":" + other;
-        const pg::ChildEnd end = run({up ? "upgrade" : "downgrade", range, "--sql"});
+        const ChildEnd end = run({up ? "upgrade" : "downgrade", range, "--sql"});
         Rendered found = read_rendered(end.out, ids_);
         known.versioned = known.versioned || found.versioned;
         const auto step = found.steps.find(name);
@@ -338,18 +337,18 @@ std::vector<Imported> Project::render(const std::vector<AlembicRevision>& revisi
 }
 
 bool Project::finds(const std::string& word) const {
-    const pg::ChildEnd end = run({"current"});
+    const ChildEnd end = run({"current"});
     return (end.out + end.err).find(word) != std::string::npos;
 }
 
 std::string Project::upgrade(const AlembicRevision& revision) const {
-    const pg::ChildEnd end = run({"upgrade", revision.id});
+    const ChildEnd end = run({"upgrade", revision.id});
     return end.exit_code == 0 ? std::string() : reason_of(end, revision.path);
 }
 
 std::string Project::downgrade(const AlembicRevision& revision) const {
     const bool merge = revision.revises.size() > 1;
-    const pg::ChildEnd end = run({"downgrade", merge ? revision.revises.front() : "-1"});
+    const ChildEnd end = run({"downgrade", merge ? revision.revises.front() : "-1"});
     return end.exit_code == 0 ? std::string() : reason_of(end, revision.path);
 }
 

@@ -14,7 +14,7 @@
 
 #include "central/import/convert.hpp"
 #include "central/import/history.hpp"
-#include "central/pg/child.hpp"
+#include "common/child.hpp"
 
 namespace tapline::alembic {
 
@@ -23,7 +23,7 @@ struct ProjectOptions {
     std::string config;               ///< the ini file; empty: alembic.ini there
     std::string program = "alembic";
     std::string url_variable = "DATABASE_URL";
-    pg::ChildLimits limits;
+    ChildLimits limits;
     const std::atomic<bool>* stop = nullptr;  ///< set: throw Error{refused, "stopped"} soon
 };
 
@@ -65,7 +65,7 @@ class Project {
     [[nodiscard]] std::string downgrade(const AlembicRevision& revision) const;
 
   private:
-    [[nodiscard]] pg::ChildEnd run(std::vector<std::string> arguments) const;
+    [[nodiscard]] ChildEnd run(std::vector<std::string> arguments) const;
     void render_range(const std::string& verb, const std::string& range, Rendered& known) const;
     [[nodiscard]] Half render_one(
         const AlembicRevision& revision, revision::Direction direction, Rendered& known

@@ -37,7 +37,7 @@ std::vector<std::string> lines_of(const std::string& text) {
     return lines;
 }
 
-std::string exception_line(const pg::ChildEnd& end) {
+std::string exception_line(const ChildEnd& end) {
     const std::vector<std::string> lines = lines_of(end.err);
     for (std::size_t i = last_frame(lines, ""); i < lines.size(); ++i) {
         if (!lines[i].empty() && lines[i].front() != ' ') {
@@ -56,7 +56,7 @@ std::string exception_line(const pg::ChildEnd& end) {
     return last.empty() ? fmt::format("exit code {}", end.exit_code) : last;
 }
 
-std::string reason_of(const pg::ChildEnd& end, const std::string& path) {
+std::string reason_of(const ChildEnd& end, const std::string& path) {
     const std::vector<std::string> lines = lines_of(end.err);
     const std::size_t frame = last_frame(lines, path + "\"");
     std::string place;
@@ -75,7 +75,7 @@ std::string reason_of(const pg::ChildEnd& end, const std::string& path) {
     return printable(exception_line(end), shown_reason_bytes) + place;
 }
 
-bool raised_by_author(const pg::ChildEnd& end, const std::string& path) {
+bool raised_by_author(const ChildEnd& end, const std::string& path) {
     const std::vector<std::string> lines = lines_of(end.err);
     const std::size_t frame = last_frame(lines, "");
     if (frame + 1 >= lines.size() || frame != last_frame(lines, path + "\"")) {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "central/pg/child.hpp"
+#include "common/child.hpp"
 
 namespace tapline::alembic {
 
@@ -12,12 +12,12 @@ namespace tapline::alembic {
 
 /// The exception's own line after the last frame; else what stands behind Alembic's `FAILED:`, else
 /// the last words.
-[[nodiscard]] std::string exception_line(const pg::ChildEnd& end);
+[[nodiscard]] std::string exception_line(const ChildEnd& end);
 
 /// The same, with the line of the revision's file (path) where it came from; one printable line.
-[[nodiscard]] std::string reason_of(const pg::ChildEnd& end, const std::string& path);
+[[nodiscard]] std::string reason_of(const ChildEnd& end, const std::string& path);
 
 /// Whether the revision's own `raise` ended it: the author says that there is no way.
-[[nodiscard]] bool raised_by_author(const pg::ChildEnd& end, const std::string& path);
+[[nodiscard]] bool raised_by_author(const ChildEnd& end, const std::string& path);
 
 }  // namespace tapline::alembic

@@ -11,12 +11,11 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <pwd.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
 
+#include "common/child.hpp"
 #include "common/error.hpp"
 
 namespace tapline::pg {
@@ -27,7 +26,6 @@ namespace fs = std::filesystem;
 
 constexpr const char* account_name = "postgres";
 constexpr const char* debian_server_root = "/usr/lib/postgresql";
-constexpr int exec_failed_code = 127;
 
 /// Only calls that are safe between fork and exec in a program with threads.
 bool become(const Account& account) noexcept {
@@ -50,16 +48,6 @@ pid_t fork_or_throw() {
         );
     }
     return child;
-}
-
-int wait_for(pid_t child) {
-    int status = 0;
-    while (waitpid(child, &status, 0) < 0) {
-        if (errno != EINTR) {
-            return exec_failed_code;
-        }
-    }
-    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
 int major_of(const fs::path& directory) noexcept {
@@ -157,49 +145,30 @@ fs::path postgres_programs(const std::string& major) {
 }
 
 pid_t spawn(const Spawn& what, const Account& account) {
-    std::vector<char*> arguments;
-    for (const std::string& argument : what.arguments) {
-        arguments.push_back(const_cast<char*>(argument.c_str()));
-    }
-    arguments.push_back(nullptr);
     const char* log = what.log.empty() ? "/dev/null" : what.log.c_str();
-    const int log_fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    const pid_t parent = getpid();
-    const pid_t child = fork_or_throw();
-    if (child != 0) {
-        if (log_fd >= 0) {
-            close(log_fd);
+    ChildSetup setup;
+    setup.out = setup.err = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    setup.death_signal = what.death_signal;
+    setup.prepare = [&account] {
+        setsid();
+        // Sockets and lock files of ours must not live on in a server that outlives us.
+        for (int fd = STDERR_FILENO + 1; fd < 1024; ++fd) {
+            close(fd);
         }
-        return child;
+        sigset_t none;
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, nullptr);
+        return become(account) && chdir("/") == 0;
+    };
+    const pid_t child = start_child(what.arguments, setup);
+    if (setup.out >= 0) {
+        close(setup.out);
     }
-    setsid();
-    const int null_fd = open("/dev/null", O_RDONLY);
-    dup2(null_fd, STDIN_FILENO);
-    dup2(log_fd, STDOUT_FILENO);
-    dup2(log_fd, STDERR_FILENO);
-    // Sockets and lock files of ours must not live on in a server that outlives us.
-    for (int fd = STDERR_FILENO + 1; fd < 1024; ++fd) {
-        close(fd);
-    }
-    sigset_t none;
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, nullptr);
-    if (!become(account) || chdir("/") != 0) {
-        _exit(exec_failed_code);
-    }
-    // After the change of user: the kernel forgets the death signal there.
-    if (what.death_signal != 0) {
-        prctl(PR_SET_PDEATHSIG, what.death_signal);
-        if (getppid() != parent) {
-            _exit(exec_failed_code);
-        }
-    }
-    execv(arguments[0], arguments.data());
-    _exit(exec_failed_code);
+    return child;
 }
 
 int run(const Spawn& what, const Account& account) {
-    return wait_for(spawn(what, account));
+    return wait_for_child(spawn(what, account));
 }
 
 bool can_enter(const fs::path& directory, const Account& account) {
@@ -208,7 +177,7 @@ bool can_enter(const fs::path& directory, const Account& account) {
     if (child == 0) {
         _exit(become(account) && access(path.c_str(), X_OK) == 0 ? 0 : 1);
     }
-    return wait_for(child) == 0;
+    return wait_for_child(child) == 0;
 }
 
 std::vector<pid_t> processes_in(const fs::path& directory) {

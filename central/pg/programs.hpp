@@ -3,8 +3,8 @@
 
 #include <filesystem>
 
-#include "central/pg/child.hpp"
 #include "central/pg/session.hpp"
+#include "common/child.hpp"
 
 namespace tapline::pg {
 

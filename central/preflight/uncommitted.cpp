@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "central/pg/child.hpp"
+#include "common/child.hpp"
 #include "common/config.hpp"
 #include "common/log.hpp"
 
@@ -16,9 +16,8 @@ namespace tapline::preflight {
 namespace {
 
 /// As the directory's owner: a repository's own settings can name programs, which root mustn't run.
-pg::ChildEnd git_status(const std::string& directory) {
-    pg::Child git{
-        {}, {{"PATH", "/usr/bin:/bin"}, {"GIT_OPTIONAL_LOCKS", "0"}, {"LC_ALL", "C"}}, "/"};
+ChildEnd git_status(const std::string& directory) {
+    Child git{{}, {{"PATH", "/usr/bin:/bin"}, {"GIT_OPTIONAL_LOCKS", "0"}, {"LC_ALL", "C"}}, "/"};
 
     struct stat owner {};
 
@@ -43,13 +42,13 @@ pg::ChildEnd git_status(const std::string& directory) {
           "."}) {
         git.arguments.emplace_back(word);
     }
-    return pg::run_child(git, {std::chrono::seconds(60)});
+    return run_child(git, {std::chrono::seconds(60)});
 }
 
 }  // namespace
 
 Uncommitted uncommitted_files(const std::string& directory) {
-    const pg::ChildEnd end = git_status(directory);
+    const ChildEnd end = git_status(directory);
     if (end.exit_code != 0) {
         return {
             {},

@@ -1,5 +1,5 @@
 // Another program, with limits.
-#include "central/pg/child.hpp"
+#include "common/child.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -10,13 +10,13 @@ namespace {
 
 using namespace tapline;
 
-pg::Child shell(const std::string& script) {
+Child shell(const std::string& script) {
     return {{"/bin/sh", "-c", script}, {{"PATH", "/usr/bin:/bin"}, {"WORD", "a b"}}, "/tmp"};
 }
 
-std::string child_code_of(const pg::Child& child, const pg::ChildLimits& limits) {
+std::string child_code_of(const Child& child, const ChildLimits& limits) {
     try {
-        (void)pg::run_child(child, limits);
+        (void)run_child(child, limits);
     } catch (const Error& error) {
         return error.code();
     }
@@ -26,17 +26,21 @@ std::string child_code_of(const pg::Child& child, const pg::ChildLimits& limits)
 }  // namespace
 
 TEST_CASE("A child has its environment, its directory, and both outputs apart", "[import]") {
-    const pg::ChildEnd end = pg::run_child(
+    const ChildEnd end = run_child(
         shell("echo \"$WORD in $PWD, ${HOME-no home}\"; echo wrong >&2; cat; exit 7"), {}
     );
     CHECK(end.exit_code == 7);
     CHECK(end.out == "a b in /tmp, no home\n");
     CHECK(end.err == "wrong\n");
-    CHECK(pg::run_child(shell("kill -TERM $$"), {}).exit_code == 128 + 15);
+    CHECK(run_child(shell("kill -TERM $$"), {}).exit_code == 128 + 15);
 }
 
 TEST_CASE("A child beyond a limit is ended and said so", "[import]") {
     CHECK(child_code_of(shell("exec sleep 100"), {std::chrono::seconds(1), 1000}) == "child_limit");
+    CHECK(
+        child_code_of(shell("exec sleep 100 >&- 2>&-"), {std::chrono::seconds(1), 1000}) ==
+        "child_limit"
+    );
     CHECK(child_code_of(shell("exec yes"), {std::chrono::seconds(60), 1000}) == "child_limit");
 }
 

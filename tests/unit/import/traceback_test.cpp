@@ -7,7 +7,7 @@ namespace {
 
 using namespace tapline;
 
-pg::ChildEnd failed(const std::string& err) {
+ChildEnd failed(const std::string& err) {
     return {1, "BEGIN;\n", err};
 }
 

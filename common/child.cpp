@@ -1,0 +1,268 @@
+#include "common/child.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+#include <thread>
+#include <utility>
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "common/error.hpp"
+
+namespace tapline {
+
+namespace {
+
+using std::chrono::steady_clock;
+
+constexpr int exec_failed = 127;
+constexpr std::chrono::milliseconds look_for_stop{200};
+/// A killed process that waits for a dead disk never ends; it is left behind after this long.
+constexpr std::chrono::milliseconds wait_after_kill{1'000};
+
+[[noreturn]] void fail_spawn(const std::string& program) {
+    throw Error(
+        ErrorKind::storage,
+        "spawn",
+        fmt::format("{} can't be started: {}", program, std::strerror(errno)),
+        "free memory, or raise the limits of processes and open files"
+    );
+}
+
+/// Both ends closed at the end.
+class Pipe {
+  public:
+    explicit Pipe(const std::string& program) {
+        if (pipe2(ends_.data(), O_CLOEXEC) != 0) {
+            fail_spawn(program);
+        }
+    }
+
+    ~Pipe() {
+        close_end(0);
+        close_end(1);
+    }
+
+    Pipe(const Pipe&) = delete;
+    Pipe& operator=(const Pipe&) = delete;
+
+    [[nodiscard]] int reader() const noexcept { return ends_[0]; }
+
+    [[nodiscard]] int writer() const noexcept { return ends_[1]; }
+
+    void close_end(std::size_t which) noexcept {
+        if (ends_.at(which) >= 0) {
+            close(std::exchange(ends_.at(which), -1));
+        }
+    }
+
+  private:
+    std::array<int, 2> ends_{-1, -1};
+};
+
+std::vector<char*> pointers(std::vector<std::string>& texts) {
+    std::vector<char*> result;
+    for (std::string& text : texts) {
+        result.push_back(text.data());
+    }
+    result.push_back(nullptr);
+    return result;
+}
+
+int code_of_status(int status) noexcept {
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+/// A child and its output so far. One that hasn't ended is killed with this object.
+class Running {
+  public:
+    Running(const std::vector<std::string>& arguments, ChildSetup setup, const ChildLimits& limits)
+        : out_(arguments.front()),
+          err_(arguments.front()),
+          deadline_(steady_clock::now() + limits.time),
+          max_bytes_(limits.bytes) {
+        setup.out = out_.writer();
+        setup.err = err_.writer();
+        setup.death_signal = SIGKILL;
+        pid_ = start_child(arguments, setup);
+        out_.close_end(1);
+        err_.close_end(1);
+    }
+
+    ~Running() {
+        if (pid_ <= 0) {
+            return;
+        }
+        kill(-pid_, SIGKILL);  // fails unless it leads a process group
+        kill(pid_, SIGKILL);
+        const auto until = steady_clock::now() + wait_after_kill;
+        while (pid_ > 0 && steady_clock::now() < until) {
+            reap();
+        }
+    }
+
+    Running(const Running&) = delete;
+    Running& operator=(const Running&) = delete;
+
+    /// Waits look_for_stop at most. Returns false once the child has ended or is late.
+    bool follow() {
+        const auto left =
+            std::chrono::ceil<std::chrono::milliseconds>(deadline_ - steady_clock::now());
+        end_.late = left.count() <= 0;
+        if (end_.late) {
+            return false;
+        }
+        if (out_.reader() < 0 && err_.reader() < 0) {
+            reap();
+            return pid_ > 0;
+        }
+        std::array<pollfd, 2> ready{
+            pollfd{out_.reader(), POLLIN, 0}, pollfd{err_.reader(), POLLIN, 0}};
+        poll(ready.data(), ready.size(), static_cast<int>(std::min(left, look_for_stop).count()));
+        if (ready[0].revents != 0) {
+            take(out_, end_.out);
+        }
+        if (ready[1].revents != 0) {
+            take(err_, end_.err);
+        }
+        return true;
+    }
+
+    [[nodiscard]] ChildEnd& end() noexcept { return end_; }
+
+  private:
+    void take(Pipe& from, std::string& into) {
+        std::array<char, 16'384> piece{};
+        const ssize_t count = ::read(from.reader(), piece.data(), piece.size());
+        if (count > 0) {
+            const auto kept = std::min(max_bytes_ - into.size(), static_cast<std::size_t>(count));
+            into.append(piece.data(), kept);
+            end_.cut = end_.cut || kept < static_cast<std::size_t>(count);
+        } else if (count == 0 || errno != EINTR) {
+            from.close_end(0);
+        }
+    }
+
+    void reap() noexcept {
+        int status = 0;
+        if (waitpid(pid_, &status, WNOHANG) == 0) {
+            std::this_thread::sleep_for(std::chrono::milliseconds(1));
+            return;
+        }
+        end_.exit_code = code_of_status(status);
+        pid_ = 0;
+    }
+
+    Pipe out_;
+    Pipe err_;
+    steady_clock::time_point deadline_;
+    std::size_t max_bytes_;
+    pid_t pid_ = 0;
+    ChildEnd end_;
+};
+
+[[noreturn]] void fail_limit(const Child& child, const std::string& what) {
+    std::string command;
+    for (const std::string& each : child.arguments) {
+        command += (command.empty() ? "" : " ") + each;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "child_limit",
+        fmt::format("{} {}; it was ended", command, what),
+        "run that command by hand and see what it waits for"
+    );
+}
+
+}  // namespace
+
+pid_t start_child(std::vector<std::string> arguments, const ChildSetup& setup) {
+    const std::vector<char*> argv = pointers(arguments);
+    const pid_t parent = getpid();
+    const pid_t pid = fork();
+    if (pid < 0) {
+        fail_spawn(arguments.front());
+    }
+    if (pid > 0) {
+        return pid;
+    }
+    // From here on only calls that are safe between fork and exec in a program with threads.
+    dup2(open("/dev/null", O_RDONLY), STDIN_FILENO);
+    dup2(setup.out, STDOUT_FILENO);
+    dup2(setup.err, STDERR_FILENO);
+    if (!setup.prepare()) {
+        _exit(exec_failed);
+    }
+    // After prepare: the kernel forgets the death signal when the user changes.
+    prctl(PR_SET_PDEATHSIG, setup.death_signal);
+    if (setup.death_signal == 0 || getppid() == parent) {
+        execve(argv[0], argv.data(), setup.environment == nullptr ? environ : setup.environment);
+    }
+    _exit(exec_failed);
+}
+
+int wait_for_child(pid_t child) noexcept {
+    int status = 0;
+    while (waitpid(child, &status, 0) < 0) {
+        if (errno != EINTR) {
+            return exec_failed;
+        }
+    }
+    return code_of_status(status);
+}
+
+ChildEnd run_child(const Child& child, const ChildLimits& limits) {
+    std::vector<std::string> variables;
+    for (const auto& [name, value] : child.environment) {
+        variables.push_back(fmt::format("{}={}", name, value));
+    }
+    const std::vector<char*> envp = pointers(variables);
+    ChildSetup setup;
+    setup.environment = envp.data();
+    setup.prepare = [&child] {
+        umask(S_IRWXG | S_IRWXO);
+        return chdir(child.directory.c_str()) == 0;
+    };
+    Running running(child.arguments, setup, limits);
+    do {
+        if (limits.stop != nullptr && *limits.stop) {
+            throw Error(ErrorKind::refused, "stopped", "stopped", "run it again when it suits");
+        }
+        if (running.end().cut) {
+            fail_limit(child, fmt::format("printed more than {} bytes", limits.bytes));
+        }
+    } while (running.follow());
+    if (running.end().late) {
+        fail_limit(child, fmt::format("ran longer than {} s", limits.time.count() / 1'000));
+    }
+    return std::move(running.end());
+}
+
+ChildEnd run_tool(
+    const std::vector<std::string>& arguments,
+    std::chrono::milliseconds limit,
+    std::size_t max_bytes
+) {
+    ChildSetup setup;
+    setup.prepare = [] { return setpgid(0, 0) == 0; };
+    try {
+        Running running(arguments, setup, {limit, max_bytes});
+        while (running.follow()) {
+        }
+        return std::move(running.end());
+    } catch (const Error& not_started) {
+        return {-1, {}, not_started.what()};
+    }
+}
+
+}  // namespace tapline
