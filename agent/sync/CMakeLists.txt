@@ -1,5 +1,5 @@
 tapline_library(tapline_sync
     SOURCES
         client.cpp credentials.cpp custody.cpp hello_of.cpp https_transport.cpp room.cpp signal.cpp store.cpp sync_status.cpp
-        syncer.cpp syncer_epoch.cpp syncer_exchange.cpp syncer_hello.cpp syncer_mend.cpp syncer_raise.cpp upkeep.cpp watch.cpp
+        syncer.cpp syncer_exchange.cpp syncer_hello.cpp syncer_mend.cpp upkeep.cpp watch.cpp
     LINK tapline_common tapline_journal OpenSSL::SSL)

@@ -110,7 +110,7 @@ const char* Syncer::stuck_at() const {
 }
 
 void Syncer::stop() {
-    stopping_ = true;
+    states_.on(SyncEvent::stop_asked);
     rows_.notify();
     stop_.notify();
     check_.notify();
@@ -125,7 +125,7 @@ void Syncer::wake() {
 }
 
 void Syncer::swapped() {
-    reopen_ = true;
+    states_.on(SyncEvent::swapped);
     rows_.notify();
     stop_.notify();  // pours may be in the old file only: no pause is worth them
 }
@@ -148,7 +148,7 @@ void Syncer::locked(const std::string& who) {
 }
 
 asio::awaitable<void> Syncer::run_rounds() {
-    while (!stopping_) {
+    while (states_.running()) {
         std::optional<Error> failure;
         progress_.step("turn", 0ms);
         if (test_hangs_at("turn")) {
@@ -161,7 +161,7 @@ asio::awaitable<void> Syncer::run_rounds() {
         }
         // The way out of one failure may meet another: the ack that is written down before a pause
         // finds a card that fails, too.
-        while (failure && !stopping_) {
+        while (failure && states_.running()) {
             Error met = *std::exchange(failure, std::nullopt);
             try {
                 co_await recover(std::move(met));
@@ -171,25 +171,22 @@ asio::awaitable<void> Syncer::run_rounds() {
         }
     }
     upkeep_.stop();
-    if (open_) {
+    if (states_.has_file()) {
         co_await close();
     }
 }
 
 asio::awaitable<void> Syncer::round() {
-    if (reopen_ && open_) {
+    if (states_.is(FileState::replaced)) {
         const bool kept = co_await keep_unsent();
         if (!kept) {
             co_return;
         }
         spdlog::warn("{}: it is another file now, or was written over; opening it", options_.file);
-        open_ = false;
-        was_swapped_ = true;
-        unwritten_.reset();
-        upkeep_.closed();
+        forget_file();
         co_await pause(swap_pause);
     }
-    if (!open_) {
+    if (!states_.has_file()) {
         progress_.step("open", disk_limit);
         co_await open();
     }
@@ -202,14 +199,14 @@ asio::awaitable<void> Syncer::round() {
     if (!damage_.empty()) {
         throw Error(ErrorKind::storage_corrupt, "damaged", options_.file + ": " + damage_, "");
     }
-    if (hello_due_) {
+    if (states_.needs_hello()) {
         co_await greet();
     }
-    if (hello_due_) {
+    if (states_.needs_hello()) {
         co_return;
     }
     co_await drain();
-    if (!hello_due_ && damage_.empty()) {
+    if (!states_.needs_hello() && damage_.empty()) {
         co_await wait_for_rows();
     }
 }
@@ -253,7 +250,7 @@ asio::awaitable<bool> Syncer::keep_unsent() {
 }
 
 asio::awaitable<void> Syncer::recover(Error failure) {
-    if (stopping_) {
+    if (!states_.running()) {
         co_return;
     }
     if (is_damage(failure)) {
@@ -268,62 +265,62 @@ asio::awaitable<void> Syncer::recover(Error failure) {
             co_return;
         }
     }
-    if (!open_ && failure.code() == "newer_revision") {
+    const ErrorKind kind = failure.kind();
+    if (!states_.has_file() && failure.code() == "newer_revision") {
         co_await lower(std::move(failure));
-        co_return;
-    }
-    if (!open_) {
-        if (failure.kind() == ErrorKind::storage_full) {
-            status_.room = Room::alarm;
-        }
-        complain(state_without_journal(failure), failure);
-        const bool shut_out = failure.code() == "shut_out";
-        // Whoever mounted it read-only when the service started may have taken that back: this
-        // process doesn't see it, the next one does.
-        const auto now = clock_.now_mono();
-        shut_out_since_ = shut_out ? shut_out_since_.value_or(now) : now;
-        const bool worth_a_start = let_in_ || now - *shut_out_since_ >= shut_out_patience;
-        if (shut_out && worth_a_start && options_.fresh_start_wanted) {
-            options_.fresh_start_wanted();
-        }
-        let_in_ = let_in_ || !shut_out;
-        co_await pause(options_.reopen_pause);
-        co_return;
-    }
-    if (failure.code() == "journal_closed") {
-        open_ = false;
-        co_return;
-    }
-    if (failure.code() == "replaced") {
-        reopen_ = true;
-        co_return;
-    }
-    if (failure.kind() == ErrorKind::storage_busy) {
+    } else if (!states_.has_file()) {
+        co_await wait_for_file(std::move(failure));
+    } else if (failure.code() == "journal_closed") {
+        states_.on(SyncEvent::closed);
+    } else if (failure.code() == "replaced") {
+        states_.on(SyncEvent::swapped);
+    } else if (kind == ErrorKind::storage_busy) {
         co_await pause(busy_pause);
-        co_return;
+    } else if (kind == ErrorKind::unreachable || kind == ErrorKind::protocol) {
+        co_await wait_for_central(std::move(failure));
+    } else {
+        complain(SyncState::storage_error, failure);
+        forget_file();
+        co_await store_.close();
+        co_await pause(storage_backoff_.next());
     }
-    const bool wire =
-        failure.kind() == ErrorKind::unreachable || failure.kind() == ErrorKind::protocol;
-    if (wire) {
-        hello_due_ = true;
-        if (clock_.now_mono() >= look_at_card_at_) {
-            co_await look_at_card();
-        }
-        // A card that takes no pours is the worse of the two.
-        if (!read_only_) {
-            complain(SyncState::away, failure);
-        }
-        upkeep_.expect_ack(false);
-        co_await write_down();
-        co_await pause(backoff_.next());
-        co_return;
+}
+
+asio::awaitable<void> Syncer::wait_for_file(Error failure) {
+    if (failure.kind() == ErrorKind::storage_full) {
+        status_.room = Room::alarm;
     }
-    complain(SyncState::storage_error, failure);
-    open_ = false;
+    complain(state_without_journal(failure), failure);
+    // A directory that was read-only when the service started may be writable again. Only a new
+    // process sees that, but one that was shut out from its start must not restart in a loop.
+    const bool shut_out = failure.code() == "shut_out";
+    const auto now = clock_.now_mono();
+    fresh_start_at_ = std::min(fresh_start_at_, shut_out ? now + shut_out_patience : now);
+    if (shut_out && now >= fresh_start_at_ && options_.fresh_start_wanted) {
+        options_.fresh_start_wanted();
+    }
+    co_await pause(options_.reopen_pause);
+}
+
+asio::awaitable<void> Syncer::wait_for_central(Error failure) {
+    states_.on(SyncEvent::hello_needed);
+    if (clock_.now_mono() >= look_at_card_at_) {
+        co_await look_at_card();
+    }
+    // A card that takes no pours is the worse of the two.
+    if (!read_only_) {
+        complain(SyncState::away, failure);
+    }
+    upkeep_.expect_ack(false);
+    co_await write_down();
+    co_await pause(backoff_.next());
+}
+
+/// An ack that wasn't stored is dropped: the next hello brings the cursor back.
+void Syncer::forget_file() {
+    states_.on(SyncEvent::closed);
     unwritten_.reset();
     upkeep_.closed();
-    co_await store_.close();
-    co_await pause(storage_backoff_.next());
 }
 
 asio::awaitable<void> Syncer::open() {
@@ -333,12 +330,12 @@ asio::awaitable<void> Syncer::open() {
     };
     const Opened opened = co_await store_.with(work);
     const journal::Identity& identity = opened.identity;
-    open_ = true;
-    let_in_ = true;
+    fresh_start_at_ = MonoTime::min();
     damage_.clear();
     check_at_ = clock_.now_mono();
     // What somebody put there may be two files in one: a -wal of another copy beside it.
-    const bool put_there = std::exchange(was_swapped_, false);
+    const bool put_there = states_.is(FileState::suspect);
+    states_.on(identity.salvaged ? SyncEvent::opened_salvaged : SyncEvent::opened);
     if (!opened.needs_check && !put_there) {
         check_at_ += options_.mending.first_check;
     }
@@ -348,13 +345,10 @@ asio::awaitable<void> Syncer::open() {
         spdlog::error("{}: {} ({})", options_.file, left_wal_text, left_wal_advice);
     }
     check_.notify();
-    reopen_ = false;
-    hello_due_ = true;
     position_ = Position{identity.acked_through, identity.acked_hash};
     ready_.reset();
     unmoved_.reset();
     unwritten_.reset();
-    salvaged_ = identity.salvaged;
     prunable_through_ = identity.prunable_through;
     target_ = pours_target(identity.journal_id, identity.epoch);
     status_.journal_id = identity.journal_id;
@@ -376,7 +370,8 @@ asio::awaitable<void> Syncer::open() {
 
 asio::awaitable<void> Syncer::leave() {
     // The file may have been removed a moment ago.
-    if (open_ && !std::exchange(left_, true)) {
+    if (states_.has_file() && !states_.is(RunState::left)) {
+        states_.on(SyncEvent::leaving);
         static_cast<void>(co_await keep_unsent());
     }
 }
@@ -425,14 +420,14 @@ asio::awaitable<void> Syncer::wait_for_rows() {
     }
     const auto now = clock_.now_mono();
     if (now >= heartbeat_at_) {
-        hello_due_ = true;
+        states_.on(SyncEvent::hello_needed);
         co_return;
     }
-    if (!stopping_ && !reopen_) {
+    if (states_.running() && states_.is(FileState::open)) {
         // Acks that don't fit on the disk are a matter for the technician, though all is sent.
         const bool trouble = unmoved_ || unwritten_ || read_only_;
         const SyncState rest = trouble ? SyncState::storage_error : SyncState::idle;
-        enter(hold_ ? SyncState::held : rest);
+        enter(states_.is(LinkState::held) ? SyncState::held : rest);
     }
     auto limit = std::chrono::milliseconds(std::min(heartbeat_at_, look_at_card_at_) - now);
     if (unmoved_ || unwritten_) {
@@ -445,12 +440,12 @@ asio::awaitable<void> Syncer::wait_for_rows() {
 asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
     progress_.step("pause", duration);
     const auto until = clock_.now_mono() + duration;
-    const bool known_swap = reopen_;
+    const FileState before = states_.file();
     status_.next_try = clock_.now_utc() + duration;
     if (on_change_) {
         on_change_();
     }
-    while (!stopping_ && reopen_ == known_swap && clock_.now_mono() < until) {
+    while (states_.running() && states_.is(before) && clock_.now_mono() < until) {
         static_cast<void>(co_await stop_.wait(until - clock_.now_mono()));
     }
     status_.next_try.reset();

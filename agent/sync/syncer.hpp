@@ -4,7 +4,8 @@
 //
 // While a batch is on the wire the marks of the one before are written and the next one is read and
 // encoded; one request per journal is in flight at a time. Every failure ends the round; what to do
-// then is decided in one place (recover, or the answer's advice).
+// then is decided in one place (recover, or the answer's advice). states.hpp has the states
+// and their transitions.
 #pragma once
 
 #include <functional>
@@ -17,6 +18,7 @@
 #include "agent/sync/client.hpp"
 #include "agent/sync/progress.hpp"
 #include "agent/sync/signal.hpp"
+#include "agent/sync/states.hpp"
 #include "agent/sync/store.hpp"
 #include "agent/sync/sync_status.hpp"
 #include "agent/sync/upkeep.hpp"
@@ -150,6 +152,12 @@ class Syncer {
         RowHash hash{};
     };
 
+    /// Expensive work on the file that isn't repeated at once after it failed.
+    struct Attempt {
+        MonoTime not_before = MonoTime::min();
+        std::optional<Error> failure;  ///< of the last try; reported until the next one
+    };
+
     boost::asio::awaitable<void> run_rounds();
     boost::asio::awaitable<void> round();
     boost::asio::awaitable<bool> keep_unsent();
@@ -158,7 +166,10 @@ class Syncer {
     [[nodiscard]] bool looks_odd(const Error& failure);
     boost::asio::awaitable<std::string> look_for_damage();
     boost::asio::awaitable<void> recover(Error failure);
+    boost::asio::awaitable<void> wait_for_file(Error failure);
+    boost::asio::awaitable<void> wait_for_central(Error failure);
     boost::asio::awaitable<void> open();
+    void forget_file();
     boost::asio::awaitable<void> close();
 
     boost::asio::awaitable<void> greet();
@@ -191,6 +202,13 @@ class Syncer {
     /// Central repeats a release until it hears that it was written down.
     void add_released(journal::AckRecord& record, const std::vector<wire::Released>& released);
     boost::asio::awaitable<void> obey(wire::Problem problem);
+    /// The journal and central have different histories; `finding` says how.
+    boost::asio::awaitable<void> resolve_fork(std::string reason, Error finding);
+    /// `waiting` is the state that people see while an operator has to act.
+    boost::asio::awaitable<void> follow_advice(wire::Problem problem, SyncState waiting);
+    boost::asio::awaitable<void> back_off(
+        SyncState state, Error why, std::chrono::milliseconds rest
+    );
     [[nodiscard]] bool split();
 
     boost::asio::awaitable<void> wait_for_rows();
@@ -214,39 +232,34 @@ class Syncer {
     Backoff storage_backoff_;
     std::function<void()> on_change_;
 
-    bool stopping_ = false;
-    bool open_ = false;
-    bool was_swapped_ = false;  ///< until what stands there now has been opened
-    int keep_tries_ = 0;
-    bool left_ = false;  ///< leave() has been here
-    bool let_in_ =
-        false;  ///< it was open once, or something else than our sandbox kept it from that
-    std::optional<MonoTime> shut_out_since_;
-    bool reopen_ = false;
-    bool hello_due_ = true;
-    bool salvaged_ = false;  ///< since the epoch began: the next hello is followed by a new one
-    bool hold_ = false;
-    int resyncs_ = 0;           ///< in a row, without an ack between them
-    int repairs_ = 0;           ///< in a row, without an agreement on the cursor between them
-    Seq prunable_through_ = 0;  ///< as the file has it
+    SyncStates states_;
+
+    // The exchange with central.
     std::string target_;
-    journal::BatchLimits limits_;
-    journal::BatchLimits limits_of_central_;
     Position position_;
     std::optional<Parcel> ready_;
-    std::optional<Position> unmoved_;  ///< where central says that the cursor is; before unwritten_
+    journal::BatchLimits limits_;
+    journal::BatchLimits limits_of_central_;
+    MonoTime heartbeat_at_;
+    int resyncs_ = 0;  ///< in a row, without an ack between them
+    int repairs_ = 0;  ///< in a row, without an agreement on the cursor between them
+
+    // What central said and the file doesn't have yet; write_down() stores it in this order.
+    std::optional<Position> unmoved_;
     std::optional<journal::AckRecord> unwritten_;
+    Seq prunable_through_ = 0;  ///< as the file has it
+
+    // The health of the file and its card.
     MonoTime look_at_card_at_;
     bool read_only_ = false;
-    MonoTime heartbeat_at_;
-    std::optional<MonoTime> raise_not_before_;
-    std::optional<Error>
-        lower_failure_;  ///< why the journal of a newer agent couldn't be stepped down
-    std::optional<MonoTime> mend_not_before_;
-    std::optional<MonoTime> look_not_before_;  ///< for damage behind another failure
-    std::optional<Error> mend_failure_;  ///< why it couldn't be mended; said until the next try
     MonoTime check_at_;
-    std::string damage_;  ///< what the check found in the file that is open
+    MonoTime odd_check_at_ = MonoTime::min();  ///< the earliest check for a failure that looks odd
+    std::string damage_;                       ///< what the check found in the file that is open
+    Attempt salvage_;
+    Attempt migration_;
+    int keep_tries_ = 0;
+    /// From when on a new process may get into a directory that our sandbox keeps us out of.
+    MonoTime fresh_start_at_ = MonoTime::max();
 };
 
 }  // namespace tapline::sync

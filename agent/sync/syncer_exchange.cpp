@@ -25,11 +25,6 @@ constexpr std::chrono::milliseconds shortest_wait = 1s;
 constexpr std::size_t max_quarantined_marks = 5'000;
 
 Error error_of(const wire::Problem& problem) {
-    if (problem.status == own_finding) {
-        return Error(
-            ErrorKind::data, problem.code, problem.detail, "keep the journal and call the operator"
-        );
-    }
     if (advise(problem) == Step::upgrade && !problem.title.empty() && !problem.detail.empty()) {
         // What to install is central's to say; it is what the technician reads.
         return Error(
@@ -52,17 +47,17 @@ Error error_of(const wire::Problem& problem) {
 }  // namespace
 
 void Syncer::take_directives(const wire::Directives& directives) {
-    hold_ = directives.hold;
+    states_.on(directives.hold ? SyncEvent::told_to_hold : SyncEvent::told_to_send);
     status_.hold_reason = printable(directives.hold_reason);
-    upkeep_.expect_ack(!hold_);
-    if (hold_) {
+    upkeep_.expect_ack(!directives.hold);
+    if (directives.hold) {
         enter(SyncState::held);
     }
 }
 
 asio::awaitable<void> Syncer::drain() {
     using asio::experimental::awaitable_operators::operator&&;
-    while (!stopping_ && !reopen_ && !hello_due_ && !hold_ && damage_.empty()) {
+    while (states_.may_send() && damage_.empty()) {
         // Central corrects the times of a clock that nobody sets by the sample in the batch. One
         // from before an outage would move its pours by the outage's length.
         if (ready_ && clock_.now_mono() - ready_->read_at > longest_sample_age) {
@@ -94,7 +89,9 @@ asio::awaitable<void> Syncer::drain() {
             accept(*ready_, std::get<wire::Ack>(*answered.answer));
             ready_ = std::move(prepared.ahead);
             // A long backlog is no silence: central tells two live copies by who says hello.
-            hello_due_ = hello_due_ || clock_.now_mono() >= heartbeat_at_;
+            if (clock_.now_mono() >= heartbeat_at_) {
+                states_.on(SyncEvent::hello_needed);
+            }
         } else if (answered.answer) {
             co_await obey(std::get<wire::Problem>(std::move(*answered.answer)));
         }
@@ -251,32 +248,50 @@ void Syncer::add_released(journal::AckRecord& record, const std::vector<wire::Re
 }
 
 asio::awaitable<void> Syncer::obey(wire::Problem problem) {
-    const bool forked = advise(problem) == Step::fork;
-    if (forked && ++repairs_ <= patient_repairs) {
-        // An epoch that central doesn't know was granted after its backup.
-        const std::string_view known = problem.code == "unknown_epoch" ? "restored" : "fork";
-        std::string reason(salvaged_ ? "salvage" : known);
+    if (advise(problem) != Step::fork) {
+        co_await follow_advice(std::move(problem), SyncState::waiting);
+        co_return;
+    }
+    // An epoch that central doesn't know was granted after its backup.
+    const std::string_view known = problem.code == "unknown_epoch" ? "restored" : "fork";
+    std::string reason(states_.is(LinkState::epoch_due) ? "salvage" : known);
+    co_await resolve_fork(std::move(reason), error_of(problem));
+}
+
+asio::awaitable<void> Syncer::resolve_fork(std::string reason, Error finding) {
+    if (++repairs_ > patient_repairs) {
+        repairs_ = 0;
+    } else {
         std::optional<wire::Problem> refused = co_await repair(std::move(reason));
         if (!refused) {
             co_return;
         }
         // An older central doesn't know the call.
         if (refused->status != 404) {
-            problem = std::move(*refused);
+            co_await follow_advice(std::move(*refused), SyncState::fork);
+            co_return;
         }
     }
-    repairs_ = repairs_ > patient_repairs ? 0 : repairs_;
-    const Error failure = error_of(problem);
+    states_.on(SyncEvent::hello_needed);
+    co_await back_off(SyncState::fork, std::move(finding), options_.slow_poll);
+}
+
+asio::awaitable<void> Syncer::follow_advice(wire::Problem problem, SyncState waiting) {
     const std::chrono::milliseconds floor = problem.retry_after.value_or(0s);
     const Step step = advise(problem);
     const bool renew = problem.action == "renew" && problem.code != "not_tapline";
     if (renew && options_.renewal_wanted) {
         options_.renewal_wanted();
     }
+    if (step == Step::split && split()) {
+        co_return;
+    }
     std::chrono::milliseconds rest{};
     SyncState state = SyncState::away;
     // "retry" says that nothing was done: the same request again, without a new hello.
-    hello_due_ = hello_due_ || step != Step::retry;
+    if (step != Step::retry) {
+        states_.on(SyncEvent::hello_needed);
+    }
     switch (step) {
         case Step::retry:
             rest = backoff_.next(floor);
@@ -287,16 +302,14 @@ asio::awaitable<void> Syncer::obey(wire::Problem problem) {
             break;
         case Step::resync:
             ready_.reset();
-            if (++resyncs_ > patient_resyncs) {
-                state = SyncState::waiting;
-                rest = backoff_.next(floor);
-            }
-            break;
-        case Step::split:
-            if (split()) {
-                hello_due_ = false;
+            if (++resyncs_ <= patient_resyncs) {
+                co_await write_down();
                 co_return;
             }
+            state = SyncState::waiting;
+            rest = backoff_.next(floor);
+            break;
+        case Step::split:
             state = SyncState::waiting;
             rest = options_.slow_poll;
             break;
@@ -309,7 +322,7 @@ asio::awaitable<void> Syncer::obey(wire::Problem problem) {
             rest = options_.slow_poll;
             break;
         case Step::wait:
-            state = forked ? SyncState::fork : SyncState::waiting;
+            state = waiting;
             // A renewal is a matter of seconds, and of nobody's but the two programs.
             rest = renew ? backoff_.next(floor) : options_.slow_poll;
             if (!renew && problem.retry_after) {
@@ -317,10 +330,12 @@ asio::awaitable<void> Syncer::obey(wire::Problem problem) {
             }
             break;
     }
-    if (step != Step::resync || rest.count() > 0) {
-        complain(state, failure);
-        upkeep_.expect_ack(false);
-    }
+    co_await back_off(state, error_of(problem), rest);
+}
+
+asio::awaitable<void> Syncer::back_off(SyncState state, Error why, std::chrono::milliseconds rest) {
+    complain(state, why);
+    upkeep_.expect_ack(false);
     co_await write_down();
     co_await pause(rest);
 }

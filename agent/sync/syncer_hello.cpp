@@ -1,4 +1,5 @@
-// The part of the syncer that says hello and agrees with central on the cursor.
+// The part of the syncer that says hello and agrees with central on the cursor. When the two
+// have different histories it asks for a new epoch (docs/forks.md).
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -6,6 +7,7 @@
 #include "agent/sync/hello_of.hpp"
 #include "agent/sync/syncer.hpp"
 #include "common/spdlog.hpp"
+#include "common/test_hook.hpp"
 
 namespace asio = boost::asio;
 
@@ -15,6 +17,12 @@ namespace {
 
 /// A batch on the wire, and the acks that weren't written down before a kill.
 constexpr Seq most_unheard = 4 * static_cast<Seq>(wire::max_batch_rows);
+
+constexpr std::int64_t points_to_send = 200;
+
+Error fork_finding(const char* code, const std::string& what) {
+    return {ErrorKind::data, code, what, "keep the journal and call the operator"};
+}
 
 }  // namespace
 
@@ -48,20 +56,17 @@ asio::awaitable<void> Syncer::greet() {
         if (!problem->central_revision.empty()) {
             co_await heed(problem->central_revision, problem->journal_minimum);
         }
-        if (!open_) {
+        if (!states_.has_file()) {
             co_return;  // it was raised: as what it is now it may be served
         }
         co_await obey(std::move(*problem));
         co_return;
     }
-    if (salvaged_) {
+    if (states_.is(LinkState::epoch_due)) {
         // Its rows may differ from what central got, and numbers may be missing: docs/salvage.md.
-        wire::Problem due;
-        due.status = own_finding;
-        due.code = "salvaged";
-        due.action = "fork";
-        due.detail = "this journal was salvaged and goes on in a new epoch";
-        co_await obey(std::move(due));
+        Error finding =
+            fork_finding("salvaged", "this journal was salvaged and goes on in a new epoch");
+        co_await resolve_fork("salvage", std::move(finding));
         co_return;
     }
     co_await take_cursor(std::get<wire::HelloReply>(std::move(answer)));
@@ -80,13 +85,11 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
                  : fmt::format(
                        "this journal ends at {} or has pruned the rows before it", status_.max_seq
                    );
-        wire::Problem fork;
-        fork.status = own_finding;
-        fork.code = "fork";
-        fork.action = "fork";
-        fork.detail =
-            fmt::format("central has settled this journal through {}, but {}", cursor, reason);
-        co_await obey(std::move(fork));
+        Error finding = fork_finding(
+            "fork",
+            fmt::format("central has settled this journal through {}, but {}", cursor, reason)
+        );
+        co_await resolve_fork("fork", std::move(finding));
         co_return;
     }
     limits_of_central_.rows = std::clamp<std::int64_t>(reply.batch_rows, 1, wire::max_batch_rows);
@@ -113,7 +116,6 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
         options_.central_time(reply.server_utc_ms);
     }
     co_await note_prunable(reply.prunable_through);
-    hello_due_ = false;
     repairs_ = 0;
     status_.last_error.clear();
     status_.hint.clear();
@@ -168,6 +170,91 @@ asio::awaitable<void> Syncer::write_move() {
         co_return;
     }
     unmoved_.reset();
+}
+
+asio::awaitable<wire::EpochRequest> Syncer::compose_epoch_request() {
+    const Position position = position_;
+    auto work = [position](journal::Journal& journal) {
+        const journal::Identity identity = journal.identity();
+        const journal::Counts counts = journal.counts();
+        wire::EpochRequest request;
+        request.epoch = identity.epoch;
+        request.points = journal.chain_points(points_to_send);
+        request.max_seq = counts.max_seq;
+        // A file that lost its newest rows can't go on from a pour that it hasn't got.
+        if (position.seq <= counts.max_seq) {
+            request.last_common_seq = position.seq;
+            request.hash = position.hash;
+        }
+        request.depth = counts.depth;
+        return request;
+    };
+    wire::EpochRequest request = co_await store_.with(work);
+    request.fingerprint = options_.fingerprint;
+    request.clock.utc_ms = clock_.now_utc().time_since_epoch().count();
+    request.clock.boot_id = options_.upkeep.boot.id();
+    co_return request;
+}
+
+asio::awaitable<std::optional<wire::Problem>> Syncer::repair(std::string reason) {
+    // What central has acked belongs to the old epoch.
+    co_await write_down();
+    progress_.step("epoch", options_.request_deadline + disk_limit);
+    wire::EpochRequest request = co_await compose_epoch_request();
+    request.reason = std::move(reason);
+    std::string journal_id = status_.journal_id;
+    EpochAnswer answer = co_await client_.epoch(
+        std::move(journal_id), std::move(request), options_.request_deadline
+    );
+    if (auto* problem = std::get_if<wire::Problem>(&answer)) {
+        co_return std::move(*problem);
+    }
+    co_await take_epoch(std::get<wire::EpochGrant>(answer));
+    co_return std::nullopt;
+}
+
+asio::awaitable<void> Syncer::take_epoch(wire::EpochGrant grant) {
+    test_stop_at("epoch.answered");
+    auto work = [grant](journal::Journal& journal) {
+        const auto ours =
+            grant.cursor == 0 ? std::optional<RowHash>(RowHash{}) : journal.hash_at(grant.cursor);
+        const bool same = ours && *ours == grant.hash;
+        if (same) {
+            journal.start_epoch(grant);
+        }
+        return same;
+    };
+    const bool same = co_await store_.with(work);
+    if (!same) {
+        throw Error(
+            ErrorKind::protocol,
+            "bad_grant",
+            fmt::format(
+                "central granted epoch {} from pour {}, where this journal's chain is another one",
+                grant.epoch,
+                grant.cursor
+            ),
+            "keep the journal and call the operator"
+        );
+    }
+    test_stop_at("epoch.written");
+    spdlog::warn(
+        "{}: epoch {} -> {}: pours up to {} are central's already, later ones are sent again",
+        options_.file,
+        status_.epoch,
+        grant.epoch,
+        grant.cursor
+    );
+    ready_.reset();
+    unmoved_.reset();
+    unwritten_.reset();
+    position_ = Position{grant.cursor, grant.hash};
+    prunable_through_ = std::min(grant.prunable_through, grant.cursor);
+    target_ = pours_target(status_.journal_id, grant.epoch);
+    status_.epoch = grant.epoch;
+    status_.acked_through = grant.cursor;
+    states_.on(SyncEvent::epoch_begun);
+    upkeep_.wrote();
 }
 
 }  // namespace tapline::sync

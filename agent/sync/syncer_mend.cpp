@@ -1,6 +1,9 @@
-// The part of the syncer that looks for damage and has it mended (docs/salvage.md).
+// The part of the syncer that has the file itself worked on: checked and salvaged
+// (docs/salvage.md), upgraded once central is ready, or downgraded after a newer agent.
 #include <algorithm>
 #include <utility>
+
+#include <fmt/format.h>
 
 #include "agent/sync/syncer.hpp"
 #include "agent/sync/waits.hpp"
@@ -22,17 +25,18 @@ constexpr std::chrono::milliseconds look_for_room = 60s;
 
 bool Syncer::looks_odd(const Error& failure) {
     // Two files in one may look like anything.
-    if (!open_ && failure.code() != "not_adopted" && std::exchange(was_swapped_, false)) {
+    if (states_.is(FileState::suspect) && failure.code() != "not_adopted") {
+        states_.on(SyncEvent::suspect_checked);
         return true;
     }
     // A statement that always worked, a table that was known: a bit of the schema's text may have
     // flipped.
     const bool schema = failure.code() == "sqlite" || failure.code() == "unknown_shape";
     const auto now = clock_.now_mono();
-    if (!schema || (look_not_before_ && now < *look_not_before_)) {
+    if (!schema || now < odd_check_at_) {
         return false;
     }
-    look_not_before_ = now + options_.mending.again_after;
+    odd_check_at_ = now + options_.mending.again_after;
     return true;
 }
 
@@ -52,9 +56,9 @@ asio::awaitable<std::string> Syncer::look_for_damage() {
 }
 
 asio::awaitable<void> Syncer::run_checks() {
-    while (!stopping_) {
+    while (states_.running()) {
         const auto now = clock_.now_mono();
-        if (!open_ || !options_.mending.check || now < check_at_) {
+        if (!states_.has_file() || !options_.mending.check || now < check_at_) {
             auto pause = forever;
             if (now < check_at_) {
                 pause = std::min(pause, check_at_ - now);
@@ -66,7 +70,7 @@ asio::awaitable<void> Syncer::run_checks() {
         const auto next = check_at_;
         const std::string found = co_await look_for_damage();
         // Another opening asks for a check of its own.
-        if (!found.empty() && open_ && check_at_ == next) {
+        if (!found.empty() && states_.has_file() && check_at_ == next) {
             damage_ = found;
             rows_.notify();
         }
@@ -75,20 +79,17 @@ asio::awaitable<void> Syncer::run_checks() {
 
 /// Pours wait in the file meanwhile: what SQLite can still read of it may leave some out.
 asio::awaitable<void> Syncer::mend(Error damage) {
-    complain(SyncState::damaged, mend_failure_.value_or(damage));
+    complain(SyncState::damaged, salvage_.failure.value_or(damage));
     progress_.step("mend the journal", options_.mending.limit);
-    open_ = false;
-    hello_due_ = true;
-    unwritten_.reset();
     damage_.clear();
-    upkeep_.closed();
+    forget_file();
     co_await store_.close();
     const auto now = clock_.now_mono();
-    const bool may_try = options_.mending.run && (!mend_not_before_ || now >= *mend_not_before_);
+    const bool may_try = options_.mending.run && now >= salvage_.not_before;
     if (may_try) {
         bool missing = false;
-        mend_failure_.reset();
-        mend_not_before_ = now + options_.mending.again_after;
+        salvage_.failure.reset();
+        salvage_.not_before = now + options_.mending.again_after;
         try {
             auto job = [&mending = options_.mending] { return mending.run(); };
             const std::string done = co_await run_on(options_.mending.thread, job);
@@ -96,20 +97,84 @@ asio::awaitable<void> Syncer::mend(Error damage) {
         } catch (const Error& caught) {
             // Its -wal waits for somebody to put the file back: at once then.
             missing = caught.code() == "no_such_file";
-            mend_failure_ = missing ? std::nullopt : std::optional(caught);
+            salvage_.failure = missing ? std::nullopt : std::optional(caught);
             if (caught.kind() == ErrorKind::storage_full) {
-                mend_not_before_ = now + look_for_room;
+                salvage_.not_before = now + look_for_room;
             }
         }
         if (missing) {
-            mend_not_before_.reset();
-        } else if (!mend_failure_) {
+            salvage_.not_before = now;
+        } else if (!salvage_.failure) {
             co_return;
         } else {
-            complain(SyncState::damaged, *mend_failure_);
+            complain(SyncState::damaged, *salvage_.failure);
         }
     }
     co_await pause(storage_backoff_.next());
+}
+
+asio::awaitable<void> Syncer::heed(std::string central, std::string minimum) {
+    const Raising& raising = options_.raising;
+    if (!raising.run) {
+        co_return;
+    }
+    auto work = [&raising, central, minimum](journal::Journal&) {
+        raising.remember(central, minimum);
+    };
+    co_await store_.with(work);
+    const bool may_try = clock_.now_mono() >= migration_.not_before;
+    std::string target = raising.target(status_.revision, central);
+    if (target.empty() || !may_try || !states_.running()) {
+        co_return;
+    }
+    co_await raise(std::move(target));
+}
+
+/// Whatever comes of it, the journal is opened again and says hello as what it is then.
+asio::awaitable<void> Syncer::raise(std::string target) {
+    co_await write_down();
+    spdlog::info("{}: {} -> {}, central is ready", options_.file, status_.revision, target);
+    forget_file();
+    co_await store_.close();
+    progress_.step("raise the journal", options_.raising.limit);
+    std::optional<Error> failure;
+    try {
+        const Raising& raising = options_.raising;
+        auto job = [&raising, target] { raising.run(target); };
+        co_await run_on(raising.thread, job);
+    } catch (const Error& caught) {
+        failure = caught;
+    }
+    if (failure) {
+        // The old shape is served on; a tap that is busy now may be quiet in an hour.
+        migration_.not_before = clock_.now_mono() + options_.raising.again_after;
+        complain(status_.state, *failure);
+    }
+}
+
+/// Until it is open again a tap of newer releases refuses its next guest.
+asio::awaitable<void> Syncer::lower(Error newer) {
+    const bool may_try = options_.raising.lower && clock_.now_mono() >= migration_.not_before;
+    if (may_try) {
+        complain(SyncState::refused, newer);
+        progress_.step("step the journal down", options_.raising.limit);
+        migration_.failure.reset();
+        try {
+            auto job = [&raising = options_.raising] { return raising.lower(); };
+            const std::string revision = co_await run_on(options_.raising.thread, job);
+            spdlog::warn(
+                "{}: stepped down to {}, the highest of this agent", options_.file, revision
+            );
+        } catch (const Error& caught) {
+            migration_.failure = caught;
+            migration_.not_before = clock_.now_mono() + options_.raising.again_after;
+        }
+        if (!migration_.failure) {
+            co_return;
+        }
+    }
+    complain(SyncState::refused, migration_.failure.value_or(newer));
+    co_await pause(options_.reopen_pause);
 }
 
 }  // namespace tapline::sync
