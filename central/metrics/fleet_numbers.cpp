@@ -1,5 +1,8 @@
 #include "central/metrics/fleet_numbers.hpp"
 
+#include <pqxx/pqxx>
+
+#include "central/pg/session.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/run_on.hpp"
@@ -11,48 +14,59 @@ namespace tapline::metrics {
 
 namespace {
 
-constexpr std::chrono::milliseconds lock_patience{500};
-constexpr std::chrono::milliseconds statement_patience{2'000};
-
-constexpr pg::Statement journals_sql{
-    "metrics_journals",
+constexpr const char* limits_sql =
+    "SET LOCAL lock_timeout = '500ms'; SET LOCAL statement_timeout = '2s'";
+constexpr const char* journals_sql =
     "SELECT count(*), "
     "count(*) FILTER (WHERE coalesce(reported_at, created_at) < now() - interval '10 minutes'), "
     // Each depth is what a device says, up to the largest number there is.
     "least(coalesce(sum(depth), 0), 9223372036854775807)::bigint, coalesce(max(depth), 0), "
-    "tapline.hold_reason() IS NOT NULL FROM tapline.journal"};
-constexpr pg::Statement controllers_sql{
-    "metrics_controllers", "SELECT status, count(*) FROM tapline.controller GROUP BY status"};
-constexpr pg::Statement quarantine_sql{
-    "metrics_quarantine",
+    "tapline.hold_reason() IS NOT NULL FROM tapline.journal";
+constexpr const char* controllers_sql =
+    "SELECT status, count(*) FROM tapline.controller GROUP BY status";
+constexpr const char* quarantine_sql =
     "SELECT code, count(*) FROM tapline.quarantine WHERE state = 'waiting' GROUP BY code "
-    "ORDER BY 2 DESC LIMIT 100"};
+    "ORDER BY 2 DESC LIMIT 100";
 
-std::map<std::string, std::int64_t> counts(const pg::Result& rows) {
+std::map<std::string, std::int64_t> counts(const pqxx::result& rows) {
     std::map<std::string, std::int64_t> found;
-    for (const pg::Row row : rows) {
-        found.emplace(row.text(0), row.integer(1));
+    for (const auto& row : rows) {
+        found.emplace(row[0].as<std::string>(), row[1].as<std::int64_t>());
     }
     return found;
 }
 
-}  // namespace
-
-FleetView read_fleet(pg::Session& session) {
-    pg::Transaction transaction(session);
-    session.set_local_timeouts(lock_patience, statement_patience);
+FleetView fleet_of(pqxx::connection& connection) {
+    pqxx::read_transaction transaction(connection);
+    transaction.exec(limits_sql);
     FleetView view;
-    const pg::Result journals = session.exec(journals_sql);
-    view.journals = journals[0].integer(0);
-    view.silent_journals = journals[0].integer(1);
-    view.depth_pours = journals[0].integer(2);
-    view.max_depth_pours = journals[0].integer(3);
-    view.hold_open = journals[0].boolean(4);
-    view.controllers = counts(session.exec(controllers_sql));
-    view.quarantine = counts(session.exec(quarantine_sql));
+    const pqxx::result journals = transaction.exec(journals_sql);
+    view.journals = journals[0][0].as<std::int64_t>();
+    view.silent_journals = journals[0][1].as<std::int64_t>();
+    view.depth_pours = journals[0][2].as<std::int64_t>();
+    view.max_depth_pours = journals[0][3].as<std::int64_t>();
+    view.hold_open = journals[0][4].as<bool>();
+    view.controllers = counts(transaction.exec(controllers_sql));
+    view.quarantine = counts(transaction.exec(quarantine_sql));
     transaction.commit();
     view.reached = true;
     return view;
+}
+
+}  // namespace
+
+FleetView read_fleet(const std::string& database_url) {
+    pg::ConnectOptions options;
+    options.url = database_url;
+    options.application_name = "tapline metrics";
+    try {
+        // A new connection each time finds the new primary after a failover, and none is left open
+        // for a restore to end.
+        pqxx::connection connection(pg::connection_string(options));
+        return fleet_of(connection);
+    } catch (const std::exception& failure) {  // libpqxx 7 has no common base class of its own
+        throw Error(ErrorKind::unreachable, "no_numbers", failure.what());
+    }
 }
 
 FleetNumbers::FleetNumbers(std::string database_url) : database_url_(std::move(database_url)) {}
@@ -76,15 +90,8 @@ asio::awaitable<FleetView> FleetNumbers::get() {
 FleetView FleetNumbers::ask() {
     FleetView view;
     try {
-        if (!session_ || !session_->is_open()) {
-            pg::ConnectOptions options;
-            options.url = database_url_;
-            options.application_name = "tapline metrics";
-            session_.emplace(options);
-        }
-        view = read_fleet(*session_);
+        view = read_fleet(database_url_);
     } catch (const Error& failure) {
-        session_.reset();
         spdlog::warn("metrics: no numbers of the fleet: {}", printable(failure.what()));
     }
     view.at = clock_.now_mono();

@@ -11,7 +11,6 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/thread_pool.hpp>
 
-#include "central/pg/session.hpp"
 #include "common/clock.hpp"
 
 namespace tapline::metrics {
@@ -28,8 +27,9 @@ struct FleetView {
     std::map<std::string, std::int64_t> quarantine;   ///< waiting, by code
 };
 
-/// Blocks; for a worker thread. Throws as pg::Session does.
-[[nodiscard]] FleetView read_fleet(pg::Session& session);
+/// Asks in a read-only transaction with time limits, on a connection of its own. Blocks; for a
+/// worker thread. Throws Error{unreachable, "no_numbers"}.
+[[nodiscard]] FleetView read_fleet(const std::string& database_url);
 
 class FleetNumbers {
   public:
@@ -50,7 +50,6 @@ class FleetNumbers {
     SystemClock clock_;
     std::optional<FleetView> last_;
     bool asking_ = false;
-    std::optional<pg::Session> session_;  ///< the pool's
     boost::asio::thread_pool thread_{1};
 };
 

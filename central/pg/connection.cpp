@@ -137,6 +137,14 @@ class Keywords {
 
 }  // namespace
 
+std::string connection_string(const ConnectOptions& options) {
+    std::string text;
+    for (const Setting& setting : settings_of(options)) {
+        text += setting.name + '=' + quoted_value(setting.value) + ' ';
+    }
+    return text;
+}
+
 bool accepts_connections(const ConnectOptions& options) {
     const Keywords keywords(options);
     return PQpingParams(keywords.names(), keywords.values(), 0) == PQPING_OK;

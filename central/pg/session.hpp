@@ -198,6 +198,9 @@ struct ConnectOptions {
 /// database that its standbys don't have yet need that. Connects where several are named.
 [[nodiscard]] ConnectOptions at_one_host(const ConnectOptions& options);
 
+/// The options as one "key=value" string, for a client other than Session. It may hold a password.
+[[nodiscard]] std::string connection_string(const ConnectOptions& options);
+
 /// Whether a server answers there and takes connections, whatever it thinks of the user: false
 /// while it is away, starting up or shutting down. Blocks for connect_timeout at most, per host.
 [[nodiscard]] bool accepts_connections(const ConnectOptions& options);

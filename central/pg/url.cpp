@@ -65,17 +65,6 @@ std::string percent_encoded(std::string_view text) {
 }
 
 /// For a key=value string.
-std::string quoted_value(std::string_view text) {
-    std::string quoted = "'";
-    for (const char c : text) {
-        if (c == '\'' || c == '\\') {
-            quoted.push_back('\\');
-        }
-        quoted.push_back(c);
-    }
-    return quoted + "'";
-}
-
 std::vector<std::string> split(std::string_view text, char separator) {
     std::vector<std::string> parts;
     while (true) {
@@ -287,6 +276,17 @@ bool agrees(const DatabaseUrl& url, const DatabaseUrl& other, const Variables& v
 }
 
 }  // namespace
+
+std::string quoted_value(std::string_view text) {
+    std::string quoted = "'";
+    for (const char c : text) {
+        if (c == '\'' || c == '\\') {
+            quoted.push_back('\\');
+        }
+        quoted.push_back(c);
+    }
+    return quoted + "'";
+}
 
 DatabaseUrl parse_database_url(const std::string& text, const std::string& source) {
     DatabaseUrl url;

@@ -54,6 +54,7 @@ ALLOWED = {
 FENCES = {
     r"<boost/beast": ("agent/sync/https_transport", "central/gateway/server", "common/http_stream", "common/net_impl"),
     r"<libpq-fe.h": ("central/pg/", "bench/"),
+    r"<pqxx/": ("central/metrics/",),
     r"<SQLiteCpp": ("agent/journal/", "bench/"),
     r"<pg_query.h": ("central/revision/alone", "central/revision/cluster_wide", "central/catalog/normalise", "central/lint/node"),
     r"<prometheus/": ("central/metrics/",),

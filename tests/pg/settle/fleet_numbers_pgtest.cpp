@@ -2,6 +2,7 @@
 #include <catch2/catch.hpp>
 
 #include "central/metrics/fleet_numbers.hpp"
+#include "common/error.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -12,7 +13,7 @@ TEST_CASE("the fleet's numbers are those of journals, controllers, quarantine an
     pg::Session session = database.connect();
     Bar bar(session);
     furnish(bar);
-    auto view = metrics::read_fleet(session);
+    auto view = metrics::read_fleet(database.url());
     CHECK(view.reached);
     CHECK(view.journals == 0);
     CHECK(view.depth_pours == 0);
@@ -34,7 +35,7 @@ TEST_CASE("the fleet's numbers are those of journals, controllers, quarantine an
     std::ignore = ack(send(settler, one.controller(), one.all()));
     CHECK(settler.waiting() == 0);
     session.run("INSERT INTO tapline.hold (reason, opened_by) VALUES ('test', 'test')");
-    view = metrics::read_fleet(session);
+    view = metrics::read_fleet(database.url());
     CHECK(view.journals == 2);
     CHECK(view.silent_journals == 1);
     CHECK(view.max_depth_pours == 7);
@@ -43,7 +44,16 @@ TEST_CASE("the fleet's numbers are those of journals, controllers, quarantine an
     CHECK(view.controllers.at("loopback") == 2);
     CHECK(view.quarantine.at("unknown_card") == 1);
     session.run("UPDATE tapline.journal SET depth = 9223372036854775807");
-    CHECK(metrics::read_fleet(session).depth_pours == INT64_MAX);
+    CHECK(metrics::read_fleet(database.url()).depth_pours == INT64_MAX);
+}
+
+TEST_CASE("the fleet's numbers don't queue behind a migration's lock") {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    pg::Transaction migration(session, "LOCK tapline.journal");
+    CHECK_THROWS_AS(metrics::read_fleet(database.url()), Error);
+    migration.rollback();
+    CHECK(metrics::read_fleet(database.url()).reached);
 }
 
 }  // namespace tapline::test
