@@ -21,17 +21,42 @@ namespace tapline::cli {
 namespace {
 
 constexpr const char* about =
-    "Takes in the pours of the fleet, settles them in PostgreSQL, and keeps its schema under "
-    "discipline.";
+    "Receives the pours of all taps, settles them in PostgreSQL, and migrates its schema.";
 constexpr const char* examples =
     "Examples:\n"
-    "  tapline-central upgrade                        both lineages to head\n"
-    "  tapline-central serve --listen 127.0.0.1:8080  take in pours\n"
+    "  tapline-central upgrade                        apply all revisions\n"
+    "  tapline-central serve --listen 127.0.0.1:8080  receive pours\n"
     "  tapline-central serve --embedded DIR           the same with a private PostgreSQL\n"
     "  tapline-central current -v\n"
-    "Exit codes: 0 ok, 1 negative finding, 2 usage, 3 refused by a gate, 4 unreachable, 5 data "
-    "needs\n"
-    "attention. The database is the one in DATABASE_URL.";
+    "Exit codes: 0 ok, 1 negative finding, 2 usage, 3 refused by a gate, 4 unreachable,\n"
+    "5 data needs attention. DATABASE_URL names the database.";
+
+struct VerbGroup {
+    std::string_view heading;
+    std::string_view verbs;  ///< each between two spaces
+};
+
+constexpr VerbGroup verb_groups[] = {
+    {"Commands to receive and check pours", " serve quarantine reconcile import "},
+    {"Commands to manage taps", " tls controllers fleet hold "},
+    {"Commands to connect an existing database",
+     " recognise stamp accepted rules environment maintainers grants import-alembic export-alembic "
+     "ensure-version "},
+    {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
+    {"Commands to inspect the schema", " current history heads bases branches show check diff "},
+    {"Commands to migrate and back up", " upgrade downgrade change backup audit "},
+};
+
+/// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
+void group_verbs(CLI::App& app) {
+    for (CLI::App* verb : app.get_subcommands([](CLI::App*) { return true; })) {
+        for (const VerbGroup& group : verb_groups) {
+            if (group.verbs.find(' ' + verb->get_name() + ' ') != std::string_view::npos) {
+                verb->group(std::string(group.heading));
+            }
+        }
+    }
+}
 
 /// A role that may not do it is a gate that says no, wherever it stands.
 int exit_code_of(const Error& error) {
@@ -128,6 +153,7 @@ int run_program(int argc, char** argv) {
     add_backup_verbs(app, context);
     add_change_verbs(app, context);
     add_audit_verbs(app, context);
+    group_verbs(app);
     app.footer(examples);  // after the verbs, which would inherit it
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);

@@ -52,7 +52,7 @@ def read_tables(lines, fail):
     tables = {"Positionals:": [], "Options:": [], "Subcommands:": []}
     table, indent, requirement = None, "", ""
     while lines:
-        line = lines[0]
+        line = re.sub(r"^Commands to .*:$", "Subcommands:", lines[0])
         if line.strip() in tables:
             indent, table = line.partition(line.strip())[0], tables[line.strip()]
         elif note := re.fullmatch(r" *\[((Exactly|At least|At most|Between) .*)\]", line):

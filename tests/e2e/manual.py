@@ -35,7 +35,7 @@ def shown_by_help(name, words=()):
     """{words of a verb: (its options, the verbs below it)}, read in another way than the script does."""
     text = must(name, [*words, "--help"]).stdout
     options = [option for names in re.findall(r"^ +(-\S+)", text, re.M) for option in names.split(",")]
-    below = re.findall(r"^  (\w\S*)", text.partition("\nSubcommands:\n")[2].partition("\n\n")[0], re.M)
+    below = re.findall(r"^  (\w\S*)", "".join(re.findall(r"^(?:Subcommands|Commands to .*):\n((?:.+\n)+)", text, re.M)), re.M)
     found = {words: (options, below)}
     for verb in below:
         found.update(shown_by_help(name, (*words, verb)))
@@ -62,6 +62,10 @@ class Manual(unittest.TestCase):
                               capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stderr), (0, ""), words)
         return done.stdout.split("\n")[:-1] if done.stdout.strip() else []
+
+    def test_every_verb_of_central_is_in_a_group(self):
+        self.assertNotIn("Subcommands:", must("tapline-central", ["--help"]).stdout)
+        self.assertIn(("change", "run"), self.shown["tapline-central"])
 
     def test_every_verb_and_option_of_help_stands_in_its_section_of_the_page(self):
         for name in PROGRAMS:
