@@ -6,12 +6,13 @@ if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
     include_directories(BEFORE SYSTEM ${CMAKE_CURRENT_SOURCE_DIR}/support/catch2_3)
 endif()
 
+option(TAPLINE_LONG "Campaigns at full length" OFF)
 set(TAPLINE_E2E_BIN "${CMAKE_BINARY_DIR}/bin" CACHE PATH "Where the programs are that the end-to-end tests run")
 
 # Which programs of tests this tree runs. ./test runs those of coroutines, parsers, file formats and the SQLite file
 # with sanitizers (preset asan), the others as what is shipped (preset release).
-set(TAPLINE_TEST_SET all CACHE STRING "Programs of tests to run: all, sanitized, plain or none")
-set_property(CACHE TAPLINE_TEST_SET PROPERTY STRINGS all sanitized plain none)
+set(TAPLINE_TEST_SET all CACHE STRING "Programs of tests to run: all, sanitized or plain")
+set_property(CACHE TAPLINE_TEST_SET PROPERTY STRINGS all sanitized plain)
 set(TAPLINE_MORE_TESTS "" CACHE PATH "Another build directory whose tests CTest runs, too")
 if(TAPLINE_MORE_TESTS)
     file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/more_tests.cmake CONTENT "subdirs(\"${TAPLINE_MORE_TESTS}\")\n" @ONLY)
@@ -21,7 +22,7 @@ endif()
 # Tests that keep a core busy ask for one in RESOURCE_GROUPS, which ./test tells CTest the number of; most of the
 # end-to-end tests wait and run beside them. What takes long has a COST and begins first.
 
-# What a build for another machine runs of the tests (tests/cross).
+# What a build for another machine runs of the tests (./test --suite cross).
 add_custom_target(unit_tests)
 
 # tapline_test_program(<name> [SANITIZED] LABEL <suite> SOURCES ... LINK ...): a Catch2 program. Sets <name>_wanted:
@@ -50,6 +51,9 @@ function(tapline_tests name label)
     cmake_parse_arguments(ARG "SANITIZED" "TIMEOUT" "SOURCES;LINK" ${ARGN})
     if(NOT ARG_TIMEOUT)
         set(ARG_TIMEOUT 120)
+    endif()
+    if(TAPLINE_LONG OR CMAKE_CROSSCOMPILING)
+        math(EXPR ARG_TIMEOUT "${ARG_TIMEOUT} * 12")
     endif()
     set(kind "")
     if(ARG_SANITIZED)
@@ -98,6 +102,9 @@ function(tapline_pg_tests name)
         get_filename_component(stem ${source} NAME_WE)
         add_test(NAME pg.${stem} COMMAND ${name} --filenames-as-tags "[#${stem}]")
         set_tests_properties(pg.${stem} PROPERTIES LABELS "pg;${name}" TIMEOUT 600 RESOURCE_GROUPS cores:1 COST 5)
+        if(TAPLINE_LONG)
+            set_tests_properties(pg.${stem} PROPERTIES TIMEOUT 3600 ENVIRONMENT TAPLINE_LONG=1)
+        endif()
     endforeach()
 endfunction()
 
@@ -110,7 +117,7 @@ if(TAPLINE_CENTRAL)
     endforeach()
     # These run programs and scripts, and are there once: not in the second tree.
     if(NOT TAPLINE_TEST_SET STREQUAL sanitized)
-        foreach(folder IN ITEMS e2e cross packages tidy)
+        foreach(folder IN ITEMS e2e packages tidy)
             add_subdirectory(${folder})
         endforeach()
     endif()

@@ -2,7 +2,6 @@ find_program(TAPLINE_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 
 # Each script is one test that runs the programs of TAPLINE_E2E_BIN. Most of them wait for programs most of the time;
 # BUSY ones keep a core busy. SERIAL ones measure a delay and get the machine for themselves.
-option(TAPLINE_LONG "Campaigns at full length" OFF)
 set(timeout 600)
 set(long_environment "")
 set(serial_if_long "")
@@ -69,8 +68,9 @@ tapline_e2e(hold_load ${serial_if_long})
 tapline_e2e(kill_adoption)
 tapline_e2e(kill_steps)
 tapline_e2e(large_adoption SERIAL)
-tapline_e2e(large_backup)
+tapline_e2e(large_backup BUSY)
 tapline_e2e(kill_campaign)
+set_tests_properties(e2e.kill_campaign PROPERTIES COST 50) # the longest one of --long begins first
 tapline_e2e(old_programs)
 tapline_e2e(openapi)
 tapline_e2e(own_tables)

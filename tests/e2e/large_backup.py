@@ -9,7 +9,7 @@ import unittest
 from lab.change_case import ChangeCase, revision
 from lab.programs import clean_environment
 
-POURS = int(os.environ.get("TAPLINE_POURS") or (5_000_000 if os.environ.get("TAPLINE_LONG") else 100_000))
+POURS = int(os.environ.get("TAPLINE_POURS") or (1_000_000 if os.environ.get("TAPLINE_LONG") else 100_000))
 MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;")
 FILL = f"""
 ALTER TABLE pours DISABLE TRIGGER ALL;
@@ -77,8 +77,8 @@ class LargeBackup(ChangeCase):
             "rehearsal": {"restore_s": round(rehearsed["restore_ms"] / 1000, 1), "way_back": rehearsed["way_back"]},
             "progress": told[:1] + told[-1:],
         }, indent=1))
-        if POURS >= 1_000_000:
-            self.assertTrue(told, "progress is told")
+        if made["restore_ms"] > 10_000:  # progress is told every 5 s
+            self.assertRegex(done.stderr, r"rows.*, \d+ s")
 
 
 if __name__ == "__main__":

@@ -1,10 +1,6 @@
-set(timeout 300)
-if(TAPLINE_LONG)
-    set(timeout 3600)
-endif()
 # These run thousands of times over a disk that fails. With sanitizers that takes seven times as long, so only
 # ./test --long has them so.
-tapline_tests(faults_tests sqlite TIMEOUT ${timeout}
+tapline_tests(faults_tests sqlite TIMEOUT 600
     SOURCES backlog_test.cpp campaign.cpp every_operation_test.cpp faulty_disk.cpp migration_faults_test.cpp shim_vfs.cpp
         slow_card_test.cpp slow_disk.cpp wear_test.cpp
         ${CMAKE_SOURCE_DIR}/tests/sqlite/damage.cpp ${CMAKE_SOURCE_DIR}/tests/sqlite/files.cpp

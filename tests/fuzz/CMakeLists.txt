@@ -1,5 +1,4 @@
 option(TAPLINE_FUZZ "Build the libFuzzer targets; needs clang (preset fuzz)" OFF)
-set(TAPLINE_FUZZ_BIN "" CACHE PATH "Where the libFuzzer programs are, to run a slice of each as a test")
 
 tapline_library(tapline_request_harness
     SOURCES request_harness.cpp
@@ -13,9 +12,7 @@ if(TAPLINE_FUZZ)
     tapline_program(request_seeds SOURCES request_seeds.cpp LINK tapline_request_harness)
     tapline_program(request_fuzz SOURCES request_fuzz.cpp LINK tapline_request_harness)
     target_link_options(request_fuzz PRIVATE -fsanitize=fuzzer)
-endif()
-if(TAPLINE_FUZZ_BIN)
     add_test(NAME fuzz.request COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run request 60)
     set_tests_properties(fuzz.request PROPERTIES
-        LABELS fuzz TIMEOUT 300 ENVIRONMENT "TAPLINE_FUZZ_BIN=${TAPLINE_FUZZ_BIN}")
+        LABELS fuzz TIMEOUT 300 ENVIRONMENT "TAPLINE_FUZZ_BIN=${CMAKE_BINARY_DIR}/bin")
 endif()

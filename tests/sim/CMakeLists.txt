@@ -7,8 +7,6 @@ tapline_pg_tests(sim_tests
     LINK tapline_gateway tapline_fleet tapline_hold tapline_settle tapline_sync tapline_journal tapline_agent_service
         SQLite::SQLite3)
 if(TAPLINE_LONG AND sim_tests_wanted)
-    set_tests_properties(pg.fleet_pgtest PROPERTIES TIMEOUT 3600 ENVIRONMENT TAPLINE_SIM_AGENTS=5000)
-    # The one with 200 agents: the preset release does in minutes what takes this one hours.
-    add_test(NAME pg.storm_long COMMAND ${TAPLINE_E2E_BIN}/sim_tests "Storm.Every*")
-    set_tests_properties(pg.storm_long PROPERTIES LABELS pg TIMEOUT 7200 ENVIRONMENT TAPLINE_LONG=1)
+    set_tests_properties(pg.fleet_pgtest PROPERTIES COST 30 ENVIRONMENT TAPLINE_SIM_AGENTS=5000)
+    set_tests_properties(pg.storm_pgtest PROPERTIES COST 40)
 endif()

@@ -120,7 +120,7 @@ std::string fresh_name() {
 
 fs::path server_programs() {
     const char* named = std::getenv("TAPLINE_POSTGRES");
-    return named == nullptr ? pg::postgres_programs() : fs::path(named);
+    return named == nullptr || *named == '\0' ? pg::postgres_programs() : fs::path(named);
 }
 
 std::string create_database(const std::string& name, const std::string& source) {

@@ -87,7 +87,7 @@ debian_sources() {
         done
 }
 
-# find_postgres <major>: names its programs in TAPLINE_POSTGRES. Debian 13 has 17; elsewhere conda-forge's is taken, where
+# find_postgres <major>: prints the directory of its programs. Debian 13 has 17; elsewhere conda-forge's is taken, where
 # micromamba is installed.
 find_postgres() {
     local debian=/usr/lib/postgresql/$1/bin conda=$root/build/postgresql-$1
@@ -96,7 +96,7 @@ find_postgres() {
         quietly micromamba create -y -p "$conda" --override-channels -c conda-forge "postgresql=$1" || return 1
     fi
     [ -x "$debian/postgres" ] || debian=$conda/bin
-    export TAPLINE_POSTGRES=$debian
+    echo "$debian"
 }
 
 # A compiler job of the largest unit takes about 1.5 GiB.
