@@ -107,6 +107,22 @@ def long_rule(scripts):
             yield f"tests/e2e/{name}: only_long names {short}, which no usual run has"
 
 
+def map_rule(page, rooms):
+    """ARCHITECTURE.md lists each folder with a library, below all that it may include."""
+    listed = re.findall(r"^\| `((?:common|agent|central)[/\w]*)` \|", page, flags=re.M)
+    for room in sorted(rooms ^ set(listed)):
+        yield f"ARCHITECTURE.md: its list of rooms and the tree differ in {room}"
+    for place, room in enumerate(listed):
+        for later in sorted(ALLOWED.get(room, set()) & set(listed[place + 1:])):
+            yield f"ARCHITECTURE.md: {room} may include {later}, which stands below it"
+
+
+def path_rule(name, page):
+    for path in re.findall(r"`((?:common|agent|central|tests)/[/\w]+\.\w+)`", page):
+        if not (ROOT / path).exists():
+            yield f"{name}: there is no file {path}"
+
+
 def main():
     broken, notes = [], []
     for folder in FOLDERS:
@@ -121,6 +137,10 @@ def main():
     for file in sorted((ROOT / "tests").rglob("*.[ch]pp")):
         broken += co_await_rule(file.relative_to(ROOT), strip(file.read_text(encoding="utf-8")))
     broken += long_rule({file.stem: file.read_text(encoding="utf-8") for file in (ROOT / "tests/e2e").glob("*.py")})
+    rooms = {str(file.parent.relative_to(ROOT)) for top in ("agent", "central", "common") for file in (ROOT / top).rglob("*.hpp")}
+    broken += map_rule((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"), rooms)
+    for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")]:
+        broken += path_rule(page.name, page.read_text(encoding="utf-8"))
     print("\n".join(notes + broken))
     print(f"{len(broken)} broken rules")
     return 1 if broken else 0
@@ -134,6 +154,10 @@ def self_test():
     assert not any(list(co_await_rule("x", strip(text))) for text in good)
     assert list(include_rule(pathlib.PurePosixPath("common/x.cpp"), '#include "agent/sync/syncer.hpp"\n'))
     assert list(include_rule(pathlib.PurePosixPath("agent/sync/x.cpp"), "#include <libpq-fe.h>\n"))
+    assert list(include_rule(pathlib.PurePosixPath("agent/journal/file/x.cpp"), '#include "agent/journal/pours/rows.hpp"\n'))
+    assert list(map_rule("| `common` |", {"common", "central/pg"}))
+    assert list(map_rule("| `central/pg` |\n| `common` |", {"common", "central/pg"}))
+    assert list(path_rule("x", "`agent/gone.cpp`"))
     cases = "    def test_a(self):\n\n    @only_long(\"x.{}\")\n    def test_b(self):\n"
     assert not list(long_rule({"x": cases.format("a")}))
     assert list(long_rule({"x": cases.format("b")})) and list(long_rule({"x": cases.format("c")}))
