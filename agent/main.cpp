@@ -35,7 +35,7 @@ int main(int argc, char** argv) {
         std::signal(SIGHUP, SIG_IGN);  // a reload before the service can hear of it
     }
     int exit_code = 0;
-    CLI::App app("Brings the pours of this machine's journals to central.", "tapline-agent");
+    CLI::App app("Sends the pours of this machine's journals to central.", "tapline-agent");
     app.set_version_flag("--version", std::string(tapline::version));
     app.require_subcommand(1);
     tapline::cli::add_run_verb(app, exit_code);

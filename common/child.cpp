@@ -236,7 +236,9 @@ ChildEnd run_child(const Child& child, const ChildLimits& limits) {
     Running running(child.arguments, setup, limits);
     do {
         if (limits.stop != nullptr && *limits.stop) {
-            throw Error(ErrorKind::refused, "stopped", "stopped", "run it again when it suits");
+            throw Error(
+                ErrorKind::refused, "stopped", "stopped", "run it again when you are ready"
+            );
         }
         if (running.end().cut) {
             fail_limit(child, fmt::format("printed more than {} bytes", limits.bytes));

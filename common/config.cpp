@@ -62,7 +62,7 @@ Found read_value(Found found, const toml::node& node) {
         return read_list(std::move(found), *array);
     } else {
         found.wrong = "has a type that no setting takes";
-        found.hint = "use a text, a whole number, true or false, or a list of texts";
+        found.hint = "use a string, a whole number, true or false, or a list of texts";
     }
     return found;
 }
@@ -155,7 +155,7 @@ std::string ConfigFile::text_of(const std::filesystem::path& path, bool required
         }
         throw config_error(
             fmt::format("cannot read the configuration {}: {}", path.string(), failure.message()),
-            "check the path and who may read it"
+            "check the path and its read permissions"
         );
     }
     if (bytes > max_config_bytes) {
@@ -169,7 +169,8 @@ std::string ConfigFile::text_of(const std::filesystem::path& path, bool required
     text << file.rdbuf();
     if (!file) {
         throw config_error(
-            fmt::format("cannot read the configuration {}", path.string()), "check who may read it"
+            fmt::format("cannot read the configuration {}", path.string()),
+            "check its read permissions"
         );
     }
     return text.str();
@@ -225,7 +226,7 @@ void ConfigFile::take(std::string_view text) {
                     "{}:{}: {}",
                     name_,
                     line,
-                    meant.empty() ? failure.description() : "a text needs quotes"
+                    meant.empty() ? failure.description() : "a string needs quotes"
                 ),
                 !meant.empty() ? fmt::format("write it as {}", printable(meant, 100))
                 : open_quote   ? "a quote is missing: texts are written as \"…\""

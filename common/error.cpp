@@ -40,7 +40,7 @@ std::string render_error(const std::string& program, const Error& error) {
 
 void check_failed(const char* condition, const char* file, int line) noexcept {
     std::fprintf(
-        stderr, "tapline: broken promise of our own: %s at %s:%d\n", condition, file, line
+        stderr, "tapline: internal assertion failed: %s at %s:%d\n", condition, file, line
     );
     std::abort();
 }

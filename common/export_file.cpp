@@ -49,7 +49,7 @@ ExportHeader decode_export_header(std::string_view line) {
             fmt::format(
                 "the file is of version {}, this program reads {}", version, export_version
             ),
-            "import it with the tapline-central that is as new as the agent that wrote it"
+            "import it with a tapline-central at least as new as the agent that wrote it"
         );
     }
     ExportHeader header;

@@ -17,7 +17,7 @@ int exit_code_after_output(const char* program, int code) {
     const Error error(
         ErrorKind::storage_full,
         "output_lost",
-        fmt::format("what it printed can't be written: {}", std::strerror(errno)),
+        fmt::format("the output can't be written: {}", std::strerror(errno)),
         "Make room where the output goes, then run this again."
     );
     fmt::print(stderr, "{}", render_error(program, error));

@@ -102,8 +102,8 @@ Key Key::from_pem(const std::string& text) {
     if (!is_p256(key.get())) {
         fail(
             "bad_key",
-            "there is no private key on P-256 in it, or it is encrypted",
-            "openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 makes one"
+            "it contains no P-256 private key, or the key is encrypted",
+            "create one with openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256"
         );
     }
     return Key(std::move(key));
@@ -246,7 +246,7 @@ Request Request::from_pem(const std::string& text) {
         throw Error(
             ErrorKind::protocol,
             "bad_request",
-            "this isn't a certificate request on P-256 that its own key has signed"
+            "this isn't a P-256 certificate request signed by its own key"
         );
     }
     return Request(std::move(request));

@@ -25,7 +25,7 @@ constexpr std::size_t max_bytes = std::size_t{1024} * 1024;
         why == ENOSPC || why == EDQUOT ? ErrorKind::storage_full : ErrorKind::storage,
         code,
         fmt::format("can't {} {}: {}", did, path.string(), std::strerror(why)),
-        "check that the directory is there, has room, and belongs to the user who runs this"
+        "check that the directory exists, has room, and belongs to the user who runs this"
     );
 }
 

@@ -54,7 +54,7 @@ Json parse_object(std::string_view text) {
         }
         return json;
     } catch (const Json::parse_error& failure) {
-        malformed(fmt::format("the body isn't JSON: it goes wrong at byte {}", failure.byte));
+        malformed(fmt::format("the body isn't JSON: parsing fails at byte {}", failure.byte));
     } catch (const Json::exception&) {
         malformed("the body isn't JSON that can be read: a number or a text in it is out of range");
     }

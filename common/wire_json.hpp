@@ -33,7 +33,7 @@ class Reader {
   public:
     explicit Reader(const Json& json) : json_(json) {
         if (!json.is_object()) {
-            malformed("an object is missing where one must stand");
+            malformed("a required object is missing");
         }
     }
 

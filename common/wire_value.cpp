@@ -222,7 +222,7 @@ Value read_value(const nlohmann::json& json) {
         case Type::discarded:
             break;
     }
-    malformed("a column's value is an array or a truth value");
+    malformed("a column's value is an array or a boolean");
 }
 
 RawPour read_row(const nlohmann::json& json) {
@@ -237,7 +237,7 @@ RawPour read_row(const nlohmann::json& json) {
     }
     const auto more = json.find("more");
     if (more != json.end() && !more->is_object()) {
-        malformed("more of a row isn't an object");
+        malformed("the member 'more' of a row isn't an object");
     }
     RawPour row;
     row.seq = seq->get<std::int64_t>();

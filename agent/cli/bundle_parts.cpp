@@ -239,7 +239,7 @@ Part PartMaker::kernel_part() const {
     const int got =
         ::klogctl(read_all_of_the_kernels_log, log.data(), static_cast<int>(log.size()));
     if (got < 0) {
-        part.note = "the kernel's log is for root";
+        part.note = "only root can read the kernel's log";
         return part;
     }
     log.resize(static_cast<std::size_t>(got));

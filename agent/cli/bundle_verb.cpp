@@ -129,7 +129,10 @@ std::string fill_bundle(
         settings.journals = journals_served(settings.status_file);
     }
     if (settings.journals.empty()) {
-        fmt::print(stderr, "No journal is in it: no settings name one. Give --journal FILE.\n");
+        fmt::print(
+            stderr,
+            "The bundle covers no journal, because the settings name none. Give --journal FILE.\n"
+        );
     }
     const auto parts = parts_of(arguments, settings, troubles.empty());
     const auto now = system_clock().now_utc();
@@ -139,7 +142,7 @@ std::string fill_bundle(
         {"made_at", format_utc(now)},
         {"parts", list_of(parts)},
         {"left_out",
-         "keys, codes, passwords, tokens; cards are masked, by a salt that nobody keeps"}};
+         "keys, codes, passwords, tokens; cards are masked with a salt that is then discarded"}};
     TarWriter tar(
         put, std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count()
     );
@@ -201,26 +204,33 @@ int bundle(const BundleArguments& arguments) {
 void add_bundle_verb(CLI::App& app, int& exit_code) {
     auto arguments = std::make_shared<BundleArguments>();
     auto* verb = app.add_subcommand(
-        "bundle", "One file for support: doctor, status, counts, schema, settings, logs; no secrets"
+        "bundle",
+        "Write a support archive: doctor, status, counts, schema, settings, logs; no secrets"
     );
     verb->add_option(
         "-o,--output",
         arguments->output,
-        "The file (default tapline-bundle-TIME.tar.gz here); - for stdout"
+        "The output file (default tapline-bundle-TIME.tar.gz here); - for stdout"
     );
     add_settings_flags(*verb, arguments->flags);
-    verb->add_option("--log", arguments->logs, "A log file too: its last MiB; at most 8 of them")
+    verb->add_option(
+            "--log", arguments->logs, "A log file to include (its last MiB); at most 8 of them"
+    )
         ->expected(1)
         ->take_all();
-    verb->add_option("--time-limit", arguments->time_limit_s, "Seconds for all of it (default 180)")
+    verb->add_option(
+            "--time-limit", arguments->time_limit_s, "Total time limit in seconds (default 180)"
+    )
         ->check(CLI::Range(std::int64_t{1}, longest_bundle_s));
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
         "Changes nothing, and opens journals through SQLite only, as their owners; works when the "
-        "agent can't\nstart. Root sees most. A part that can't be made is named, and the others "
-        "are "
-        "there.\nExample:\n  sudo tapline-agent bundle -o /media/usb/tap-3.tar.gz\n"
-        "Exit codes: 0 made, 2 usage, 5 it can't be written."
+        "agent can't\n"
+        "start. Run it as root for full results. Parts that fail are listed; the rest are "
+        "included.\n"
+        "Example:\n"
+        "  sudo tapline-agent bundle -o /media/usb/tap-3.tar.gz\n"
+        "Exit codes: 0 made, 2 usage, 5 the file can't be written."
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] {

@@ -43,7 +43,7 @@ std::string directory_of(const CardBenchArguments& arguments) {
         throw Error(
             ErrorKind::usage,
             "no_directory",
-            "neither a directory nor a journal is named",
+            "no directory or journal was given",
             "tapline-agent doctor bench DIR, with a directory on the card"
         );
     }
@@ -124,22 +124,25 @@ int bench(const CardBenchArguments& arguments) {
 
 void add_doctor_bench(CLI::App& doctor, int& exit_code) {
     auto arguments = std::make_shared<CardBenchArguments>();
-    auto* verb = doctor.add_subcommand("bench", "How fast is this card, and what does a pour wait");
+    auto* verb = doctor.add_subcommand(
+        "bench", "Measure the card's speed and how long a pour takes to commit"
+    );
     verb->add_option(
         "directory", arguments->directory, "A directory on the card (default: the journal's)"
     );
     verb->add_option(
         "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
     );
-    verb->add_option("--seconds", arguments->seconds, "At most so long (default 15)")
+    verb->add_option("--seconds", arguments->seconds, "Time limit in seconds (default 15)")
         ->check(CLI::Range(std::int64_t{1}, longest_bench_s));
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(fmt::format(
-        "Writes at most {} MiB into DIR/.tapline-bench and removes it; what a run that was killed "
-        "left,\nthe next one removes. While it works the tap's own pours wait for the same card.\n"
-        "Example:\n  sudo tapline-agent doctor bench /var/lib/tap\n"
-        "Exit codes: 0 measured, 1 this card stalls, 2 usage, 3 another run is at work, 5 the "
-        "disk.",
+        "Writes at most {} MiB into DIR/.tapline-bench and removes it. If a run is killed,\n"
+        "the next one cleans up. The tap's pours may be slower during the measurement.\n"
+        "Example:\n"
+        "  sudo tapline-agent doctor bench /var/lib/tap\n"
+        "Exit codes: 0 measured, 1 this card stalls, 2 usage, 3 another run is active, 5 disk "
+        "error.",
         doctor::bench_most_bytes / mib
     ));
     verb->callback([arguments, &exit_code] {

@@ -56,22 +56,27 @@ int examine(const DoctorArguments& arguments) {
 
 void add_doctor_verb(CLI::App& app, int& exit_code) {
     auto arguments = std::make_shared<DoctorArguments>();
-    auto* verb = app.add_subcommand("doctor", "What is wrong with this machine, and what to do");
+    auto* verb = app.add_subcommand("doctor", "Check this machine for problems and suggest fixes");
     add_settings_flags(*verb, arguments->flags);
-    verb->add_option("--time-limit", arguments->time_limit_s, "Seconds for all of it (default 60)")
+    verb->add_option(
+            "--time-limit", arguments->time_limit_s, "Total time limit in seconds (default 60)"
+    )
         ->check(CLI::Range(std::int64_t{1}, longest_doctor_s));
     verb->add_option(
             "--quick-check",
             arguments->quick_check_s,
-            "Seconds for a journal's integrity (default 4)"
+            "Seconds allowed for a journal's integrity check (default 4)"
     )
         ->check(CLI::Range(std::int64_t{0}, longest_doctor_s));
     verb->add_option("--root", arguments->root)->group("");  // a planted /proc and /sys, for tests
-    verb->add_flag("--json", arguments->json, "One line of JSON");
+    verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
-        "Works without the agent and without a network; changes nothing here. Root sees most.\n"
-        "What doesn't answer in its time is told as `unknown`, or as what it means.\n"
-        "Example:\n  sudo tapline-agent doctor --journal /var/lib/tap/journal.db\n"
+        "Works without the agent and without a network; changes nothing. Run it as root for full "
+        "results.\n"
+        "A check that doesn't answer in time is `unknown`, unless the timeout itself shows a "
+        "problem.\n"
+        "Example:\n"
+        "  sudo tapline-agent doctor --journal /var/lib/tap/journal.db\n"
         "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."
     );
     add_doctor_bench(*verb, exit_code);

@@ -128,7 +128,7 @@ void enroll(const EnrollArguments& arguments) {
         throw Error(
             ErrorKind::usage,
             "central_url",
-            "a certificate is given over https only",
+            "certificates are issued only over https",
             "give https://HOST:PORT"
         );
     }
@@ -143,7 +143,7 @@ void enroll(const EnrollArguments& arguments) {
             ErrorKind::refused,
             "enrolled_elsewhere",
             fmt::format("this device is enrolled as {} to {}", known->name, known->central),
-            "--again enrols it anew, with a new key"
+            "use --again to enrol it again with a new key"
         );
     }
     identity::EnrollOptions options;
@@ -165,17 +165,18 @@ void add_enroll_verb(CLI::App& app, int& exit_code) {
     verb->add_option("url", arguments->url, "central: https://HOST:PORT")->required();
     verb->add_option("--config", arguments->flags.config, "Settings (/etc/tapline/agent.toml)");
     verb->add_option(
-        "--state-dir", arguments->flags.state_dir, "Where key and certificate are kept"
+        "--state-dir", arguments->flags.state_dir, "Directory for the key and certificate"
     );
-    verb->add_flag("--again", arguments->again, "Also when it is enrolled: a new key");
+    verb->add_flag("--again", arguments->again, "Enrol with a new key even if already enrolled");
     verb->add_flag("--json", arguments->json, "Print JSON");
     verb->footer(
         "Asks for the token that `tapline-central controllers enroll NAME` printed, or reads it "
         "from\n"
-        "stdin; a token is never an argument, where every user of this machine could read it.\n"
-        "Cut off in the middle: run it again with the same token.\n"
-        "Example:\n  tapline-agent enroll https://central.example:8443\n"
-        "Exit codes: 0 enrolled, 2 usage, 3 central says no, 4 unreachable or not to be believed."
+        "stdin. The token can't be an argument, because every user of this machine could read it.\n"
+        "If the command is interrupted, run it again with the same token.\n"
+        "Example:\n"
+        "  tapline-agent enroll https://central.example:8443\n"
+        "Exit codes: 0 enrolled, 2 usage, 3 refused by central, 4 unreachable or not trusted."
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] {

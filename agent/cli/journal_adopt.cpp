@@ -114,8 +114,8 @@ void require_file(const AdoptArguments& arguments) {
         ErrorKind::usage,
         "no_such_file",
         fmt::format("{}: there is no such file", arguments.file),
-        "Check the path: the tap's program makes its journal when it first starts. --new makes an "
-        "empty one."
+        "Check the path: the tap's program creates its journal when it first starts. --new creates "
+        "an empty one."
     );
 }
 
@@ -146,32 +146,31 @@ int adopt(const AdoptArguments& arguments) {
 void add_journal_adopt(CLI::App& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<AdoptArguments>();
     auto* verb =
-        journal_verbs.add_subcommand("adopt", "Take a journal of any release under tapline's care");
+        journal_verbs.add_subcommand("adopt", "Let tapline manage a journal from any tap release");
     add_journal_file(*verb, arguments->file, "The tap's local_journal.db");
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     auto* stopped = verb->add_flag(
         "--writer-stopped",
         arguments->writer_stopped,
-        "The tap's program is stopped: take as long as needed"
+        "The tap's program is stopped, so no time limit applies"
     );
     verb->add_flag(
             "--in-steps",
             arguments->in_steps,
-            "Don't try one transaction first: for a large file on a slow card"
+            "Migrate in steps from the start (for a large file on a slow card)"
     )
         ->excludes(stopped);
     verb->add_flag(
-        "--new",
-        arguments->make_new,
-        "Make an empty journal where there is no file, or an empty one"
+        "--new", arguments->make_new, "Create an empty journal if there is no file or it is empty"
     );
     add_writer_sql(*verb, arguments->writer_sql);
     verb->footer(
-        "The tap may go on pouring meanwhile; rows that are too many for one transaction of 2 s "
-        "go\n"
+        "The tap can keep pouring. If the rows don't fit in one 2 s transaction, they are "
+        "migrated\n"
         "in steps. A verified backup is made first. A file that isn't\n"
-        "recognised, is damaged, or has a -wal of another copy is left byte for byte as it is.\n"
-        "Examples:\n  tapline-agent journal adopt /var/lib/tap/local_journal.db\n"
+        "recognised, is damaged, or has a -wal from another copy is left byte for byte as it is.\n"
+        "Examples:\n"
+        "  tapline-agent journal adopt /var/lib/tap/local_journal.db\n"
         "  tapline-agent journal adopt --json local_journal.db\n"
         "  tapline-agent journal adopt local_journal.db --writer-sql tap.sql"
     );

@@ -38,9 +38,10 @@ int print_diff(const DiffArguments& arguments) {
 
 void add_journal_diff(CLI::App& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<DiffArguments>();
-    auto* verb = journal_verbs.add_subcommand("diff", "What do two files' schemas differ in?");
-    verb->add_option("expected", arguments->expected, "The file as it should be")->required();
-    verb->add_option("live", arguments->live, "The file to look at")->required();
+    auto* verb = journal_verbs.add_subcommand("diff", "Compare the schemas of two files");
+    verb->add_option("expected", arguments->expected, "The file with the expected schema")
+        ->required();
+    verb->add_option("live", arguments->live, "The file to compare with it")->required();
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
         "Changes nothing. Example:\n  tapline-agent journal diff expected.db local_journal.db"

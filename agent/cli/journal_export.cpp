@@ -94,19 +94,22 @@ int run_export(const ExportArguments& arguments) {
 void add_journal_export(CLI::App& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<ExportArguments>();
     auto* verb = journal_verbs.add_subcommand(
-        "export", "Pours that central doesn't have, into a file for `tapline-central import`"
+        "export", "Write pours that central doesn't have to a file for `tapline-central import`"
     );
     add_journal_file(*verb, arguments->file);
-    verb->add_option("-o,--output", arguments->output, "The file; .gz is packed; - for stdout")
+    verb->add_option(
+            "-o,--output", arguments->output, "The output file; .gz is compressed; - for stdout"
+    )
         ->required();
     auto* from = verb->add_option("--from", arguments->from, "Begin at this seq")
                      ->check(CLI::Range(std::int64_t{1}, highest_seq));
-    verb->add_flag("--all", arguments->all, "Also what central has, as far as it is kept")
+    verb->add_flag("--all", arguments->all, "Include pours that central already has, unless pruned")
         ->excludes(from);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "Only reads the journal; works beside the agent and when nothing can be sent. What was "
-        "imported and\nis sent later counts once. Example:\n"
+        "Only reads the journal; works while the agent runs and when nothing can be sent. A pour "
+        "that is\n"
+        "imported and later sent counts only once. Example:\n"
         "  tapline-agent journal export local_journal.db -o /media/usb/tap-3.jsonl.gz"
     );
     verb->callback([arguments, &exit_code] {

@@ -37,16 +37,17 @@ std::string last_line(const handover::Outcome& outcome, const std::string& file)
         return fmt::format("{} is handed over: tapline-agent.service serves it.", file);
     }
     if (code == "already_handed_over") {
-        return fmt::format("{} was handed over before; all is as it should be.", file);
+        return fmt::format("{} was handed over before; no changes are needed.", file);
     }
     if (code == "checked") {
-        return "All is ready. Without --check it is switched on.";
+        return "Everything is ready. Without --check it will be switched on.";
     }
     if (code == "no_systemd") {
-        return "No systemd runs here. Do what it would do, by hand:";
+        return "No systemd runs here. Do these steps by hand:";
     }
     if (code == "not_switched_on") {
-        return "Not finished; what is marked ok is done and stays. Mend the rest and do it again.";
+        return "The handover is not finished. Steps marked ok are done. Fix the rest and run it "
+               "again.";
     }
     return fmt::format("Nothing was switched on ({}): see above.", code);
 }
@@ -70,7 +71,7 @@ int hand_over(const HandoverArguments& arguments) {
     const auto waits = [&arguments] {
         if (!arguments.json) {
             fmt::print(
-                "  A test pour is watched for {} s. A tap of the releases since 2026-02-25 refuses "
+                "  A test pour is watched for {} s. A tap with a release since 2026-02-25 refuses "
                 "guests meanwhile; Ctrl-C ends it at once.\n",
                 arguments.wait_s
             );
@@ -106,28 +107,32 @@ void add_journal_handover(CLI::App& journal_verbs, int& exit_code) {
     verb->add_option(
         "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
     );
-    verb->add_option("--state-dir", arguments->flags.state_dir, "Where key and certificate are");
+    verb->add_option(
+        "--state-dir", arguments->flags.state_dir, "Directory for the key and certificate"
+    );
     verb->add_option("--wait", arguments->wait_s, "Seconds to watch the test pour (default 45)")
         ->check(CLI::Range(std::int64_t{1}, longest_handover_s));
-    verb->add_flag("--check", arguments->check_only, "Look and prove only; switch nothing on");
+    verb->add_flag("--check", arguments->check_only, "Only run the checks; don't enable the agent");
     verb->add_flag(
         "--unproven",
         arguments->unproven,
-        "Switch on although it can't be told whether the loop is off"
+        "Enable the agent even if the old loop can't be proven to be off"
     );
     verb->add_option("--root", arguments->root)->group("");  // a planted /proc and /etc, for tests
-    verb->add_flag("--json", arguments->json, "One line of JSON");
+    verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
         "Run it as root, while the tap's program runs and the agent doesn't. It writes a test "
         "pour\n"
-        "(no beer, no money) and watches whether an old sync loop takes it; then it names the "
-        "journal in\nagent.toml, makes the service run as the journal's owner, and enables it "
-        "(docs/handover.md).\nDoing it again is harmless.\n"
+        "(no beer, no money) and watches whether an old sync loop takes it; then it adds the "
+        "journal to\n"
+        "agent.toml, makes the service run as the journal's owner, and enables it "
+        "(docs/handover.md).\n"
+        "It is safe to run again.\n"
         "Examples:\n"
         "  sudo tapline-agent journal handover --check /home/tap/local_journal.db\n"
         "  sudo tapline-agent journal handover /home/tap/local_journal.db\n"
-        "Exit codes: 0 handed over, or all good with --check; 1 something is left for a person, 2 "
-        "usage,\n3 refused, 5 the journal or the disk needs attention."
+        "Exit codes: 0 handed over, or all good with --check; 1 a person has to act, 2 usage,\n"
+        "3 refused, 5 the journal or the disk needs attention."
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] { return hand_over(*arguments); });

@@ -165,16 +165,16 @@ void add_look_verb(
 
 void add_journal_look(CLI::App& journal_verbs, int& exit_code) {
     add_look_verb(
-        journal_verbs, exit_code, "current", "Which revision or shape is this file?", print_current
+        journal_verbs, exit_code, "current", "Show the file's revision or shape", print_current
     );
     add_look_verb(
-        journal_verbs, exit_code, "history", "What was done to this file, and when?", print_history
+        journal_verbs, exit_code, "history", "Show the file's migration history", print_history
     );
     add_look_verb(
         journal_verbs,
         exit_code,
         "check",
-        "Is the file sound, and as its revision made it?",
+        "Check the file's integrity and that it matches its revision",
         print_check
     );
 }

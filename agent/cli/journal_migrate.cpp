@@ -74,7 +74,7 @@ void add_migrate_verb(CLI::App& journal_verbs, int& exit_code, Direction directi
     const bool up = direction == Direction::upgrade;
     auto* verb = journal_verbs.add_subcommand(
         up ? "upgrade" : "downgrade",
-        up ? "Run the revisions up to one" : "Take down the revisions above one"
+        up ? "Upgrade the journal to a revision" : "Downgrade the journal to a revision"
     );
     add_journal_file(*verb, arguments->file);
     auto* target = verb->add_option(
@@ -89,26 +89,29 @@ void add_migrate_verb(CLI::App& journal_verbs, int& exit_code, Direction directi
     auto* stopped = verb->add_flag(
         "--writer-stopped",
         arguments->writer_stopped,
-        "The tap's program is stopped: take as long as needed"
+        "The tap's program is stopped, so no time limit applies"
     );
     verb->add_flag(
             "--in-steps",
             arguments->in_steps,
-            "Don't try one transaction first: for a large file on a slow card"
+            "Migrate in steps from the start (for a large file on a slow card)"
     )
         ->excludes(stopped);
     if (up) {
         add_writer_sql(*verb, arguments->writer_sql);
     }
     verb->footer(
-        up ? "Tried on a copy first, with what each release of the tap's program sends.\n"
-             "Examples:\n  tapline-agent journal upgrade local_journal.db\n"
+        up ? "The upgrade is first tested on a copy, with the SQL of each release of the tap's "
+             "program.\n"
+             "Examples:\n"
+             "  tapline-agent journal upgrade local_journal.db\n"
              "  tapline-agent journal upgrade local_journal.db --writer-sql tap.sql"
-           : "Stop the agent first. `downgrade FILE gen8` gives the file back to the tap's own "
-             "releases; what\n"
+           : "Stop the agent first. `downgrade FILE gen8` restores the tap's own schema. Data "
+             "that\n"
              "gen8 can't hold stays in the table tapline_left and comes back when the file is "
              "adopted again.\n"
-             "Example:\n  tapline-agent journal downgrade local_journal.db gen8"
+             "Example:\n"
+             "  tapline-agent journal downgrade local_journal.db gen8"
     );
     verb->callback([arguments, direction, &exit_code] {
         exit_code = run_verb(arguments->json, [&] { return migrate(*arguments, direction); });
@@ -131,15 +134,17 @@ int stamp(const MigrateArguments& arguments) {
 void add_stamp(CLI::App& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<MigrateArguments>();
     auto* verb = journal_verbs.add_subcommand(
-        "stamp", "Correct the log of a file whose schema was changed by hand; runs nothing"
+        "stamp", "Correct the revision log after a manual schema change; runs no migration"
     );
     add_journal_file(*verb, arguments->file);
-    verb->add_option("revision", arguments->target, "What its schema is")->required();
+    verb->add_option("revision", arguments->target, "The revision that the file's schema matches")
+        ->required();
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "Refused (unknown_shape, with the differences) unless the file looks as that revision "
-        "makes "
-        "it.\nExample:\n  tapline-agent journal stamp local_journal.db j0001"
+        "The command fails (unknown_shape, with the differences) unless the file matches that "
+        "revision.\n"
+        "Example:\n"
+        "  tapline-agent journal stamp local_journal.db j0001"
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] { return stamp(*arguments); });

@@ -83,7 +83,7 @@ void print_extras(const std::vector<journal::Extra>& extras) {
             "  kept: {} {} (added by hand){}\n",
             extra.type,
             extra.name,
-            extra.works ? "" : ", broken before us too"
+            extra.works ? "" : ", already broken before this migration"
         );
     }
 }
@@ -105,7 +105,7 @@ std::function<void(std::string_view)> progress_printer(bool as_json) {
 }
 
 int report_usage(bool as_json, const std::string& what) {
-    return report(as_json, {ErrorKind::usage, "usage", what, "See --help of the verb."}, {});
+    return report(as_json, {ErrorKind::usage, "usage", what, "Run the command with --help."}, {});
 }
 
 int run_verb(bool as_json, const std::function<int()>& verb) {

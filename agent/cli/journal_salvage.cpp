@@ -61,7 +61,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
     }
     if (report.brought_back > 0) {
         fmt::print(
-            "{}: {} pours that stood behind a broken frame of its -wal are in it again\n",
+            "{}: {} pours that followed a broken frame of its -wal were recovered\n",
             file,
             report.brought_back
         );
@@ -77,7 +77,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
     fmt::print(
         "{:>9} pours are whole, {} of them proven by their hashes\n"
         "{:>9} of them will be sent; central has those up to seq {}\n"
-        "{:>9} are in doubt: central's operator looks at them\n",
+        "{:>9} are in doubt: central's operator reviews them\n",
         report.whole,
         report.proven,
         report.to_send,
@@ -92,11 +92,11 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
             "{:>9} more are known from earlier salvages: in quarantine already\n", report.noted
         );
     }
-    fmt::print("{:>9} seqs behind {} are gone\n", report.missing, report.settled_through);
+    fmt::print("{:>9} seqs after {} are gone\n", report.missing, report.settled_through);
     if (report.new_identity) {
         fmt::print(
-            "  Its own id is lost: it becomes a new journal, unless you name it (--journal-id; "
-            "`tapline-central fleet` shows it).\n"
+            "  The journal's id is lost. It becomes a new journal unless you give the id "
+            "(--journal-id; `tapline-central fleet` shows it).\n"
         );
     }
     for (const auto& extra : report.extras) {
@@ -133,25 +133,25 @@ int run_salvage(const SalvageArguments& arguments) {
 void add_journal_salvage(CLI::App& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<SalvageArguments>();
     auto* verb = journal_verbs.add_subcommand(
-        "salvage", "Make a sound journal of a damaged one, in its place; keep the damaged one"
+        "salvage", "Rebuild a damaged journal in place and keep the damaged copy"
     );
     add_journal_file(*verb, arguments->file);
-    verb->add_flag("--dry-run", arguments->dry_run, "Look and count only");
+    verb->add_flag("--dry-run", arguments->dry_run, "Only report what can be recovered");
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->add_flag(
         "--writer-stopped",
         arguments->writer_stopped,
-        "The tap's program is stopped: take as long as needed"
+        "The tap's program is stopped, so no time limit applies"
     );
     verb->add_option(
-        "--journal-id", arguments->journal_id, "Its id, where the file has lost its own"
+        "--journal-id", arguments->journal_id, "The journal's id, if the file has lost it"
     );
     verb->footer(
-        "Stop the agent first; the tap may go on. Pours that are whole are sent, what is in doubt\n"
-        "goes to central's quarantine, and the counts with it. The damaged file stays beside it, "
-        "in\n"
-        "a directory with its -wal. Exit code 0: sound, or salvaged; 5: damaged (--dry-run).\n"
-        "Examples:\n  tapline-agent journal salvage --dry-run /var/lib/tap/local_journal.db\n"
+        "Stop the agent first; the tap can keep pouring. Intact pours are sent. Doubtful rows and\n"
+        "the counts go to central's quarantine. The damaged file is kept next to the journal, in\n"
+        "a directory with its -wal. Exit code 0: intact or salvaged; 5: damaged (--dry-run).\n"
+        "Examples:\n"
+        "  tapline-agent journal salvage --dry-run /var/lib/tap/local_journal.db\n"
         "  tapline-agent journal salvage /var/lib/tap/local_journal.db"
     );
     verb->callback([arguments, &exit_code] {

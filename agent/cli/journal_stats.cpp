@@ -123,7 +123,7 @@ void print_stats(const std::string& file, const journal::Stats& stats) {
         stats.all.rows,
         stats.waiting.rows,
         stats.waiting.rows > 0 && stats.oldest_recorded_at
-            ? ", the oldest of " + printable(*stats.oldest_recorded_at)
+            ? ", the oldest from " + printable(*stats.oldest_recorded_at)
             : ""
     );
     print_counts("by status", stats.per_status);
@@ -182,24 +182,28 @@ int schema(const StatsArguments& arguments) {
 void add_journal_stats(CLI::App& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<StatsArguments>();
     auto* verb = journal_verbs.add_subcommand(
-        "stats", "Pours by status, what waits for central by tap, sums by day, sizes"
+        "stats", "Show pours by status, backlog by tap, daily totals and file sizes"
     );
     add_journal_file(*verb, arguments->file);
-    verb->add_option("--days", arguments->days, "So many lines of days (default 14)")
+    verb->add_option("--days", arguments->days, "Number of lines of daily totals (default 14)")
         ->check(CLI::Range(std::int64_t{0}, journal::max_day_sums));
     verb->add_flag(
-        "--json", arguments->json, "One JSON object; with the log and the clock's notes"
+        "--json", arguments->json, "Print one JSON object, with the log and clock records"
     );
     verb->footer(
-        "Only reads; works beside the agent. Sums are of the journal's own columns; what isn't a "
-        "whole\nnumber adds 0. Example:\n  tapline-agent journal stats local_journal.db"
+        "Only reads; works while the agent runs. Totals use the journal's own columns; a value "
+        "that\n"
+        "isn't an integer counts as 0. Example:\n"
+        "  tapline-agent journal stats local_journal.db"
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] { return stats(*arguments); });
     });
 
     const auto schema_arguments = std::make_shared<StatsArguments>();
-    verb = journal_verbs.add_subcommand("schema", "The SQL of everything in the file");
+    verb = journal_verbs.add_subcommand(
+        "schema", "Print the SQL definition of every object in the file"
+    );
     add_journal_file(*verb, schema_arguments->file);
     verb->add_flag("--json", schema_arguments->json, "Print one JSON object");
     verb->footer("Only reads. Example:\n  tapline-agent journal schema local_journal.db");

@@ -156,7 +156,7 @@ json facts_of(const journal::SeenPour& seen, journal::JournalReader& journal) {
 std::string fate_of(const journal::SeenPour& seen, const json& facts) {
     if (!facts.at("acked").get<bool>()) {
         return seen.status == "new" ? "central doesn't have it; the agent hasn't taken it yet"
-                                    : "central doesn't have it yet; it is sent when its turn comes";
+                                    : "central doesn't have it yet; it is queued for sending";
     }
     if (seen.status == "quarantined") {
         return "central has it in quarantine: `tapline-central quarantine list` there says why";
@@ -227,15 +227,15 @@ int show(const TailArguments& arguments) {
 
 void add_journal_tail(CLI::App& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<TailArguments>();
-    auto* verb = journal_verbs.add_subcommand("tail", "The newest pours, and where each stands");
+    auto* verb = journal_verbs.add_subcommand("tail", "List the newest pours and their status");
     add_journal_file(*verb, arguments->file);
-    verb->add_option("-n", arguments->count, "So many pours (default 20)")
+    verb->add_option("-n", arguments->count, "Number of pours (default 20)")
         ->check(CLI::Range(std::int64_t{0}, journal::max_seen_pours));
-    verb->add_flag("--follow,-f", arguments->follow, "Go on with new ones until Ctrl-C");
-    verb->add_flag("--mask-cards", arguments->mask_cards, "Names instead of card numbers");
-    verb->add_flag("--json", arguments->json, "One JSON object; with --follow one a pour");
+    verb->add_flag("--follow,-f", arguments->follow, "Keep printing new pours until Ctrl-C");
+    verb->add_flag("--mask-cards", arguments->mask_cards, "Replace card numbers with pseudonyms");
+    verb->add_flag("--json", arguments->json, "Print one JSON object; with --follow, one per pour");
     verb->footer(
-        "Only reads; works beside the agent. Examples:\n"
+        "Only reads; works while the agent runs. Examples:\n"
         "  tapline-agent journal tail local_journal.db\n"
         "  tapline-agent journal tail local_journal.db -n 5 --follow"
     );
@@ -244,14 +244,16 @@ void add_journal_tail(CLI::App& journal_verbs, int& exit_code) {
     });
 
     const auto shown = std::make_shared<TailArguments>();
-    verb = journal_verbs.add_subcommand("show", "All that is known of one pour");
+    verb = journal_verbs.add_subcommand("show", "Show all details of one pour");
     add_journal_file(*verb, shown->file);
-    verb->add_option("id", shown->id, "Its seq, client_tx_id or short_id")->required();
-    verb->add_flag("--mask-cards", shown->mask_cards, "Names instead of card numbers");
+    verb->add_option("id", shown->id, "The pour's seq, client_tx_id or short_id")->required();
+    verb->add_flag("--mask-cards", shown->mask_cards, "Replace card numbers with pseudonyms");
     verb->add_flag("--json", shown->json, "Print one JSON object");
     verb->footer(
-        "Several pours may have one short_id: all are shown, 20 at most. Exit code 1: there is "
-        "none.\nExample:\n  tapline-agent journal show local_journal.db 41"
+        "If several pours share a short_id, up to 20 are shown. Exit code 1 means that no pour "
+        "matches.\n"
+        "Example:\n"
+        "  tapline-agent journal show local_journal.db 41"
     );
     verb->callback([shown, &exit_code] {
         exit_code = run_verb(shown->json, [&] { return show(*shown); });

@@ -18,7 +18,7 @@ namespace tapline::cli {
 
 void add_journal_verbs(CLI::App& app, int& exit_code) {
     auto* verbs = app.add_subcommand(
-        "journal", "Look at, adopt, upgrade or step down one journal file; needs no network"
+        "journal", "Inspect, adopt, upgrade or downgrade a journal file; needs no network"
     );
     verbs->require_subcommand(1);
     add_journal_adopt(*verbs, exit_code);

@@ -72,7 +72,7 @@ std::string journal_of(const service::Settings& settings) {
         ErrorKind::usage,
         none ? "no_journal" : "several_journals",
         none ? "no journal is named" : "the settings name several journals",
-        "say which one: --journal FILE"
+        "choose one with --journal FILE"
     );
 }
 
@@ -106,7 +106,7 @@ const char* words_for(const Outcome& outcome) {
                "work.";
     }
     if (outcome.taken) {
-        return "The agent keeps it; central hasn't acked it yet. It goes there by itself. See "
+        return "The agent keeps it; central hasn't acked it yet. The agent sends it by itself. See "
                "`tapline-agent status`.";
     }
     return "No agent took it in that time. It is marked `held` now, so that the tap goes on "
@@ -166,23 +166,24 @@ void add_record_verb(CLI::App& app, int& exit_code) {
         "record", "Write a test pour without beer or money, and see whether central gets it"
     );
     verb->add_option(
-        "--journal", arguments->flags.journals, "The journal (default: that of the settings)"
+        "--journal", arguments->flags.journals, "The journal (default: from the settings)"
     );
     verb->add_option(
         "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
     );
-    verb->add_option("--tap", arguments->tap, "Its tap (default: that of the newest pour)")
+    verb->add_option("--tap", arguments->tap, "The tap number (default: that of the newest pour)")
         ->check(CLI::Range(std::int64_t{1}, highest_tap));
     verb->add_option("--wait", arguments->wait_s, "Seconds to wait for central (default 10)")
         ->check(CLI::Range(std::int64_t{0}, longest_wait_s));
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "It is marked (card tapline-test, 0 ml): central keeps it for the record and nobody is "
-        "charged.\nLike every pour it stays in the journal. Run it as root or as the journal's "
-        "owner.\n"
-        "Example:\n  sudo tapline-agent record --journal /var/lib/tap/local_journal.db --wait 30\n"
-        "Exit codes: 0 central has it, 1 not within the wait, 2 usage, 3 not adopted,\n4 somebody "
-        "else writes, 5 the disk."
+        "The pour is marked (card tapline-test, 0 ml): central keeps it for the record and nobody "
+        "is charged.\n"
+        "Like every pour it stays in the journal. Run it as root or as the journal's owner.\n"
+        "Example:\n"
+        "  sudo tapline-agent record --journal /var/lib/tap/local_journal.db --wait 30\n"
+        "Exit codes: 0 central has it, 1 not within the wait, 2 usage, 3 not adopted,\n"
+        "4 another process is writing, 5 disk error."
     );
     verb->callback([arguments, &exit_code] {
         exit_code = run_verb(arguments->json, [&] { return record(*arguments); });

@@ -24,12 +24,12 @@ void add_journal_file(CLI::App& verb, std::string& file, const std::string& abou
 }
 
 void add_settings_flags(CLI::App& verb, service::Flags& flags) {
-    verb.add_option("--journal", flags.journals, "A journal (default: those of the settings)")
+    verb.add_option("--journal", flags.journals, "Journal file (default: from the settings)")
         ->check(refuse_empty);
     verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)");
-    verb.add_option("--central", flags.central, "Where central is, as for `run`");
+    verb.add_option("--central", flags.central, "Central's address, as for `run`");
     verb.add_option("--name", flags.name, "This controller's name, as for `run`");
-    verb.add_option("--state-dir", flags.state_dir, "Where key and certificate are");
+    verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate");
 }
 
 service::Settings settings_with_warnings(const service::Flags& flags) {

@@ -110,8 +110,8 @@ void take_standstill(Line& line) {
         line.trouble =
             fmt::format("pours wait, and the agent has done nothing since {}", line.told_at);
         line.what_to_do =
-            "systemctl restart tapline-agent; if that hangs, see dmesg: a card that "
-            "doesn't answer holds it";
+            "systemctl restart tapline-agent; if that hangs, see dmesg: the agent is blocked by a "
+            "card that doesn't answer";
         line.exit_code = attention;
     }
 }
@@ -130,7 +130,9 @@ void take_holder(Line& line) {
     }
     line.state = "in_use";
     line.what_to_do = fmt::format(
-        "process {} has it, whose status isn't found: give the --status-file that `run` has", *pid
+        "process {} has the journal, but its status wasn't found: give the same --status-file as "
+        "for `run`",
+        *pid
     );
 }
 
@@ -169,8 +171,8 @@ void take_quarantine(Line& line) {
         line.running->newest_quarantined
     );
     line.what_to_do =
-        wrong_tap ? "central was told other taps for this machine: `tapline-central controllers "
-                    "taps NAME --tap N`, then `tapline-central quarantine retry --all`"
+        wrong_tap ? "central has other taps registered for this machine: run `tapline-central "
+                    "controllers taps NAME --tap N`, then `tapline-central quarantine retry --all`"
                   : "tell central's operator: tapline-central quarantine list";
     line.exit_code = attention;
 }
@@ -338,7 +340,7 @@ void print_line(const Line& line) {
         const auto& facts = *line.facts;
         print_field("revision", facts.identity.revision);
         const auto oldest = facts.oldest_recorded_at
-                                ? fmt::format(", the oldest of {}", *facts.oldest_recorded_at)
+                                ? fmt::format(", the oldest from {}", *facts.oldest_recorded_at)
                                 : "";
         print_field(
             "waiting",
@@ -378,7 +380,7 @@ json tell_refused(const std::vector<service::AgentStatus>& agents, bool as_json)
         if (!as_json) {
             fmt::print("{}\n", agent.name);
             print_field("settings", "the new ones were refused: " + agent.refused_settings);
-            print_field("what to do", "mend agent.toml, then systemctl reload tapline-agent");
+            print_field("what to do", "fix agent.toml, then run systemctl reload tapline-agent");
         }
     }
     return refused;
@@ -455,7 +457,7 @@ int status(const StatusArguments& arguments) {
         throw Error(
             ErrorKind::usage,
             "no_journal",
-            "no journal is named and no agent runs that could name one",
+            "no journal is named, and no agent is running to ask for one",
             "Give --journal FILE. A new machine takes three steps: `sudo tapline-agent enroll "
             "https://CENTRAL:PORT`, `sudo tapline-agent journal adopt FILE`, `sudo tapline-agent "
             "journal handover FILE`."
@@ -531,23 +533,26 @@ int watch(const StatusArguments& arguments) {
 
 void add_status_verb(CLI::App& app, int& exit_code) {
     auto arguments = std::make_shared<StatusArguments>();
-    auto* verb =
-        app.add_subcommand("status", "How the journals of this machine stand, and what to do");
+    auto* verb = app.add_subcommand(
+        "status", "Show the state of this machine's journals and what to do next"
+    );
     verb->add_option(
         "--journal",
         arguments->flags.journals,
-        "A journal (default: those of the settings, or of the running agent)"
+        "Journal file (default: from the settings or the running agent)"
     );
     verb->add_option(
         "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
     );
     verb->add_option(
-        "--status-file",
-        arguments->flags.status_file,
-        "The status file of `run`, when it was given one"
+        "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
     );
-    verb->add_flag("--json", arguments->json, "One line of JSON");
-    verb->add_option("--watch", arguments->watch_s, "Again every so many seconds (2), until Ctrl-C")
+    verb->add_flag("--json", arguments->json, "Print one line of JSON");
+    verb->add_option(
+            "--watch",
+            arguments->watch_s,
+            "Refresh interval in seconds (default 2); stop with Ctrl-C"
+    )
         ->expected(0, 1)
         ->default_str("2")
         ->check(CLI::Range(1, 3600));

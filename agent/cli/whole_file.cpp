@@ -37,7 +37,7 @@ constexpr unsigned max_piece_bytes = 1U << 30U;
         full ? ErrorKind::storage_full : ErrorKind::storage,
         full ? "disk_full" : "write_file",
         fmt::format("can't {} {}: {}", did, path.string(), std::strerror(why)),
-        "nothing was left behind; give -o a place that has room and that you may write to"
+        "nothing was left behind; give -o a writable location with enough room"
     );
 }
 
@@ -237,8 +237,8 @@ void check_place(const fs::path& path) {
         throw Error(
             ErrorKind::usage,
             "not_a_file",
-            fmt::format("{} is no ordinary file; nothing was written", path.string()),
-            "Name a file that is to be made or replaced, or - for the standard output."
+            fmt::format("{} is not a regular file; nothing was written", path.string()),
+            "Name a file to create or replace, or - for standard output."
         );
     }
     const auto name = path.filename().string();
@@ -247,8 +247,7 @@ void check_place(const fs::path& path) {
             ErrorKind::usage,
             "not_replaced",
             fmt::format(
-                "'{}' is the name of something else than an export or a bundle; nothing was "
-                "written",
+                "'{}' names something other than an export or a bundle; nothing was written",
                 path.string()
             ),
             "Name another file."

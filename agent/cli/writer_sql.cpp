@@ -44,11 +44,11 @@ void add_writer_sql(CLI::App& verb, WriterSql& options) {
     verb.add_option(
         "--writer-sql",
         options.file,
-        "Statements on pours that the tap's program sends, each ended by ';': refused if the "
-        "upgrade would break one"
+        "File with the tap program's SQL on pours, each statement ended by ';'. The upgrade is "
+        "refused if it would break one"
     );
     verb.add_option(
-        "--config", options.config, "Whose writer_statements count too (/etc/tapline/agent.toml)"
+        "--config", options.config, "Settings with more writer_statements (/etc/tapline/agent.toml)"
     );
 }
 

@@ -60,8 +60,8 @@ constexpr std::string_view sql_as_a_writer = "PRAGMA wal_autocheckpoint=1000";
         full ? ErrorKind::storage_full : ErrorKind::storage,
         full ? "disk_full" : "bench_failed",
         fmt::format("can't {} {}: {}", did, path.string(), std::strerror(errno)),
-        full ? "Make room, or name another directory of this card."
-             : "See dmesg: a card that can't be written is at its end; save the journal first."
+        full ? "Free some space, or name another directory on this card."
+             : "See dmesg: a card that can't be written is worn out; save the journal first."
     );
 }
 
@@ -115,8 +115,8 @@ class Place {
             throw Error(
                 ErrorKind::refused,
                 "bench_running",
-                fmt::format("somebody measures in {} already", path_.string()),
-                "Wait for that run: two at once tell nothing."
+                fmt::format("another benchmark is already running in {}", path_.string()),
+                "Wait for that run to finish: two at once give meaningless results."
             );
         }
         for (const auto& left : fs::directory_iterator(path_, missing)) {

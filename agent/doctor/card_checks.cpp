@@ -36,8 +36,9 @@ void check_wear(const Look& look, const Tell& tell) {
     tell(
         {"card_wear",
          worst == 0 ? Verdict::skip : wear,
-         worst == 0 ? "the card doesn't say" : fmt::format("pre_eol_info {}", worst),
-         worst >= 2 ? "Change the card now; take the journal along with its -wal." : "",
+         worst == 0 ? "the card doesn't report this" : fmt::format("pre_eol_info {}", worst),
+         worst >= 2 ? "Replace the card now, and copy the journal with its -wal to the new one."
+                    : "",
          ""}
     );
 }

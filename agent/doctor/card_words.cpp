@@ -57,7 +57,7 @@ std::vector<std::string> in_words(const CardFigures& figures) {
             milliseconds_text(commit.max_us)
         ),
         fmt::format(
-            "It bears {} pours a second, one after the other; a tap pours less than one.",
+            "It can commit {} pours a second, one after the other; a tap pours less than one.",
             figures.commits_per_s
         )};
     switch (judge(figures)) {
@@ -66,20 +66,20 @@ std::vector<std::string> in_words(const CardFigures& figures) {
             break;
         case CardVerdict::slow:
             words.emplace_back(
-                "It is slow, and does for a bar. If it was faster before, it is wearing out: keep "
-                "a "
-                "spare."
+                "It is slow, but fast enough for a bar. If it was faster before, it is wearing "
+                "out: keep a spare."
             );
             break;
         case CardVerdict::stalls:
             words.emplace_back(
-                "It stalls: guests wait, and such cards die soon. Change it, and take the journal "
-                "along with its -wal."
+                "It stalls: guests wait, and such cards fail soon. Replace it, and copy the "
+                "journal with its -wal to the new one."
             );
             break;
         case CardVerdict::memory:
             words.emplace_back(
-                "This directory is in memory: these are no figures of a card. Name one on the card."
+                "This directory is in memory, so these figures don't describe a card. Name a "
+                "directory on the card."
             );
             break;
     }

@@ -126,7 +126,7 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
     Check check{
         "central_reachable",
         Verdict::skip,
-        "no address of central is set, or only root can read it",
+        "central's address is not set, or only root can read it",
         "",
         ""};
     if (settings.central.empty()) {
@@ -135,7 +135,7 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
     }
     Way way(settings);
     if (!way.can_show_itself()) {
-        check.measured = "not asked without a certificate: see identity";
+        check.measured = "not checked, because there is no usable certificate: see identity";
         tell(check);
         return;
     }
@@ -149,9 +149,9 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
             answer.status,
             ready ? "" : ": " + printable(words_of(answer.body), 400)
         );
-        check.what_to_do =
-            ready ? ""
-                  : "Pours are kept meanwhile. Central's operator sees why: its /readyz, its log.";
+        check.what_to_do = ready ? ""
+                                 : "Pours are kept meanwhile. Central's operator can find the "
+                                   "cause in its /readyz and its log.";
     } catch (const Error& failure) {
         check.verdict = Verdict::warn;
         check.measured = failure.what();
@@ -224,8 +224,8 @@ Check verdict_of(
             controller
         );
         check.what_to_do = fmt::format(
-            "Central's operator names the taps that pour here: tapline-central controllers taps {} "
-            "--tap {}",
+            "Central's operator must register this machine's taps: tapline-central controllers "
+            "taps {} --tap {}",
             controller,
             fmt::join(question.taps, " --tap ")
         );
@@ -254,19 +254,20 @@ Check verdict_of(const wire::Problem& problem) {
         case sync::Step::upgrade:
             check.verdict = Verdict::fail;
             check.what_to_do =
-                "Install the newer tapline-agent (or raise the journal): see detail.";
+                "Install the newer tapline-agent (or upgrade the journal): see detail.";
             break;
         case sync::Step::fork:
             check.verdict = Verdict::fail;
             check.what_to_do =
-                "This journal and central tell different histories: docs/forks.md. Keep the file.";
+                "This journal and central have different histories: see docs/forks.md. Keep the "
+                "file.";
             break;
         case sync::Step::hold:
         case sync::Step::retry:
         case sync::Step::resync:
         case sync::Step::split:
             check.what_to_do =
-                "It passes by itself: pours are kept meanwhile. Ask again in a minute.";
+                "This clears by itself, and pours are kept meanwhile. Try again in a minute.";
             break;
         case sync::Step::wait:
             check.verdict = Verdict::fail;
@@ -287,7 +288,7 @@ void ask_versions(
     as.name = shown.name.empty() ? settings.name : shown.name;
     Way way(as);  // reads the key while it may; then this becomes the journal's owner
     Check check{
-        "central_accepts", Verdict::skip, "not asked before the agent's first start", "", ""};
+        "central_accepts", Verdict::skip, "not checked before the agent's first start", "", ""};
     if (unknown == NewJournal::not_asked && would_introduce(way, shown, journal)) {
         tell(check);
         return;
@@ -304,7 +305,8 @@ void ask_versions(
         check = verdict_of(problem);
         if (problem.code == "not_yours" && !way.has_certificate()) {
             check.what_to_do = fmt::format(
-                "It was asked for {}. Does `run` go by another name? Give the same --name.", as.name
+                "The check used the name {}. If `run` uses another name, give the same --name.",
+                as.name
             );
         }
     }

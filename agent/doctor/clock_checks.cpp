@@ -35,13 +35,13 @@ void check_year(const Tell& tell) {
 void check_ntp(const Look& look, const Tell& tell) {
     const bool noted = look.exists(timesync_done);
     if (!look.real() && !look.exists(timesync)) {
-        tell({"clock_synchronized", Verdict::skip, "nothing here looks after the clock", "", ""});
+        tell({"clock_synchronized", Verdict::skip, "no service synchronises the clock", "", ""});
         return;
     }
     const bool synchronized = look.real() ? clock_synchronized() : noted;
     std::string measured = synchronized ? "synchronized" : "not synchronized";
     if (!synchronized && noted) {
-        measured += ", though it was once since boot";
+        measured += ", although it was earlier in this boot";
     }
     tell(
         {"clock_synchronized",
@@ -72,7 +72,7 @@ void check_rtc(const Look& look, const Tell& tell) {
     );
     const auto rtc_s = clocks.empty() ? std::nullopt : look.number(clocks.front() / "since_epoch");
     if (!rtc_s) {
-        tell({"rtc_time", Verdict::skip, "no clock module tells the time", "", ""});
+        tell({"rtc_time", Verdict::skip, "no clock module reports the time", "", ""});
         return;
     }
     const auto now_s = duration_cast<seconds>(system_clock().now_utc().time_since_epoch()).count();

@@ -272,7 +272,7 @@ Report look_at(const Group& group, const Report& before, Moment end) {
     ::close(ends[1]);
     if (child < 0) {
         ::close(ends[0]);
-        how.died = "want of memory or processes";
+        how.died = "lack of memory or processes";
         return complete(group, {}, how, "");
     }
     ::setpgid(child, child);

@@ -55,7 +55,7 @@ void check_dates(const identity::Identity& identity, UtcTime now, const Tell& te
             "tapline-agent enroll URL --again.";
     } else if (now < identity.not_before) {
         check.verdict = Verdict::warn;
-        check.what_to_do = "It begins later than now: is the date of this device right?";
+        check.what_to_do = "The certificate is not valid yet. Check the date of this device.";
     } else if (now > identity.not_after - life / 4) {
         check.verdict = Verdict::warn;
         check.what_to_do = "It should have been renewed: see the agent's log for \"renew\".";
@@ -75,7 +75,7 @@ void check_authority(const identity::Identity& identity, UtcTime now, const Tell
         {"authority_dates",
          soon ? bad : Verdict::ok,
          "until " + format_utc(last),
-         soon ? "Central's operator makes a new one: tapline-central tls rotate." : "",
+         soon ? "Central's operator must create a new one: tapline-central tls rotate." : "",
          ""}
     );
 }
@@ -98,7 +98,7 @@ void look_at_identity(const service::Settings& settings, const Tell& tell) {
     tell(
         {"identity",
          elsewhere ? Verdict::warn : Verdict::ok,
-         fmt::format("{}, enrolled at {}; the key fits", identity->name, identity->central),
+         fmt::format("{}, enrolled at {}; the key matches", identity->name, identity->central),
          elsewhere ? fmt::format("The settings name {}: is it the same central?", settings.central)
                    : "",
          ""}

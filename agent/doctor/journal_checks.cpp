@@ -57,8 +57,9 @@ bool check_integrity(
         const bool late = failure.code() == "deadline" || failure.code() == "busy";
         check.verdict = late ? Verdict::unknown : Verdict::fail;
         check.measured =
-            late ? fmt::format("not done in {} s; give it more by --quick-check", limit.count())
-                 : std::string(failure.what());
+            late
+                ? fmt::format("not done in {} s; allow more time with --quick-check", limit.count())
+                : std::string(failure.what());
     }
     if (check.verdict == Verdict::fail) {
         check.what_to_do = fmt::format(
@@ -101,14 +102,13 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
         {"foreign_status",
          foreign > 0 ? Verdict::warn : Verdict::ok,
          fmt::format("{} pours past the cursor marked by another program", foreign),
-         foreign > 0
-             ? fmt::format(
-                   "The tap's old sync loop runs, or ran: see `tapline-agent journal handover {} "
-                   "--check`. (After a backup of central was restored it is the agent's own "
-                   "marks, until these pours are sent again.)",
-                   file
-               )
-             : "",
+         foreign > 0 ? fmt::format(
+                           "The tap's old sync loop runs, or ran: see `tapline-agent journal "
+                           "handover {} --check`. (If central was restored from a backup, these "
+                           "are the agent's own marks, until these pours are sent again.)",
+                           file
+                       )
+                     : "",
          ""}
     );
 }
@@ -119,9 +119,9 @@ void check_migration(journal::Database& database, const std::string& file, const
     tell(
         {"migration",
          cut ? Verdict::warn : Verdict::ok,
-         cut ? "one in steps is under way, or was cut" : "none is under way",
+         cut ? "a migration in steps is under way or was interrupted" : "none is under way",
          cut ? fmt::format(
-                   "If it stays so: stop the agent, run tapline-agent journal upgrade {}, start "
+                   "If this persists, stop the agent, run tapline-agent journal upgrade {}, start "
                    "the agent.",
                    file
                )
@@ -144,7 +144,8 @@ void check_version(const std::string& version, const Tell& tell) {
     tell(
         {"writer_synchronous",
          Verdict::unknown,
-         "each connection has its own; that of the tap's program can't be seen from outside",
+         "this is set per connection, and the value in the tap's program can't be read from "
+         "outside",
          "",
          ""}
     );
@@ -161,7 +162,7 @@ void check_backlog(const service::JournalFacts& facts, const Tell& tell) {
         {"backlog",
          stuck ? Verdict::warn : Verdict::ok,
          fmt::format(
-             "{}{} pours wait, the oldest of {}",
+             "{}{} pours wait, the oldest from {}",
              facts.depth_exact ? "" : "about ",
              facts.depth,
              facts.oldest_recorded_at.value_or("-")

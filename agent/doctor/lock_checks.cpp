@@ -60,7 +60,7 @@ Check by_locks(const Look& look, const std::string& journal) {
         return {
             "tap_can_pour",
             Verdict::fail,
-            look.process(*alone) + " keeps the journal for itself: nobody else can pour",
+            look.process(*alone) + " holds an exclusive lock on the journal: nobody else can pour",
             std::string(journal::sole_user_advice),
             ""};
     }
@@ -75,7 +75,7 @@ Check by_locks(const Look& look, const std::string& journal) {
     const auto reader = lasting(before.shm, now.shm, journal::read_mark_bytes, false);
     const auto name = reader ? look.process(*reader) : std::string();
     if (name.empty() || name.find("tapline-agent") != std::string::npos) {
-        return {"tap_can_pour", Verdict::ok, "nobody is in its way", "", ""};
+        return {"tap_can_pour", Verdict::ok, "no process blocks the tap", "", ""};
     }
     return {
         "tap_can_pour",
@@ -84,7 +84,8 @@ Check by_locks(const Look& look, const std::string& journal) {
             " keeps a read transaction open: if it writes next, SQLite says \"database is "
             "locked\" at once",
         fmt::format(
-            "If it is the tap's program: {}. Else end it.", journal::read_then_write_advice
+            "If it is the tap's program: {}. Otherwise stop that process.",
+            journal::read_then_write_advice
         ),
         ""};
 }

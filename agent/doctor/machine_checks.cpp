@@ -31,7 +31,7 @@ void check_temperature(const Look& look, const Tell& tell) {
         {"temperature",
          hottest ? verdict : Verdict::skip,
          hottest ? fmt::format("{} °C", *hottest / 1000) : "no sensor",
-         hot ? "Give the case air; keep it away from the cooler's exhaust." : "",
+         hot ? "Ventilate the case and keep it away from the cooler's exhaust." : "",
          ""}
     );
 }
@@ -128,8 +128,8 @@ void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
          !bits  ? Verdict::skip
          : slow ? Verdict::warn
                 : Verdict::ok,
-         bits ? measured : "the firmware isn't asked: there is no vcgencmd",
-         slow ? "Mend under_voltage first, then look at temperature." : "",
+         bits ? measured : "the firmware can't be queried: there is no vcgencmd",
+         slow ? "Fix under_voltage first, then look at temperature." : "",
          ""}
     );
 }
@@ -166,7 +166,7 @@ void check_power(const Look& look, const Tell& tell) {
         {"throttled",
          slow == "no" ? Verdict::ok : Verdict::warn,
          slow,
-         slow == "no" ? "" : "Mend under_voltage first, then look at temperature.",
+         slow == "no" ? "" : "Fix under_voltage first, then look at temperature.",
          ""}
     );
 }

@@ -34,7 +34,7 @@ std::optional<std::int64_t> named_number(const std::optional<std::string>& text,
 void check_available(const Look& look, const Tell& tell) {
     const auto available_kib = named_number(look.text("/proc/meminfo"), "MemAvailable:");
     if (!available_kib) {
-        tell({"memory_available", Verdict::skip, "the kernel doesn't say", "", ""});
+        tell({"memory_available", Verdict::skip, "the kernel doesn't report this", "", ""});
         return;
     }
     const bool little = *available_kib * kib < little_bytes;
@@ -42,7 +42,7 @@ void check_available(const Look& look, const Tell& tell) {
         {"memory_available",
          little ? Verdict::warn : Verdict::ok,
          fmt::format("{} MiB", *available_kib * kib / mib),
-         little ? "See who uses it: top -o %MEM; restart that service." : "",
+         little ? "Find what uses the memory (top -o %MEM) and restart that service." : "",
          ""}
     );
 }
@@ -55,7 +55,7 @@ void check_limit(const Look& look, const Tell& tell) {
     Check check{
         "memory_limit",
         Verdict::skip,
-        off ? "this kernel limits no service's memory" : "none is set",
+        off ? "this kernel doesn't enforce memory limits for services" : "none is set",
         "",
         ""};
     for (const std::string group : {unit_group, root_group}) {
@@ -69,12 +69,14 @@ void check_limit(const Look& look, const Tell& tell) {
         const bool tight = used > *limit / 10 * 9 || kills > 0;
         check.verdict = tight ? Verdict::warn : Verdict::ok;
         check.measured = fmt::format(
-            "{} of {} MiB used, {} processes were killed for it", used / mib, *limit / mib, kills
+            "{} of {} MiB used, {} processes were killed for exceeding the limit",
+            used / mib,
+            *limit / mib,
+            kills
         );
-        check.what_to_do =
-            tight ? "Raise MemoryMax= of the unit (or the container's), or see who uses it: "
-                    "systemd-cgtop -m."
-                  : "";
+        check.what_to_do = tight ? "Raise MemoryMax= of the unit (or the container's), or find "
+                                   "what uses the memory: systemd-cgtop -m."
+                                 : "";
     }
     tell(check);
 }

@@ -51,7 +51,7 @@ void check_link(const Look& look, const Tell& tell) {
         {"network_link",
          none ? Verdict::warn : Verdict::ok,
          none ? trouble : up,
-         none ? "Plug the cable in, or see the Wi-Fi: ip link; nmcli device." : "",
+         none ? "Plug the cable in, or check the Wi-Fi: ip link; nmcli device." : "",
          ""}
     );
 }
@@ -90,7 +90,7 @@ void check_address(const Look& look, const Tell& tell) {
     const auto trie = look.text("/proc/net/fib_trie");
     const auto list6 = look.text("/proc/net/if_inet6");
     if (!trie && !list6) {
-        tell({"network_address", Verdict::skip, "the kernel doesn't say", "", ""});
+        tell({"network_address", Verdict::skip, "the kernel doesn't report this", "", ""});
         return;
     }
     std::string text;
@@ -108,7 +108,8 @@ void check_address(const Look& look, const Tell& tell) {
          assigned ? Verdict::ok : Verdict::warn,
          text.empty() ? "none" : text,
          assigned ? ""
-                  : "No server gave one: see the router's DHCP; ip address; or set a fixed one.",
+                  : "No address was assigned. Check the router's DHCP and `ip address`, or set a "
+                    "static address.",
          ""}
     );
 }
@@ -152,7 +153,8 @@ void check_route(const Look& look, bool is_needed, const Tell& tell) {
     const auto table = look.text("/proc/net/route");
     const auto table6 = look.text("/proc/net/ipv6_route");
     if (!is_needed || (!table && !table6)) {
-        const auto* why = is_needed ? "the kernel doesn't say" : "central may be on this very net";
+        const auto* why =
+            is_needed ? "the kernel doesn't report this" : "central may be on the local network";
         tell({"default_route", Verdict::skip, why, "", ""});
         return;
     }
@@ -160,8 +162,8 @@ void check_route(const Look& look, bool is_needed, const Tell& tell) {
     tell(
         {"default_route",
          found ? Verdict::ok : Verdict::warn,
-         found ? "there is one" : "none: nothing beyond this net can be reached",
-         found ? "" : "Set the gateway, or see the router's DHCP: ip route.",
+         found ? "there is one" : "none: only the local network can be reached",
+         found ? "" : "Set the gateway, or check the router's DHCP: ip route.",
          ""}
     );
 }
@@ -252,7 +254,8 @@ Group name_group(const std::string& central) {
     group.look = [central](const Tell& tell) {
         const auto name = name_of_central(central);
         if (name.empty()) {
-            const auto* why = central.empty() ? "no address of central is set" : "it is an address";
+            const auto* why = central.empty() ? "central's address is not set"
+                                              : "central is given by its IP address";
             tell({"central_name", Verdict::skip, why, "", ""});
             return;
         }

@@ -43,8 +43,8 @@ Check settings_check(
             check.verdict = Verdict::warn;
             check.what_to_do = fmt::format(
                 "Its old sync loop may run beside the agent: set {} for process {}, then restart "
-                "it. The proof: stop the agent, tapline-agent journal handover {} --check, start "
-                "the agent.",
+                "it. To verify: stop the agent, run tapline-agent journal handover {} --check, "
+                "start the agent.",
                 switched_off,
                 program.pid,
                 journal

@@ -92,7 +92,7 @@ void look_at_service(const Look& look, const Tell& tell) {
         {"service_restarts",
          many ? Verdict::warn : Verdict::ok,
          fmt::format("{} since it was started", restarts),
-         many ? "It dies again and again: journalctl -u tapline-agent -e." : "",
+         many ? "The service keeps exiting. See why: journalctl -u tapline-agent -e." : "",
          ""}
     );
 }

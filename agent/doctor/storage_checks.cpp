@@ -51,7 +51,8 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
         {"mount_read_only",
          read_only ? Verdict::fail : Verdict::ok,
          read_only ? "read-only" : "writable",
-         read_only ? "The kernel gave the card up: see dmesg, save the journal, change the card."
+         read_only ? "The kernel stopped writing to the card. See dmesg, save the journal and "
+                     "replace the card."
                    : "",
          ""}
     );
@@ -83,7 +84,7 @@ std::string how_to_open(const std::filesystem::path& journal, const struct stat&
         return "Its owner can't write it, or what SQLite keeps beside it: " + how;
     }
     if (file.st_uid == 0 && seen && directory.st_uid != 0) {
-        return "It is root's, and the tap's program can't open it: " +
+        return "The journal belongs to root, and the tap's program can't open it: " +
                journal::give_back_to_directory(journal);
     }
     if (seen && !may_write_there(file, directory)) {
@@ -126,7 +127,7 @@ void look_at_storage(const std::string& named, const Tell& tell) {
          linked ? Verdict::fail : Verdict::ok,
          fmt::format("{} names", file.st_nlink),
          linked ? fmt::format(
-                      "Find it: find / -samefile {}; leave one name.",
+                      "Find the hard links (find / -samefile {}) and remove all but one.",
                       in_shell_quotes(journal.string())
                   )
                 : "",

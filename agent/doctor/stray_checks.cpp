@@ -188,10 +188,9 @@ void look_for_strays(
                          ? ""
                          : "; adopted, and not handed over yet: " + printable(search.adopted())
                  ),
-         found ? "A tap's program that was started in another directory? Its pours reach nobody: "
-                 "stop "
-                 "it, `tapline-agent journal adopt` that file, add it in agent.toml (journal = "
-                 "[\"ONE\", \"OTHER\"]); or rename an old copy."
+         found ? "A tap's program may have been started in another directory. Its pours are not "
+                 "sent: stop it, `tapline-agent journal adopt` that file, add it in agent.toml "
+                 "(journal = [\"ONE\", \"OTHER\"]); or rename an old copy."
                : "",
          ""}
     );
@@ -226,7 +225,7 @@ void look_for_copies(const std::vector<std::string>& journals, const Tell& tell)
             return;
         }
     }
-    tell({"unsent_copy", Verdict::ok, "no copy has pours that are nowhere else", "", ""});
+    tell({"unsent_copy", Verdict::ok, "no copy holds pours that are missing elsewhere", "", ""});
 }
 
 }  // namespace

@@ -73,7 +73,8 @@ void look_at_wal(const Look& look, const std::string& named, const Tell& tell) {
         {"wal_size",
          large ? Verdict::warn : Verdict::ok,
          fmt::format("{} pages", pages),
-         large ? "Nobody could copy it back: see wal_pinned; else start tapline-agent." : "",
+         large ? "The WAL could not be checkpointed. See wal_pinned; otherwise start tapline-agent."
+               : "",
          ""}
     );
     const bool pinned = large && !names.empty();

@@ -39,12 +39,12 @@ Check sqlite_check(const Look& look, const std::vector<TapProgram>& programs, bo
             check.verdict = Verdict::warn;
             check.what_to_do =
                 "Two programs that checkpoint can lose pours under that SQLite: see "
-                "other_programs, and leave one of them.";
+                "other_programs, and keep only one of them.";
         }
     }
     if (check.measured.empty()) {
         check.verdict = Verdict::skip;
-        check.measured = "no process with SQLite is seen";
+        check.measured = "no process that uses SQLite was found";
     }
     return check;
 }
@@ -72,8 +72,9 @@ Check others_check(const std::vector<TapProgram>& programs) {
     check.verdict = Verdict::warn;
     check.measured = "beside the tap's program the journal is open in " + names;
     check.what_to_do =
-        "End what isn't the tap's program: a forgotten sqlite3 shell, or another forwarder, which "
-        "would change `status` too (journal handover --check tells).";
+        "Stop every such process except the tap's program. It may be a forgotten sqlite3 shell, or "
+        "another forwarder, which would change `status` too (journal handover --check detects "
+        "that).";
     return check;
 }
 

@@ -81,7 +81,7 @@ void lay_bait(
 ) {
     journal::FileLock lock(file);
     leave_mark(lock);
-    tell({"lock", Verdict::ok, "free: no agent works on it", "", ""});
+    tell({"lock", Verdict::ok, "free: no agent is using the journal", "", ""});
     journal::Database database(file);
     journal::TestPours pours(database);
     pours.hold_leftovers();

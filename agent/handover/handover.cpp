@@ -175,8 +175,8 @@ class Handover {
              Verdict::unknown,
              "it can't be tried while an agent marks the pours",
              fmt::format(
-                 "For the proof: sudo systemctl stop tapline-agent; tapline-agent journal handover "
-                 "{} --check; then start it again.",
+                 "To verify: sudo systemctl stop tapline-agent; tapline-agent journal handover {} "
+                 "--check; then start it again.",
                  journal
              ),
              journal}
@@ -262,7 +262,7 @@ Outcome hand_over(const Order& order, const Tell& tell, const std::function<void
         throw Error(
             ErrorKind::refused,
             "not_root",
-            "a handover looks at other users' processes and writes systemd's settings",
+            "a handover inspects other users' processes and writes systemd's settings",
             fmt::format("sudo tapline-agent journal handover {}", order.journal)
         );
     }

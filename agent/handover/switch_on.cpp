@@ -137,7 +137,7 @@ Check enable(const SwitchOn& order, bool files_changed) {
                 ""};
         }
     }
-    const auto* done = restart ? "enabled, and started anew" : "enabled and started";
+    const auto* done = restart ? "enabled and restarted" : "enabled and started";
     return {"service_enabled", Verdict::ok, done, "", ""};
 }
 
@@ -173,8 +173,9 @@ Check wait_until_served(const SwitchOn& order) {
         );
         check.what_to_do = advice.empty() ? "See tapline-agent status." : advice;
     } else {
-        check.measured =
-            fmt::format("no agent says within {} s that it serves it", serving_limit / 1s);
+        check.measured = fmt::format(
+            "no agent reported within {} s that it serves the journal", serving_limit / 1s
+        );
         check.what_to_do =
             "See why: journalctl -u tapline-agent -e; can the journal's owner read "
             "agent.toml and the certificate?";

@@ -52,9 +52,9 @@ NewText refuse(const std::string& why, const std::string& to_write) {
     NewText refused;
     refused.refusal = why;
     refused.to_write = to_write;
-    refused.what_to_do = to_write.empty()
-                             ? "Move the journal to another place."
-                             : "Put this into it by hand, then do this again:\n" + to_write;
+    refused.what_to_do =
+        to_write.empty() ? "Move the journal to another place."
+                         : "Add this to the file by hand, then run the command again:\n" + to_write;
     return refused;
 }
 
@@ -165,7 +165,9 @@ NewText settings_text(
     const auto longer = text + (whole_lines ? "" : "\n") + line;
     auto then = ConfigFile::parse(longer, "agent.toml");
     if (then.texts("journal") != std::vector{journal}) {
-        return refuse("a [section] stands in it, and a line at its end would belong there", line);
+        return refuse(
+            "a [section] stands in it, so an appended line would become part of that section", line
+        );
     }
     return {longer, true, "", "", ""};
 }

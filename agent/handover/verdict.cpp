@@ -113,19 +113,20 @@ std::string how_to_switch_off(const std::vector<TapProgram>& programs, WriterRel
     }
     switch (release) {
         case WriterRelease::honours_settings:
-            return fmt::format("Its newest pour is of a release that has a setting: {}.", settings);
+            return fmt::format(
+                "Its newest pour comes from a release that has a setting: {}.", settings
+            );
         case WriterRelease::before_settings:
             return fmt::format(
-                "Its newest pour is of a release before 2026-02-25, which syncs every 10 s "
-                "whatever "
-                "is set: {}",
+                "Its newest pour comes from a release before 2026-02-25, which syncs every 10 s "
+                "regardless of settings: {}",
                 by_the_program
             );
         case WriterRelease::around_settings:
         case WriterRelease::unknown:
             return fmt::format(
-                "Releases from 2026-02-26 on have a setting: {}; and ask again. If it goes on, it "
-                "is an older one: {}",
+                "Releases from 2026-02-26 on have a setting: {}; then try again. If the loop "
+                "continues, it is an older release: {}",
                 settings,
                 by_the_program
             );
@@ -141,8 +142,8 @@ Check judge(const Evidence& evidence) {
     if (evidence.programs.empty()) {
         return unknown(
             quiet + ", but no program of a tap is seen here",
-            "Start the tap's program and ask again. Run it as root: others see only their own "
-            "processes. If this tap never had an old server: --unproven switches on."
+            "Start the tap's program and try again. Run it as root: others see only their own "
+            "processes. If this tap never had an old server, use --unproven to enable the agent."
         );
     }
     const auto server = old_server_of(evidence.programs);
@@ -150,10 +151,10 @@ Check judge(const Evidence& evidence) {
         case OldServer::not_known:
             return unknown(
                 quiet +
-                    ", but no SERVER_URL is set where it shows: a loop that doesn't reach its "
-                    "server marks nothing",
+                    ", but no SERVER_URL setting was found: a loop that doesn't reach its server "
+                    "marks nothing",
                 "To be sure: " + how_to_switch_off(evidence.programs, evidence.release) +
-                    " Then --unproven switches on."
+                    " Then use --unproven to enable the agent."
             );
         case OldServer::silent:
             return unknown(
@@ -162,9 +163,9 @@ Check judge(const Evidence& evidence) {
                     quiet,
                     server
                 ),
-                "Ask again when it answers. If it is gone for good: " +
+                "Try again when it answers. If it is gone for good: " +
                     how_to_switch_off(evidence.programs, evidence.release) +
-                    " Then --unproven switches on."
+                    " Then use --unproven to enable the agent."
             );
         case OldServer::answers:
             break;
@@ -174,7 +175,7 @@ Check judge(const Evidence& evidence) {
         return unknown(
             fmt::format("{}, but a round may take {}", quiet, seconds(least)),
             fmt::format(
-                "Ask again with --wait {}.", std::chrono::ceil<std::chrono::seconds>(least).count()
+                "Try again with --wait {}.", std::chrono::ceil<std::chrono::seconds>(least).count()
             )
         );
     }

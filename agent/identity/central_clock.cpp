@@ -50,7 +50,7 @@ void CentralClock::heard(std::int64_t server_utc_ms) {
         write_secret_file(file_, std::to_string(server_utc_ms) + "\n");
     } catch (const Error& failure) {
         // Worth nothing but a better guess after a restart.
-        spdlog::debug("central's time isn't kept: {}", failure.what());
+        spdlog::debug("central's time could not be saved: {}", failure.what());
     }
     written_ = central;
 }

@@ -51,7 +51,7 @@ Error refusal(const wire::Problem& problem) {
     return Error(
         later ? ErrorKind::unreachable : ErrorKind::refused,
         printable(problem.code, 64),
-        fmt::format("central says no: {}", printable(problem.title)),
+        fmt::format("central refused the request: {}", printable(problem.title)),
         printable(problem.detail)
     );
 }

@@ -41,10 +41,10 @@ Identity assemble(const std::string& central, sync::Credentials credentials) {
         const auto key = pki::Key::from_pem(credentials.key);
         const auto certificate = pki::Certificate::from_pem(credentials.certificate);
         if (certificate.public_hash() != key.public_hash()) {
-            broken("the certificate isn't for this key");
+            broken("the certificate doesn't match the key");
         }
         if (pki::Certificate::all_from_pem(credentials.roots).empty()) {
-            broken("no authority comes with it");
+            broken("the authority's certificate is missing");
         }
         Identity identity;
         identity.central = central;

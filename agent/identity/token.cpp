@@ -37,7 +37,7 @@ Token parse_token(const std::string& text) {
     }
     if (plain.size() != prefix.size() + hex_digits + 1 + code_chars ||
         plain[prefix.size() + hex_digits] != '-') {
-        refuse("it is too short, too long or torn");
+        refuse("it is too short, too long or incomplete");
     }
     const auto root = hash_from_hex(plain.substr(prefix.size(), hex_digits));
     Token token;
@@ -45,7 +45,7 @@ Token parse_token(const std::string& text) {
     const bool clean =
         token.code.find_first_not_of("0123456789ABCDEFGHJKMNPQRSTVWXYZ") == std::string::npos;
     if (!root || !clean) {
-        refuse("it holds characters that no token has");
+        refuse("it holds characters that are not valid in a token");
     }
     token.root = *root;
     return token;

@@ -50,8 +50,8 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
     }
     if (report.problem == "broken_trigger") {
         return "Somebody added a trigger that fails, or will as soon as it has pours to delete or "
-               "change, and so does what it stands on: pours can't be written, or not marked as "
-               "sent. DROP it, or mend what it names.";
+               "change. The statement that fires it then fails too: pours can't be written, or not "
+               "marked as sent. DROP it, or fix what it refers to.";
     }
     if (report.problem == "positional_insert") {
         return "Name the columns in the tap's own INSERT: without them it breaks when a revision "
@@ -72,14 +72,15 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
     }
     if (report.unfinished) {
         return fmt::format(
-            "A migration in steps was cut, or is under way; no pour is missing, and the tap works. "
-            "Stop the agent and run `tapline-agent journal {} {}`: it goes on from there.",
+            "A migration in steps was interrupted or is under way; no pour is missing, and the tap "
+            "works. Stop the agent and run `tapline-agent journal {} {}`: it resumes the "
+            "migration.",
             report.adopted ? "upgrade" : "adopt",
             file.string()
         );
     }
     if (report.adopted) {
-        return "Nothing: the journal is as it must be.";
+        return "Nothing: the journal has no problems.";
     }
     return fmt::format("Run `tapline-agent journal adopt {}`.", in_shell_quotes(file.string()));
 }

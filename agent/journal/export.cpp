@@ -22,8 +22,8 @@ RowHash chain_before(JournalReader& journal, Seq first, const Identity& identity
             "chain_unknown",
             fmt::format("no pour of this journal comes right before {}", first),
             fmt::format(
-                "pours up to {} may have been pruned, the newest is {}: give --from within these, "
-                "or leave it out",
+                "pours up to {} may have been pruned, the newest is {}: give --from within that "
+                "range, or leave it out",
                 identity.pruned_through,
                 journal.counts().max_seq
             )

@@ -223,8 +223,8 @@ class SqliteJournal final : public Journal {
     void tell_left_out(const LeftOut& cell) {
         if (!std::exchange(left_out_told_, true)) {
             spdlog::warn(
-                "{}: pour {} goes to central without its {}, a column that somebody added: with "
-                "{} bytes in it the row is too large. So does each pour like it",
+                "{}: pour {} goes to central without its {}, a column that somebody added: with {} "
+                "bytes in it the row is too large. The same applies to every such pour",
                 database_.file().string(),
                 cell.seq,
                 printable(quote_name(cell.column)),

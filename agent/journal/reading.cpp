@@ -83,7 +83,7 @@ std::optional<UnsentCopy> find_unsent_copy(const std::filesystem::path& real_jou
 std::string unsent_copy_advice(const std::filesystem::path& copy) {
     return fmt::format(
         "`tapline-agent journal export {} -o pours.jsonl.gz`, then `tapline-central import "
-        "pours.jsonl.gz`, which takes none twice; then move the copy to another directory.",
+        "pours.jsonl.gz`, which skips duplicates; then move the copy to another directory.",
         in_shell_quotes(copy.string())
     );
 }
@@ -104,8 +104,8 @@ Error not_ours(const std::filesystem::path& real_journal, const std::string& sha
             "emptied",
             fmt::format("{} is empty, and was a journal that central knows", real_journal.string()),
             fmt::format(
-                "Put it back if you can: backups and damaged copies are beside it (ls -d {}.*). To "
-                "begin anew without its pours: `tapline-agent journal adopt --new {}`.",
+                "Restore it if you can: backups and damaged copies are beside it (ls -d {}.*). To "
+                "start again without its pours: `tapline-agent journal adopt --new {}`.",
                 name,
                 name
             )};
@@ -126,9 +126,9 @@ Error missing_journal(const std::filesystem::path& file) {
             "not_adopted",
             fmt::format("{}: there is no such journal any more", file.string()),
             fmt::format(
-                "Is the card or stick mounted that it is on (findmnt)? If it was removed: stop the "
-                "tap's program, put the newest copy back with `sudo cp -p {} {}`, and start the "
-                "program again.",
+                "Check that its card or USB stick is mounted (findmnt). If the file was removed, "
+                "stop the tap's program, put the newest copy back with `sudo cp -p {} {}`, and "
+                "start the program again.",
                 in_shell_quotes(copy->string()),
                 in_shell_quotes(file.string())
             )};
@@ -138,9 +138,8 @@ Error missing_journal(const std::filesystem::path& file) {
         "not_adopted",
         fmt::format("{}: there is no such journal", file.string()),
         fmt::format(
-            "Is the path right, and the card or stick mounted that it is on (findmnt)? Only where "
-            "there "
-            "never was one: `tapline-agent journal adopt --new {}` makes it.",
+            "Check the path, and that its card or USB stick is mounted (findmnt). Only if there "
+            "never was a journal, `tapline-agent journal adopt --new {}` creates one.",
             in_shell_quotes(file.string())
         )};
 }

@@ -300,7 +300,7 @@ void Writer::run() {
             throw Error(
                 ErrorKind::storage,
                 "io_error",
-                fmt::format("page {} reads differently from before", row.page),
+                fmt::format("page {} changed between two reads", row.page),
                 "Nothing has changed. See dmesg; the card is dying."
             );
         }
@@ -344,7 +344,7 @@ std::string revision_of(const Found& found, const PourLayout& layout) {
             ErrorKind::refused,
             "newer_revision",
             fmt::format("the journal is at {}, which this program doesn't know", current),
-            "Nothing was changed. Run the newer tapline-agent; if the journal was stepped down to "
+            "Nothing was changed. Run the newer tapline-agent; if the journal was downgraded to "
             "the tap's own releases, adopt it first."
         );
     }
@@ -377,7 +377,7 @@ void write_journal(const std::filesystem::path& file, const Source& source) {
         throw Error(
             ErrorKind::storage,
             "io_error",
-            fmt::format("{}: the new journal isn't sound: {}", file.string(), verdict),
+            fmt::format("{}: the new journal failed verification: {}", file.string(), verdict),
             "Nothing has changed. See dmesg; the card may be dying: move it to another machine."
         );
     }

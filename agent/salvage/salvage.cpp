@@ -98,7 +98,8 @@ void check_kept(const fs::path& file, std::size_t most) {
             ErrorKind::refused,
             "too_many_kept",
             fmt::format("{} was salvaged {} times already", file.string(), kept),
-            "The card is dying: change it. `tapline-agent journal salvage` goes on by hand."
+            "The card is dying: change it. You can still run `tapline-agent journal salvage` by "
+            "hand."
         );
     }
 }
@@ -196,9 +197,9 @@ void fill(SalvageReport& report, const Examined& examined) {
     throw Error(
         ErrorKind::refused,
         "not_adopted",
-        fmt::format("{} holds no trace of a journal of tapline's", file.string()),
-        "Nothing was changed. Keep the file. Salvage is for adopted journals; of one of the tap's "
-        "own releases the developers can save what is left."
+        fmt::format("{} contains no trace of a tapline journal", file.string()),
+        "Nothing was changed. Keep the file. Salvage works only on adopted journals. For a journal "
+        "of the tap's own releases, the developers can recover what is left."
     );
 }
 

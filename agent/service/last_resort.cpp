@@ -18,7 +18,7 @@ void LastResort::arm(std::chrono::milliseconds after) {
         std::unique_lock lock(mutex_);
         ending_.wait_for(lock, disarmed, after, [] { return false; });
         if (!disarmed.stop_requested()) {
-            spdlog::warn("the disk is silent; stopping without waiting for it");
+            spdlog::warn("the disk is not responding; stopping without waiting for it");
             ::_exit(0);
         }
     });

@@ -22,13 +22,13 @@ constexpr std::chrono::seconds check_limit{60};
 
 std::string words_of(const salvage::SalvageReport& report) {
     if (!report.damaged) {
-        return "looked damaged, and is sound";
+        return "the journal looked damaged, but is sound";
     }
     const std::string back =
         report.brought_back == 0
             ? std::string()
             : fmt::format(
-                  "{} pours that stood behind a broken frame are in the journal again. ",
+                  "{} pours that followed a broken frame were recovered into the journal. ",
                   report.brought_back
               );
     if (report.pages == 0) {

@@ -92,7 +92,7 @@ void RecentStarts::mark_stable() const {
 void RecentStarts::write(const std::string& text) const {
     const bool empty = ::ftruncate(descriptor_, 0) == 0;
     if (!empty || ::pwrite(descriptor_, text.data(), text.size(), 0) < 0) {
-        spdlog::debug("the memory of recent starts can't be written");
+        spdlog::debug("the record of recent starts can't be written");
     }
 }
 

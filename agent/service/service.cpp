@@ -50,7 +50,7 @@ void Service::pause_in_a_storm() {
     first_pause_ = storm_pause(starts_.in_a_row(), settings_.backoff, std::random_device{}());
     if (first_pause_.count() > 0) {
         spdlog::warn(
-            "started {} times in a row; central isn't asked for {} ms",
+            "started {} times in a row; central won't be contacted for {} ms",
             starts_.in_a_row(),
             first_pause_.count()
         );
@@ -157,7 +157,7 @@ void Service::stop() {
 
 /// What is on the wire may be stored or not: the next start asks central.
 void Service::leave_without_answer() {
-    spdlog::warn("central or the disk is silent; stopping without an answer");
+    spdlog::warn("central or the disk is not responding; stopping without an answer");
     // All are counted before the first begins: it may be done at once.
     leaving_ = std::count_if(served_.begin(), served_.end(), [](const Served& served) {
         return !served.ended;
@@ -189,7 +189,9 @@ void Service::start_anew(const std::string& file) {
     if (stopping_) {
         return;
     }
-    spdlog::warn("{}: ending; the agent that systemd starts next can write there again", file);
+    spdlog::warn(
+        "{}: exiting, so that systemd starts a new agent that can write there again", file
+    );
     exit_code_ = exit_for_restart;
     stop();
 }

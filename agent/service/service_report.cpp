@@ -135,7 +135,7 @@ bool Service::everything_moves() {
     if (stuck != told_stuck_) {
         told_stuck_ = stuck;
         if (!stuck.empty()) {
-            spdlog::error("stuck: {}; systemd's watchdog isn't fed any more", stuck);
+            spdlog::error("stuck: {}; systemd's watchdog is no longer notified", stuck);
         }
         write_status();
     }

@@ -78,7 +78,7 @@ void Service::take(Settings fresh) {
         ++generation_;
     }
     if (fresh.status_file != settings_.status_file) {
-        spdlog::warn("reload: another status_file counts from the next start on");
+        spdlog::warn("reload: the new status_file takes effect at the next start");
     }
     settings_ = std::move(fresh);
     choose_log_level();

@@ -202,7 +202,7 @@ void check_complete(const Settings& settings) {
     if (settings.central.empty()) {
         throw usage(
             "central's address is missing",
-            "give --central https://HOST:PORT, the one that this device is enrolled at"
+            "give --central https://HOST:PORT, the address that this device is enrolled at"
         );
     }
     check_name(settings.name);

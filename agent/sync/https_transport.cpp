@@ -41,7 +41,7 @@ std::string without_user(const std::string& url) {
         fmt::format(
             "the address of central, {}, can't be used: {}", printable(without_user(url)), why
         ),
-        "it looks like https://HOST:PORT"
+        "use the form https://HOST:PORT"
     );
 }
 
@@ -68,7 +68,7 @@ Error no_handshake(
     const CentralAddress& address, const ServerCheck& check, const std::string& failure
 ) {
     if (check.code.empty()) {
-        return unreachable(address, fmt::format("speaks no TLS with us: {}", failure));
+        return unreachable(address, fmt::format("failed the TLS handshake: {}", failure));
     }
     const char* hint =
         "something else answers there, or central has another authority: ask the "
@@ -185,7 +185,7 @@ asio::awaitable<void> HttpsTransport::connect(std::chrono::milliseconds deadline
         throw Error(
             ErrorKind::unreachable,
             "not_enrolled",
-            fmt::format("{} wants a certificate, and this device has none", address_.host),
+            fmt::format("{} requires a certificate, and this device has none", address_.host),
             "enrol it: tapline-agent enroll URL"
         );
     }
@@ -269,7 +269,7 @@ asio::awaitable<http::Response> HttpsTransport::send(
     const boost::system::error_code failure = co_await stream.read(connection->buffer(), parser);
     if (failure) {
         const auto& why = write_failure ? write_failure : failure;
-        throw unreachable(address_, fmt::format("gave no whole answer: {}", why.message()));
+        throw unreachable(address_, fmt::format("gave no complete answer: {}", why.message()));
     }
     auto answer = parser.release();
     http::Response response(static_cast<int>(answer.result_int()));

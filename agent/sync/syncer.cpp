@@ -225,7 +225,7 @@ asio::awaitable<bool> Syncer::keep_unsent() {
     }
     if (failure && (is_damage(*failure) || ++keep_tries_ >= most_keep_tries)) {
         spdlog::error(
-            "{}: pours behind {} were in the old file only, and can't be kept: {}",
+            "{}: pours after {} were in the old file only, and can't be kept: {}",
             options_.file,
             acked,
             printable(failure->what())

@@ -101,7 +101,9 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
     const bool answers_lost =
         cursor > position_.seq && cursor - position_.seq <= most_unheard && resyncs_ == 0;
     if (cursor != position_.seq && !answers_lost) {
-        spdlog::info("{}: cursor {} -> {}, as central says", options_.file, position_.seq, cursor);
+        spdlog::info(
+            "{}: cursor {} -> {}, as reported by central", options_.file, position_.seq, cursor
+        );
         ready_.reset();
         auto moving = move_cursor(Position{cursor, *ours});
         co_await std::move(moving);
@@ -230,7 +232,7 @@ asio::awaitable<void> Syncer::take_epoch(wire::EpochGrant grant) {
             ErrorKind::protocol,
             "bad_grant",
             fmt::format(
-                "central granted epoch {} from pour {}, where this journal's chain is another one",
+                "central granted epoch {} from pour {}, where this journal's chain differs",
                 grant.epoch,
                 grant.cursor
             ),
@@ -239,7 +241,7 @@ asio::awaitable<void> Syncer::take_epoch(wire::EpochGrant grant) {
     }
     test_stop_at("epoch.written");
     spdlog::warn(
-        "{}: epoch {} -> {}: pours up to {} are central's already, later ones are sent again",
+        "{}: epoch {} -> {}: pours up to {} are already at central, later ones are sent again",
         options_.file,
         status_.epoch,
         grant.epoch,

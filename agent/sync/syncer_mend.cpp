@@ -163,7 +163,9 @@ asio::awaitable<void> Syncer::lower(Error newer) {
             auto job = [&raising = options_.raising] { return raising.lower(); };
             const std::string revision = co_await run_on(options_.raising.thread, job);
             spdlog::warn(
-                "{}: stepped down to {}, the highest of this agent", options_.file, revision
+                "{}: stepped down to {}, the newest revision that this agent knows",
+                options_.file,
+                revision
             );
         } catch (const Error& caught) {
             migration_.failure = caught;

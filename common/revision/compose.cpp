@@ -123,7 +123,7 @@ SourceFile compose(const NewRevision& revision) {
         throw Error(
             ErrorKind::usage,
             "bad_message",
-            fmt::format("the message '{}' would read as something else", revision.message),
+            fmt::format("the message '{}' would not be parsed as a message", revision.message),
             "write one line of words that doesn't begin with a header's name or 'tapline:'"
         );
     }
@@ -182,7 +182,7 @@ std::vector<std::string> dependencies_for(
             throw Error(
                 ErrorKind::usage,
                 "not_found",
-                fmt::format("'{}' is no revision to depend on", text),
+                fmt::format("'{}' is not a revision that can be a dependency", text),
                 "name a revision or a branch label"
             );
         }

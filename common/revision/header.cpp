@@ -192,7 +192,8 @@ void check_requirements(const Source& source, const Headers& headers, Phase phas
             source,
             headers.at("Requires Journal").line,
             "'Requires Journal' in a PostgreSQL revision with 'Phase: contract'",
-            sqlite ? "this is a SQLite revision" : "this one isn't contracting, nothing would wait"
+            sqlite ? "this is a SQLite revision"
+                   : "this is not a contract revision, so the header would have no effect"
         );
     }
     if (headers.contains("Requires Central") && !sqlite) {

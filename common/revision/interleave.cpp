@@ -81,7 +81,10 @@ class Interleaver {
                 const auto needs = parts_[other].lineage->needs_elsewhere(each);
                 if (std::find(needs.begin(), needs.end(), id) != needs.end()) {
                     return fmt::format(
-                        "{} can't go while {} of {} needs it", id, each, parts_[other].name
+                        "{} can't be downgraded while {} of {} needs it",
+                        id,
+                        each,
+                        parts_[other].name
                     );
                 }
             }
@@ -100,7 +103,8 @@ class Interleaver {
             ErrorKind::refused,
             "dependency_missing",
             reason,
-            "nothing was changed; run the verb on all lineages together, or on the other one first"
+            "nothing was changed; run the command on all lineages together, or on the other one "
+            "first"
         );
     }
 

@@ -16,7 +16,7 @@ const Lineage::Node& Lineage::node(std::string_view id) const {
             ErrorKind::usage,
             "not_found",
             fmt::format("no revision {} among {} files", id, revisions_.size()),
-            "'history' lists the ids; a database may have been stepped by a newer version"
+            "'history' lists the ids; a database may have been migrated by a newer version"
         );
     }
     return found->second;

@@ -47,7 +47,7 @@ void Lineage::add_nodes() {
                     revisions_[place->second.position].file,
                     revision.file
                 ),
-                "give one of them an id of its own, in its name and its header"
+                "give one of them a different id, in its file name and its header"
             );
         }
     }
@@ -67,7 +67,7 @@ void Lineage::add_labels() {
                         revisions_[node(is_id ? label : place->second).position].file,
                         revision.file
                     ),
-                    "rename one of them; a label and an id are looked up in the same place"
+                    "rename one of them; labels and ids share one namespace"
                 );
             }
         }
@@ -79,7 +79,7 @@ void Lineage::link(const IdSet& elsewhere) {
         fail(
             "missing_parent",
             fmt::format("{} {} {}, and no file has that id", revision.file, verb, id),
-            "bring the missing file back (was it left out of a commit?) or mend the header"
+            "restore the missing file (was it left out of a commit?) or fix the header"
         );
     };
     for (const Revision& revision : revisions_) {
@@ -141,8 +141,8 @@ void Lineage::fail_cycle(const std::map<std::string_view, std::size_t>& waiting)
     }
     fail(
         "cycle",
-        fmt::format("these revisions need each other in a circle: {}", fmt::join(circle, ", ")),
-        "look at their 'Revises' and 'Depends On' lines and break the circle"
+        fmt::format("these revisions depend on each other in a cycle: {}", fmt::join(circle, ", ")),
+        "check their 'Revises' and 'Depends On' lines and break the cycle"
     );
 }
 

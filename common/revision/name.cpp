@@ -93,7 +93,7 @@ std::string find_start(
             fmt::format(
                 "'{}' fits {} names: {}", symbol, found.size(), list_with_files(lineage, found)
             ),
-            "write more of the one that is meant"
+            "give more characters of the one that you mean"
         );
     }
     return id_named(lineage, found.front());
@@ -163,7 +163,8 @@ std::string find_one(
                 *label,
                 with_file(lineage, *branch)
             ),
-            "'history -v' shows the branches; write the id without 'label@' if it is the one"
+            "'history -v' shows the branches; write the id without 'label@' if that is the "
+            "revision you mean"
         );
     }
     return *exact;

@@ -61,7 +61,7 @@ void check_reversible(const Revision& revision) {
             ErrorKind::refused,
             "irreversible",
             fmt::format("{} has no way back: {}", revision.file, *revision.irreversible),
-            "nothing was changed; restore a backup, or go on with a new revision"
+            "nothing was changed; restore a backup, or continue with a new revision"
         );
     }
 }
@@ -78,7 +78,8 @@ void check_reversible(const Revision& revision) {
             ErrorKind::usage,
             "not_on_branch",
             fmt::format("downgrade {}: {} is not on that branch", text, what),
-            "'history -v' shows the branches; write the id without 'label@' if it is the one"
+            "'history -v' shows the branches; write the id without 'label@' if that is the "
+            "revision you mean"
         );
     }
     throw Error(
@@ -114,8 +115,8 @@ IdSet applied_set(const Lineage& lineage, const std::vector<std::string>& heads)
                 ErrorKind::usage,
                 "not_found",
                 fmt::format("the database is at {}, and no file has that id", id),
-                "use the version that stepped it there, or step it down with that version first; "
-                "'stamp --purge' forgets what the version table says"
+                "use the version that migrated it, or downgrade it with that version first; 'stamp "
+                "--purge' clears the version table"
             );
         }
     }

@@ -154,7 +154,9 @@ OfflinePlan plan_offline(const Lineage& lineage, Direction direction, std::strin
     if (range && (range->from.empty() || range->to.empty())) {
         refuse_name(
             "ambiguous",
-            fmt::format("'{}' leaves an end open, and the database isn't asked", text),
+            fmt::format(
+                "'{}' leaves an end open, and the database isn't queried to fill it in", text
+            ),
             "write both ends, as in base:heads"
         );
     }
@@ -173,7 +175,7 @@ void refuse_range(std::string_view text) {
     if (text.find(':') != std::string_view::npos) {
         refuse_name(
             "bad_range",
-            fmt::format("'{}' is a range, and the database knows where it is", text),
+            fmt::format("'{}' is a range, but the start is read from the database", text),
             "write the target alone; ranges are for --sql and for 'history -r'"
         );
     }

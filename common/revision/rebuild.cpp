@@ -59,7 +59,7 @@ Rebuild read_rebuild(
             source,
             directive.line,
             "'rebuild' in a revision of SQLite only",
-            "PostgreSQL's ALTER TABLE does it without"
+            "PostgreSQL's ALTER TABLE needs no rebuild"
         );
     }
     const auto arguments = parse_arguments(source, directive, rebuild_keys);

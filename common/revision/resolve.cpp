@@ -162,7 +162,7 @@ Ids resolve(const Lineage& lineage, std::string_view text) {
     if (*name.steps >= 0) {
         refuse_name(
             "not_found",
-            fmt::format("'{}' counts from what is applied, which doesn't matter here", text),
+            fmt::format("'{}' counts from what is applied, which isn't considered here", text),
             "write a name before the steps, as in base+1"
         );
     }

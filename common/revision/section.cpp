@@ -109,8 +109,8 @@ void check_statement(
                 first.line,
                 first.text
             ),
-            "take it out; a step that can't run in a transaction goes into a revision of its own "
-            "with 'transaction=off' behind its section's marker"
+            "remove it; a step that can't run in a transaction goes into a revision of its own "
+            "with 'transaction=off' after its section's marker"
         );
     }
     if (!range.complete) {

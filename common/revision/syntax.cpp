@@ -67,7 +67,7 @@ void syntax_error(
         ErrorKind::usage,
         "revision_syntax",
         fmt::format("{}:{}: expected {}; {}", source.name, line, expected, found),
-        "mend that line; docs/revision-file.md shows the format with an example"
+        "fix that line; docs/revision-file.md shows the format with an example"
     );
 }
 

@@ -101,7 +101,7 @@ Error no_access(const std::filesystem::path& file, const std::string& what) {
             ErrorKind::refused,
             "no_directory",
             what + fmt::format(" ({}: {})", file.parent_path().string(), std::strerror(errno)),
-            "Is the card or stick mounted that it is on? See findmnt and ls -l."
+            "Check that the card or USB stick with this file is mounted: see findmnt and ls -l."
         );
     }
     if (is_read_only(file.parent_path())) {
@@ -111,8 +111,8 @@ Error no_access(const std::filesystem::path& file, const std::string& what) {
         return Error(
             ErrorKind::storage_full,
             "disk_full",
-            what + " (the disk takes no more files)",
-            "Find the directory that has very many small ones (du --inodes -xd 3 /), and empty it."
+            what + " (the disk can hold no more files)",
+            "Find the directory that has very many small files (du --inodes -xd 3 /), and empty it."
         );
     }
     return Error(
@@ -148,7 +148,7 @@ Error busy_error(const std::filesystem::path& file, const std::string& what) {
         writer ? fmt::format("{}: {} is writing", what, describe_process(*writer)) : what,
         fmt::format(
             "Somebody else writes; try again in a moment.{}{}",
-            writer ? " If it stays so: " : "",
+            writer ? " If this persists: " : "",
             writer ? open_write_advice : ""
         )};
 }
@@ -193,7 +193,7 @@ void Connection::raise(const SQLite::Exception& error) const {
                 ErrorKind::data,
                 "constraint",
                 what,
-                "A rule of the table forbids it; nothing has changed."
+                "A constraint of the table forbids it; nothing has changed."
             );
         case SQLITE_IOERR:
             // One that the kernel has stopped isn't always marked so that access() tells it.
@@ -468,7 +468,8 @@ void Database::check_wal_index() {
         known = now;
     } else if (known != now && !others_have(*known)) {
         throw replaced_error(
-            connection_->file, "its -shm was removed, and what others commit isn't seen here"
+            connection_->file,
+            "its -shm was removed, so this connection can't see commits of other processes"
         );
     }
 }
@@ -496,7 +497,7 @@ void Database::let_readers_end() {
                 ErrorKind::storage_busy,
                 "reader",
                 fmt::format("{}: {} is reading it", file().string(), describe_process(reader)),
-                "It is tried again by itself."
+                "The operation is tried again by itself."
             );
     }
 }

@@ -108,7 +108,10 @@ const char* counting_vfs() {
     if (sqlite3_vfs_register(&state.vfs, 0) != SQLITE_OK) {
         state.system = nullptr;
         throw Error(
-            ErrorKind::storage, "sqlite", "SQLite takes no VFS of ours", "Start the agent again."
+            ErrorKind::storage,
+            "sqlite",
+            "tapline's VFS could not be registered with SQLite",
+            "Start the agent again."
         );
     }
     return name;

@@ -16,7 +16,7 @@ Error replaced_error(const std::filesystem::path& file, const std::string& what)
         ErrorKind::storage,
         "replaced",
         file.string() + ": " + what,
-        "The agent opens it anew by itself; a verb is run again."};
+        "The agent reopens the file by itself. If you ran a command, run it again."};
 }
 
 }  // namespace tapline::journal

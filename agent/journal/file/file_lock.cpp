@@ -58,7 +58,7 @@ FileLock::FileLock(const std::filesystem::path& journal) {
             "hard_linked",
             fmt::format("{} has {} names (hard links)", journal.string(), status.st_nlink),
             "SQLite keeps a -wal per name, and pours under the other name would be lost: find it "
-            "with find -samefile, let nobody write, and leave one name."
+            "with find -samefile, stop all writers, and keep only one name."
         );
     }
     const mode_t mode = exists ? (status.st_mode & 0666U) : 0644U;
@@ -80,7 +80,7 @@ FileLock::FileLock(const std::filesystem::path& journal) {
             ErrorKind::refused,
             "cannot_open",
             fmt::format("{}: {}", path, std::strerror(errno)),
-            errno == ELOOP ? "Somebody put a symbolic link there: look where it leads, remove it."
+            errno == ELOOP ? "The path is a symbolic link. Check where it points, then remove it."
                            : "The directory must be writable for the journal's owner."
         );
     }
@@ -94,7 +94,8 @@ FileLock::FileLock(const std::filesystem::path& journal) {
             ErrorKind::refused,
             "locked",
             fmt::format("{} is in use by another tapline-agent, process {}", journal.string(), pid),
-            "One agent per journal: stop the service first, e.g. systemctl stop tapline-agent."
+            "Only one agent can use a journal: stop the service first, e.g. systemctl stop "
+            "tapline-agent."
         );
     }
     wal_ = journal.string() + "-wal";

@@ -72,7 +72,8 @@ void check_room_for(const fs::path& wal) {
                 free_bytes,
                 needed
             ),
-            "Make room now (df, du -xh): the tap's next pour may go over pours that stand there."
+            "Make room now (df, du -xh): the tap's next pour may overwrite the pours in those "
+            "frames."
         );
     }
 }

@@ -223,8 +223,8 @@ std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file
 
 std::string describe(const MountedAlone& mounted) {
     return fmt::format(
-        "is mounted as a single file at {} for process {}: what is poured there goes into a -wal "
-        "beside that name and never reaches this journal",
+        "is mounted as a single file at {} for process {}: each pour written there goes into a "
+        "-wal beside that name and never reaches this journal",
         mounted.place,
         mounted.pid
     );
@@ -272,7 +272,7 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
             ErrorKind::storage,
             "shut_out",
             what + ": the sandbox that this program runs in can't write there, others can",
-            "systemd lets the agent write where a journal's directory was when the service "
+            "systemd lets the agent write only where a journal's directory was when the service "
             "started: `sudo systemctl restart tapline-agent`. If that doesn't help: `sudo "
             "tapline-agent journal handover FILE`."};
     }
@@ -280,8 +280,8 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
         ErrorKind::storage,
         "read_only",
         what + ": its file system can't be written",
-        "Linux does that when a card fails: see dmesg. Copy the journal with its -wal, then start "
-        "the machine anew; if it happens again, change the card."};
+        "Linux does that when a card fails: see dmesg. Copy the journal with its -wal, then "
+        "reboot; if it happens again, change the card."};
 }
 
 }  // namespace tapline::journal

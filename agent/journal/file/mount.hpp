@@ -23,8 +23,9 @@ namespace tapline::journal {
 
 /// What a person does about a journal that is in memory.
 inline constexpr const char* out_of_memory_advice =
-    "With the power goes every pour that central hasn't acked. Keep the journal on the card: `sudo "
-    "raspi-config`, Performance Options, Overlay File System: no; or move it to another partition.";
+    "A power failure loses every pour that central hasn't acked. Keep the journal on the card: "
+    "`sudo raspi-config`, Performance Options, Overlay File System: no; or move it to another "
+    "partition.";
 
 /// The directory that an overlay writes into (`upperdir=`); "" when that mount is none; pure.
 [[nodiscard]] std::string upper_directory(std::string_view mountinfo, std::uint64_t mount);

@@ -92,7 +92,8 @@ void turn_into(const Owner& owner) {
             user_name(::geteuid())
         ),
         is_stray
-            ? "The tap's program can't open it either. Give it back to its directory's owner: " +
+            ? "The tap's program can't open it either. Give the file back to its directory's "
+              "owner: " +
                   give_back_to_directory(file)
             : fmt::format("Run it as the owner: sudo -u '{}' tapline-agent …", user_name(owner))
     );
@@ -160,9 +161,9 @@ std::filesystem::path real_journal_path(const std::filesystem::path& file) {
             ErrorKind::refused,
             "no_access",
             fmt::format("{}: this user may not look there", file.parent_path().string()),
-            "Run it as root (sudo), who becomes the journal's owner, or as that owner. Was it "
-            "root? Then "
-            "the owner can't enter that directory: see ls -ld, and chown or chmod it."
+            "Run it as the journal's owner, or as root (sudo), which switches to that owner. If "
+            "you ran it as root, the owner can't enter that directory: see ls -ld, and chown or "
+            "chmod it."
         );
     }
     if (!is_there) {

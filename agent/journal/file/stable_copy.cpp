@@ -345,7 +345,7 @@ StableCopy::StableCopy(const fs::path& journal) : journal_(journal), directory_(
             throw Error(
                 ErrorKind::storage_busy,
                 "unstable",
-                fmt::format("{} changes faster than it can be read twice", journal.string()),
+                fmt::format("{} changes too often to make a consistent copy", journal.string()),
                 "Nothing has changed. Stop the tap's program for a moment and run this again."
             );
         case Outcome::disk_full:
@@ -361,7 +361,8 @@ StableCopy::StableCopy(const fs::path& journal) : journal_(journal), directory_(
                     ErrorKind::refused,
                     "no_access",
                     fmt::format(
-                        "{}: its mode, or its -wal's, keeps its owner out", journal.string()
+                        "{}: the mode of the file or its -wal denies access to its owner",
+                        journal.string()
                     ),
                     how
                 );

@@ -86,7 +86,7 @@ WalReport read_wal(const std::filesystem::path& wal, std::int64_t page_size) {
     sum.add(Bytes(header).first(24), big);
     if ((magic != magic_little && !big) || big_endian(header, 4) != wal_version ||
         sum != Checksum{big_endian(header, 24), big_endian(header, 28)}) {
-        report.problem = foreign(wal, "a header whose checksum is right", "another header");
+        report.problem = foreign(wal, "a header with a valid checksum", "another header");
         return report;
     }
     if (big_endian(header, 8) != static_cast<std::uint32_t>(page_size)) {

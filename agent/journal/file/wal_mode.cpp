@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds pause_between_attempts{100};
 
 void switch_to_wal(Database& database) {
     for (int attempt = 1; database.text(sql_current_mode) != "wal"; ++attempt) {
-        std::string why = "another journal mode stayed";
+        std::string why = "the journal mode did not change";
         try {
             if (database.text(sql_wal_mode) == "wal") {
                 return;

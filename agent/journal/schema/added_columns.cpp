@@ -169,7 +169,7 @@ void add_columns(
                 ErrorKind::refused,
                 "column_lost",
                 fmt::format(
-                    "{}: somebody added {} to the table pours, and it can't be taken along: {}",
+                    "{}: somebody added {} to the table pours, and it can't be migrated: {}",
                     database.file().string(),
                     quote_name(column.name),
                     error.what()

@@ -105,7 +105,7 @@ void refuse_against_pours(Database& database, const std::vector<Extra>& extras) 
         "unknown_shape",
         fmt::format(
             "{}: {}. A journal keeps each pour as it was written, so the tap couldn't pour any "
-            "more as soon as this trigger had something to do",
+            "more as soon as this trigger tried to change one",
             database.file().string(),
             first
         ),
@@ -150,8 +150,8 @@ void put_back(Database& database, const std::vector<Extra>& extras) {
                 database.file().string(),
                 lost.front().object
             ),
-            "Somebody added it by hand. Drop it, or rewrite it without the columns that go away, "
-            "and run this again.",
+            "Somebody added it by hand. Drop it, or rewrite it without the columns that the "
+            "migration removes, and run this again.",
             std::move(lost)
         );
     }

@@ -103,10 +103,9 @@ namespace {
     throw FileError(
         "foreign_wal",
         what,
-        "Nothing was changed. Keep both: pours may stand in the -wal alone. Find the one that "
-        "belongs "
-        "here (the other copy's, a backup's). If the file was emptied or written over by accident: "
-        "`tapline-agent journal salvage --dry-run` tells what both hold.",
+        "Nothing was changed. Keep both: some pours may be only in the -wal. Find the one that "
+        "belongs here (the other copy's, a backup's). If the file was emptied or written over by "
+        "accident: `tapline-agent journal salvage --dry-run` shows what both hold.",
         {std::move(problem)}
     );
 }

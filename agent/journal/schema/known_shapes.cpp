@@ -123,7 +123,8 @@ void check_digests(const std::vector<LogEntry>& ledger, const std::string& curre
                 ErrorKind::refused,
                 "revision_changed",
                 fmt::format(
-                    "revision {} was applied on {} from another file than this program carries",
+                    "revision {} was applied on {} from another file than the one built into this "
+                    "program",
                     id,
                     entry->applied_at
                 ),
@@ -182,9 +183,8 @@ Recognised at_revision(Database& database, const std::string& current) {
                 database.file().string(),
                 current
             ),
-            "The running agent steps it down by itself. By hand: `tapline-agent journal "
-            "downgrade`, or "
-            "install the newer agent again."
+            "The running agent downgrades it by itself. By hand: `tapline-agent journal "
+            "downgrade`, or install the newer agent again."
         );
     }
     check_digests(read_ledger(database), current);

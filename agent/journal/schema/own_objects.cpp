@@ -75,7 +75,7 @@ void put_back_guards(Database& database, const std::string& revision) {
         database.exec(sql);
         transaction.commit();
         spdlog::warn(
-            "{}: trigger {} was {}; made it anew",
+            "{}: trigger {} was {}; it was recreated",
             database.file().string(),
             name,
             there == found.end() ? "gone" : "changed"

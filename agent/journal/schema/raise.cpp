@@ -83,10 +83,10 @@ void refuse_early(
                     "{} needs a central at {}; {}",
                     step.id,
                     required,
-                    word.revision.empty() ? "this journal's has never said where it is"
-                                          : "this journal's reported " + word.revision
+                    word.revision.empty() ? "this journal's central has never reported its revision"
+                                          : "this journal's central reported " + word.revision
                 ),
-                "Nothing was changed. Upgrade tapline-central; the running agent then raises the "
+                "Nothing was changed. Upgrade tapline-central; the running agent then upgrades the "
                 "journal by itself."
             );
         }
@@ -122,7 +122,7 @@ CentralWord read_central_word(const std::filesystem::path& real_journal) {
     try {
         text = read_small_file(path_of(real_journal));
     } catch (const Error& failure) {
-        spdlog::warn("what central said isn't known: {}", printable(failure.what()));
+        spdlog::warn("central's last report could not be read: {}", printable(failure.what()));
     }
     const auto json = nlohmann::json::parse(text.value_or(""), nullptr, false);
     return json.is_object() ? CentralWord{id_in(json, revision_key), id_in(json, minimum_key)}
@@ -139,7 +139,7 @@ void remember_central(const std::filesystem::path& real_journal, const CentralWo
     try {
         write_secret_file(path_of(real_journal), json.dump() + "\n");
     } catch (const Error& failure) {
-        spdlog::warn("what central said isn't kept: {}", printable(failure.what()));
+        spdlog::warn("central's report could not be saved: {}", printable(failure.what()));
     }
 }
 

@@ -188,7 +188,8 @@ void check_lost(
                 rebuild.table,
                 fmt::join(lost, ", ")
             ),
-            "Name what may go in drop=\"column, column\" of the rebuild; nothing has changed."
+            "List the columns that you accept to lose in drop=\"column, column\" of the rebuild; "
+            "nothing has changed."
         );
     }
     if (!may_go.empty()) {
@@ -274,9 +275,8 @@ void restore_sequence(Database& database, const std::string& table, std::int64_t
             table,
             why
         ),
-        "Nothing has changed. Drop it before the rebuild, in the same section, and make the one "
-        "that "
-        "fits after it."
+        "Nothing has changed. Drop it before the rebuild, in the same section, and create a "
+        "matching one after it."
     );
 }
 
@@ -341,7 +341,7 @@ void rebuild_table(
             ErrorKind::refused,
             "rows_lost",
             fmt::format(
-                "{}: the rebuild of {} leaves rows whose foreign key names nothing",
+                "{}: the rebuild of {} leaves rows whose foreign key refers to a missing row",
                 database.file().string(),
                 name
             ),

@@ -149,8 +149,8 @@ Rehearsed try_statement(
             why,
             printable(statement.sql)
         ),
-        "Nothing was changed. Take it out of writer_statements in agent.toml or of --writer-sql: "
-        "there belongs what the tap's program sends to pours, and nothing else."
+        "Nothing was changed. Remove the statement from writer_statements in agent.toml or from "
+        "--writer-sql. List only statements that the tap's program runs on pours."
     );
 }
 
@@ -266,7 +266,7 @@ void rehearse_upgrade(Database& database, std::string_view target) {
         }
         throw FileError(
             "unknown_shape",
-            fmt::format("the upgrade doesn't go through on a copy of {}", error.what()),
+            fmt::format("the upgrade fails on a copy of {}", error.what()),
             "Nothing was changed. Something that somebody added stands in the way: drop or rename "
             "it, then run this again.",
             {{"table pours", "changed", "the upgrade works", error.what()}}
@@ -331,7 +331,7 @@ std::vector<Difference> findings_of(
         if (statements[i].registered && before[i].error && after[i].error) {
             tell("a statement that works", *after[i].error);
         } else if (statements[i].may_repeat && after[i].error_again) {
-            tell("a pour that is there already is passed over", *after[i].error_again);
+            tell("a pour that already exists is skipped", *after[i].error_again);
         }
     }
     return findings;
@@ -373,9 +373,8 @@ void refuse_broken(
                 why,
                 printable(statements[i].sql)
             ),
-            "Nothing was changed. If the tap's program sends it, change the program first; a "
-            "registered statement that it no longer sends goes out of writer_statements in "
-            "agent.toml."
+            "Nothing was changed. If the tap's program sends it, change the program first. If it "
+            "no longer does, remove the statement from writer_statements in agent.toml."
         );
     }
 }

@@ -74,11 +74,11 @@ MigrateResult once(const Run& run, const Planner& planner) {
         ErrorKind::storage_busy,
         error.code() == "busy" ? "busy" : "too_slow",
         fmt::format(
-            "{}: no attempt fitted between the tap's own writes: {}",
+            "{}: no attempt could finish between the tap's own writes: {}",
             database.file().string(),
             error.what()
         ),
-        "The pours are as they were. Stop the tap's program for a moment and run this again with "
+        "The pours are unchanged. Stop the tap's program for a moment and run this again with "
         "--writer-stopped."
     );
 }

@@ -166,7 +166,7 @@ Work work_up(const Run& run, std::string_view target) {
             ErrorKind::refused,
             "entry_shape",
             fmt::format("{} has the entry shape {}", database.file().string(), found.name),
-            "Such a file goes to j0001 or later: run `tapline-agent journal adopt`."
+            "Such a file can only be upgraded to j0001 or later: run `tapline-agent journal adopt`."
         );
     }
     return work;
@@ -259,7 +259,7 @@ std::string current_for_downgrade(Database& database) {
             ErrorKind::refused,
             "not_adopted",
             fmt::format(
-                "{} is {}: there is nothing to step down from", database.file().string(), found.name
+                "{} is {}: there is nothing to downgrade from", database.file().string(), found.name
             ),
             "Run `tapline-agent journal adopt` first."
         );

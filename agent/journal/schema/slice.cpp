@@ -204,8 +204,8 @@ Database Slicer::take(const std::vector<std::int64_t>& rows) const {
         throw Error(
             ErrorKind::bug,
             "rows_changed",
-            fmt::format("{}: a slice lost rows on its way", live.file().string()),
-            "The pours are as they were. Run this again with --writer-stopped, and send "
+            fmt::format("{}: a slice lost rows while it was copied", live.file().string()),
+            "The pours are unchanged. Run this again with --writer-stopped, and send "
             "`tapline-agent journal check --json` to the developers."
         );
     }

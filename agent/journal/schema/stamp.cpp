@@ -45,7 +45,7 @@ MigrateResult stamp(Database& database, std::string_view target) {
         throw Error(
             ErrorKind::usage,
             "not_found",
-            fmt::format("'{}' names no single revision", target),
+            fmt::format("'{}' doesn't identify exactly one revision", target),
             "Name one revision, e.g. gen8."
         );
     }

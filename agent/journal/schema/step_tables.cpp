@@ -115,7 +115,7 @@ void rows_moved(const Database& database, std::string_view why) {
         ErrorKind::storage_busy,
         std::string(rows_moved_code),
         fmt::format("{}: {}", database.file().string(), why),
-        "The pours are as they were; the migration begins anew."
+        "The pours are unchanged; the migration starts again."
     );
 }
 

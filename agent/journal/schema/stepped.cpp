@@ -205,12 +205,12 @@ void Stepped::check_same() {
             ErrorKind::bug,
             "rows_changed",
             fmt::format(
-                "{}: {} rows became {} on their way",
+                "{}: {} rows became {} during the migration",
                 database.file().string(),
                 before.rows,
                 after.rows
             ),
-            "The pours are as they were. Run this again with --writer-stopped, and send "
+            "The pours are unchanged. Run this again with --writer-stopped, and send "
             "`tapline-agent journal check --json` to the developers."
         );
     }
@@ -232,7 +232,7 @@ void Stepped::copy_rest() {
     auto differs = database.prepare(sql_tail_differs);
     differs.bind(1, counted);
     if (differs.step() && differs.integer(0) != 0) {
-        rows_moved(database, "rows came or went unseen");
+        rows_moved(database, "rows were added or removed without being tracked");
     }
 }
 

@@ -306,7 +306,7 @@ std::vector<Difference> writes_after_reading(const std::vector<WriterStatement>&
     return findings_for(
         statements,
         &WriterStatement::after_reading,
-        "BEGIN IMMEDIATE before what reads, then writes"
+        "BEGIN IMMEDIATE before a transaction that reads, then writes"
     );
 }
 
