@@ -1,4 +1,4 @@
-// When to try again. Full jitter: the wait is uniform in [0, min(cap, base * 2^attempt)]
+// Computes retry delays. Full jitter: the wait is uniform in [0, min(cap, base * 2^attempt)]
 // (https://aws.amazon.com/blogs/architecture/exponential-backoff-and-jitter/).
 #pragma once
 

@@ -1,4 +1,5 @@
-// Settings from a TOML file, the environment and flags; flag over environment over file.
+// Settings from a TOML file, the environment and flags. Flags override the environment, which
+// overrides the file.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// fmt for who calls format_to(): that one, unlike format(), would compile all of fmt's formatting
-// in each unit. common/log.cpp has it once.
+// Include this to call fmt::format_to(). Unlike format(), it would otherwise compile all of fmt's
+// formatting in each unit. common/log.cpp instantiates it once.
 #pragma once
 
 #include <fmt/format.h>

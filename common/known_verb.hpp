@@ -1,4 +1,4 @@
-// The command line's verbs: a mistyped one is named with those that there are.
+// Reports a mistyped command and lists the valid ones.
 #pragma once
 
 namespace CLI {

@@ -1,4 +1,4 @@
-// What systemd is told, by its own datagram protocol (sd_notify(3)); works in a static program.
+// Notifies systemd through its datagram protocol (sd_notify(3)); works in a static program.
 #pragma once
 
 #include <chrono>

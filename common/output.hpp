@@ -1,4 +1,4 @@
-// The end of a program's standard output.
+// Finishes a program's standard output and reports write errors.
 #pragma once
 
 namespace tapline {

@@ -1,4 +1,4 @@
-// Blocking work off the I/O threads.
+// Runs blocking work outside the I/O threads.
 #pragma once
 
 #include <exception>

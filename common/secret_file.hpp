@@ -1,5 +1,5 @@
-// Small files, most of them such that nobody else may read, written so that a power cut leaves the
-// old one or the new one, never half of it.
+// Writes small files, most of them private, atomically: a power cut leaves either the old file or
+// the new one.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// SHA-256 of bytes that come piece by piece; of one text see sha256() in row_hash.hpp.
+// Incremental SHA-256. To hash a single string, use sha256() in row_hash.hpp.
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-// Words of commands that a person copies into a shell.
+// Quotes words for commands that a person copies into a shell.
 #pragma once
 
 #include <string>

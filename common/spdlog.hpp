@@ -1,4 +1,5 @@
-// spdlog, whose every line calls the part of fmt that common/format.hpp keeps out of its users.
+// Includes spdlog with common/format.hpp, so that log calls don't compile fmt's formatting in each
+// unit.
 #pragma once
 
 #include <spdlog/spdlog.h>

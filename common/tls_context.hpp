@@ -1,4 +1,4 @@
-// What TLS is set up with; its users needn't see Asio's streams.
+// The TLS context, declared separately so that its users needn't include Asio's streams.
 #pragma once
 
 #include <memory>

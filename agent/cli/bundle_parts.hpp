@@ -1,4 +1,4 @@
-// What a bundle for support is made of: texts, each cut at a limit and free of secrets.
+// The parts of a support bundle. Each is a text with a size limit and without secrets.
 #pragma once
 
 #include <chrono>

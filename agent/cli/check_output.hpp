@@ -1,4 +1,4 @@
-// How the doctor's checks print, whoever made them.
+// Prints doctor checks, for any command that produces them.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// enroll: this device gets its certificate.
+// `tapline-agent enroll`: gets this device's certificate.
 #pragma once
 
 namespace CLI {

@@ -1,4 +1,4 @@
-// How the journal verbs print.
+// Output helpers for the journal commands.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// A pour of the journal as JSON and as a line for people.
+// Formats a pour as JSON or as a line of text.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // Takes secrets out of text that leaves the machine. The parts of a bundle hold none by design;
-// this is for what nobody thought of: a technician's own words, another program's log line.
+// this catches unexpected ones, for example in a technician's notes or another program's log line.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,5 @@
-// Where journal, central and identity are, for verbs that look at all of them as `run` does.
+// Flags that locate the journal, central and the identity, for commands that use the same settings
+// as `run`.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// A file that is there whole or not at all, written for a technician who may be root while its
-// content is read as the journal's owner.
+// Writes a file atomically. The user who runs the command may be root, while the content is read as
+// the journal's owner.
 #pragma once
 
 #include <filesystem>

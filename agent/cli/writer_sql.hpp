@@ -1,4 +1,4 @@
-// What the tap's program sends, for the verbs that rehearse a migration.
+// Loads the SQL of the tap's program, for commands that rehearse a migration.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The figures of the owner's own card: how long a pour waits for it, how many it bears.
+// Benchmarks the storage card: commit latency and pours per second.
 #pragma once
 
 #include <chrono>

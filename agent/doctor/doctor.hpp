@@ -1,5 +1,5 @@
-// What is wrong with this tap's machine, and what a technician does about it. Works without the
-// daemon and without a network; nothing is changed.
+// Diagnoses this tap's machine and suggests fixes. It needs neither the daemon nor a network, and
+// changes nothing.
 #pragma once
 
 #include <chrono>

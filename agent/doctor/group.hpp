@@ -1,5 +1,5 @@
-// Checks that belong together, looked at in a process of their own with a limit in time: a file
-// system, a name server or a library that doesn't answer keeps nobody from hearing the rest.
+// Runs a group of checks in a separate process with a time limit, so that a hanging file system,
+// name server or library doesn't block the other groups.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// What the kernel tells: /proc and /sys under a root that tests may plant.
+// Reads /proc and /sys, under a root directory that tests can replace.
 #pragma once
 
 #include <cstdint>

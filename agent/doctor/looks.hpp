@@ -1,4 +1,4 @@
-// The groups of checks, a concept a file; doctor.cpp puts them together.
+// Declares the groups of checks, one file per group. doctor.cpp combines them.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// A journal that was removed while a program has it open: its pours are in no other place.
+// Handles a journal that was deleted while a program has it open. Its pours exist nowhere else.
 #pragma once
 
 #include <cstdint>

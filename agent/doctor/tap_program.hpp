@@ -1,5 +1,5 @@
-// The tap's own program as the kernel shows it, and the settings of its sync loop. What else stands
-// in its environment, tokens say, is read past and never kept.
+// Finds the tap's program and the settings of its sync loop. Its other environment variables, such
+// as tokens, are skipped and never stored.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Which SQLite another program works with, as the kernel and the library's own file show it.
+// Finds the SQLite version of another process, from the kernel's data and the library file.
 #pragma once
 
 #include <optional>

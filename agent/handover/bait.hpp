@@ -1,4 +1,4 @@
-// The proof that the old sync loop is off: a test pour that it would take, watched for a while.
+// Verifies that the old sync loop is off: writes a test pour and watches whether the loop takes it.
 #pragma once
 
 #include <chrono>

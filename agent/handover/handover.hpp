@@ -1,5 +1,5 @@
-// A journal goes from the tap's old sync loop to the agent: what there is, the proof that the loop
-// is off, and the switch.
+// Hands a journal over from the tap's old sync loop to the agent: checks the setup, verifies that
+// the loop is off, and enables the service.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Whether the server that the tap's program talks to is there.
+// Checks whether the server that the tap's program uses is reachable.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// What the handover writes into files, and when it had better not. Pure.
+// Builds the file contents that a handover writes, and decides when an edit is unsafe. Pure.
 #pragma once
 
 #include <functional>

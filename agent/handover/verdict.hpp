@@ -1,4 +1,5 @@
-// What the try says about the old sync loop, and how it is switched off on this very machine. Pure.
+// Decides from the test pour whether the old sync loop runs, and explains how to disable it on this
+// machine. Pure.
 #pragma once
 
 #include <chrono>

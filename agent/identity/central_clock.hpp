@@ -1,5 +1,5 @@
-// What time it is, for certificates only. A Pi has no clock of its own: until the kernel says that
-// its time is synchronized, central's last word counts, carried on by the time since then.
+// The time used for certificates only. A Pi has no RTC, so until the kernel reports a synchronized
+// clock, this is the last time that central reported plus the time elapsed since.
 #pragma once
 
 #include <filesystem>

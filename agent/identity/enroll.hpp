@@ -1,4 +1,4 @@
-// How this device gets its certificate the first time.
+// Gets this device's first certificate.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// Who this device is: one file, so that a power cut leaves the old identity or the new one.
+// The device's identity is one file, so that a power cut leaves the old identity or the new one.
 //
 //   identity.pem   first line "central https://HOST:PORT", then key, certificate, roots; mode 0600
 //   enrolling.key  the key of an enrolment that isn't finished

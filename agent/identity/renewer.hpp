@@ -1,5 +1,5 @@
-// Keeps this device's certificate alive: asks for the next one at half life, and whenever central
-// says that the present one has ended.
+// Renews this device's certificate halfway through its lifetime, and whenever central reports that
+// it has expired.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// What is this file, is it sound, and what should be done next? Nothing is changed.
+// Identifies a journal file, checks its integrity and suggests the next step. Changes nothing.
 #pragma once
 
 #include <filesystem>

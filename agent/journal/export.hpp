@@ -1,4 +1,4 @@
-// Pours of a journal into a file for central (common/export_file.hpp).
+// Exports a journal's pours to a file for central (common/export_file.hpp).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// A connection to an adopted journal, for looking: beside a running agent or without one.
+// A connection for reading an adopted journal, whether or not an agent is running.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// A journal in numbers: what a technician reads out over the phone.
+// Statistics of a journal, for technicians.
 #pragma once
 
 #include <cstdint>

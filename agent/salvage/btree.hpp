@@ -1,6 +1,6 @@
 // Pages of SQLite's b-trees and the cells on them
-// (https://sqlite.org/fileformat2.html#b_tree_pages). Any bytes may come; whatever a page says is
-// held against its size.
+// (https://sqlite.org/fileformat2.html#b_tree_pages). The input may be arbitrary bytes, so every
+// value is checked against the page size.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What central's operator is told of a row that isn't whole, and of a salvage. Pure.
+// Describes a damaged row, or a salvage, for central's operator. Pure.
 #pragma once
 
 #include <cstdint>

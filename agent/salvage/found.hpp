@@ -1,4 +1,4 @@
-// Everything that could be read from a damaged journal, and where it stood.
+// Everything that could be read from a damaged journal, and where it was found.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Which of the found rows are whole, and where the journal that is made of them begins to send
-// again. Pure but for reading a row's content through the caller.
+// Decides which recovered rows are intact, and where the new journal resumes sending. Pure, except
+// that it reads row contents through the caller.
 #pragma once
 
 #include <cstdint>

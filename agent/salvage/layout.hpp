@@ -1,4 +1,4 @@
-// How a pour stands in a record of table `pours`.
+// The layout of a pour in a record of table `pours`.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The journal that is made of what was found.
+// Builds a new journal from the recovered data.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// Rows of tapline's own tables on a page, told by their shape.
+// Recognises rows of tapline's own tables on a page by their shape.
 #pragma once
 
 #include "agent/salvage/found.hpp"

@@ -1,5 +1,5 @@
 // The pages of a journal's copy as of its last commit, read with plain I/O: SQLite refuses to open
-// what salvage is for. File format: https://sqlite.org/fileformat2.html.
+// the files that need salvage. File format: https://sqlite.org/fileformat2.html.
 #pragma once
 
 #include <cstdint>

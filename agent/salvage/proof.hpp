@@ -1,4 +1,4 @@
-// What the chain of row hashes proves about the rows that were found. Pure but for reading them.
+// Verifies recovered rows against the chain of row hashes. Pure, except that it reads the rows.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
-// SQLite's record format (https://sqlite.org/fileformat2.html#record_format). Pure; any bytes may
-// come.
+// SQLite's record format (https://sqlite.org/fileformat2.html#record_format). Pure; the input may
+// be arbitrary bytes.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,4 @@
-// Makes a sound journal of a damaged one, in its place, and keeps the damaged one
-// (docs/salvage.md).
+// Rebuilds a damaged journal in place and keeps the damaged copy (docs/salvage.md).
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,4 @@
-// Reads a damaged journal's pages, one after the other, for everything that is a pour, an id or
-// tapline's own.
+// Scans a damaged journal page by page for pours, ids and tapline's own rows.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// Which page belongs to what, as far as the trees and the list of free pages still tell.
+// Finds the owner of each page, as far as the b-trees and the free list are still readable.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Ends the process when an orderly end takes too long.
+// Terminates the process when a clean shutdown takes too long.
 #pragma once
 
 #include <chrono>

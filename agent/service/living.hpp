@@ -1,4 +1,4 @@
-// The agents that run on this machine, by their own words.
+// Lists the agents running on this machine, from their status files.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// How the running agent finds and mends damage of a journal of this machine.
+// Lets the running agent detect and repair damage to a journal.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// What a journal file itself tells, beside a running agent or without one.
+// Reads status from the journal file itself, whether or not an agent is running.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// How the running agent raises a journal of this machine.
+// Lets the running agent upgrade a journal.
 #pragma once
 
 #include <string>

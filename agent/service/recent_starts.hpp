@@ -1,5 +1,5 @@
-// How often the agent was started in a row without coming to rest, kept in memory only: neither the
-// card nor central shall be hammered by a service manager that never tires.
+// Counts the agent's rapid restarts, in memory only, so that a restart loop overloads neither the
+// card nor central.
 #pragma once
 
 #include <chrono>

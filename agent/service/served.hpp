@@ -1,5 +1,5 @@
-// What serves one journal, and this device's certificate. Nothing here moves: the parts point at
-// each other.
+// The objects that serve one journal, and this device's certificate. They can't be moved, because
+// they point at each other.
 #pragma once
 
 #include <memory>

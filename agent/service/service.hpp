@@ -1,5 +1,5 @@
-// The agent's two threads and all that lives on them. What is served follows the settings:
-// converge() ends what they don't name any more and starts what they name.
+// The agent's two threads and everything that runs on them. converge() applies the settings: it
+// stops serving journals that they no longer list and starts serving those they do.
 #pragma once
 
 #include <exception>

@@ -1,4 +1,4 @@
-// The settings of `tapline-agent run`: flag over environment over file.
+// The settings of `tapline-agent run`. Flags override the environment, which overrides the file.
 #pragma once
 
 #include <optional>

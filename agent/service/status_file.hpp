@@ -1,4 +1,4 @@
-// The running agent's word on itself: one small JSON file in memory (tmpfs), never on the SD card.
+// The running agent's status: one small JSON file in memory (tmpfs), never on the SD card.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// The form of the status file, written by `run` and read by `status`.
+// The format of the status file, written by `run` and read by `status`.
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
-// What the agent costs the card: bytes and syncs per pour, and per hour in which nothing is poured.
+// Measures the card wear that the agent causes: bytes and syncs per pour, and per hour in which
+// nothing is poured.
 #pragma once
 
 #include <cstdint>

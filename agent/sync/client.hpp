@@ -1,4 +1,4 @@
-// The calls of the wire, typed, over a Transport.
+// Typed calls of the wire protocol, over a Transport.
 #pragma once
 
 #include <chrono>

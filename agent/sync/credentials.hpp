@@ -1,4 +1,4 @@
-// What this device shows to central and what it believes of it.
+// The credentials that this device presents to central, and how it verifies central.
 #pragma once
 
 #include <functional>

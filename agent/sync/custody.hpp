@@ -1,5 +1,5 @@
-// When a row that waits for its ack must become `held`. A tap of the releases since 2026-02 refuses
-// to pour while a `new` row exists, so a slow or absent centre would close the bar.
+// Decides when a row that waits for its ack must become `held`. A tap of the releases since 2026-02
+// refuses to pour while a `new` row exists, so a slow or absent centre would stop all pouring.
 #pragma once
 
 #include <chrono>

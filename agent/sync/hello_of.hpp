@@ -1,4 +1,4 @@
-// What a journal says of itself in a hello.
+// Builds the description of a journal for a hello message.
 #pragma once
 
 #include "agent/journal/journal.hpp"

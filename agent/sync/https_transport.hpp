@@ -1,4 +1,4 @@
-// The agent's way to central over HTTP/1.1: one connection, kept open between requests.
+// The agent's transport to central over HTTP/1.1: one connection, kept open between requests.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Whether a loop still moves: before each wait it says by when it will come by again.
+// Detects a stuck loop. Before each wait, the loop sets a deadline for its next step.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// How much room the card has left for pours, and what is done about it. A pour is never dropped to
-// make room.
+// Tracks the free space left for pours and decides what to do when it runs low. A pour is never
+// dropped to make room.
 #pragma once
 
 #include <cstdint>

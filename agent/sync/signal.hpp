@@ -1,4 +1,4 @@
-// "Something happened" for one waiting coroutine, with the Clock's time as the limit.
+// Wakes one waiting coroutine, with a timeout measured by the Clock.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,5 @@
-// What the kernel says of this boot. Beside the Clock, because only the agent asks.
+// The kernel's information about this boot. It is separate from Clock, because only the agent needs
+// it.
 #pragma once
 
 #include <functional>

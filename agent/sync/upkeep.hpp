@@ -1,4 +1,4 @@
-// Everything a journal needs beside sending: marks for the waiting tap, checkpoints, counts, clock.
+// Journal maintenance apart from sending: marks for the waiting tap, checkpoints, counts, clock.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// Times that several loops of this folder go by.
+// Durations shared by several loops in this folder.
 #pragma once
 
 #include <chrono>

@@ -1,9 +1,8 @@
-// Tells quickly, and without a disk write, that another program has committed to a journal.
+// Detects quickly, and without a disk write, that another program has committed to a journal.
 //
-// PRAGMA data_version is the truth and is asked every 250 ms; inotify on the -wal file is only the
-// hint that it is worth asking now. The hint comes when pages are written, before the writer's
-// fsync and before the commit can be seen, so after a hint the question is repeated at growing
-// intervals.
+// PRAGMA data_version is authoritative and is polled every 250 ms; inotify on the -wal file is only
+// a hint to poll now. The hint comes when pages are written, before the writer's fsync and before
+// the commit can be seen, so after a hint the poll is repeated at growing intervals.
 #pragma once
 
 #include <array>

@@ -1,4 +1,4 @@
-// The text of a new revision file, and what may stand in its headers. Pure.
+// Generates the text of a new revision file and validates its headers. Pure.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// What must not change in a revision once it was applied anywhere.
+// The digest of the parts of a revision that must not change once it has been applied anywhere.
 #pragma once
 
 #include <string>

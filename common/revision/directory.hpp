@@ -1,4 +1,4 @@
-// Where revision files come from. read_directory is the only I/O of this room.
+// Loads revision files. read_directory is the only I/O in this module.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Bytes of a revision file -> Revision. Pure: no file system, no database.
+// Parses a revision file into a Revision. Pure: no file system, no database.
 #pragma once
 
 #include <cstddef>

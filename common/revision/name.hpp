@@ -1,6 +1,5 @@
-// The names a person gives to revisions, cut into parts and looked up as Alembic 1.8 does
-// (alembic/script/revision.py). Parts of resolve and range; codes are the kinds of the json
-// contract.
+// Parses and looks up revision names as Alembic 1.8 does (alembic/script/revision.py). Used by
+// resolve and range; codes are the kinds of the json contract.
 #pragma once
 
 #include <optional>

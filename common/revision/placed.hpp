@@ -1,4 +1,4 @@
-// Which statement a directive is about.
+// Finds the statement that a directive applies to.
 #pragma once
 
 #include <span>

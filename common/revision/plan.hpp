@@ -1,4 +1,5 @@
-// Lineage + what is applied + target -> steps. Pure: `upgrade` runs exactly what `plan` printed.
+// Computes the steps from the applied revisions to a target. Pure: `upgrade` runs exactly what
+// `plan` printed.
 #pragma once
 
 #include <cstddef>

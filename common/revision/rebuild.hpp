@@ -1,4 +1,4 @@
-// `-- tapline: rebuild`: a table of SQLite gets another definition, which ALTER TABLE can't give.
+// `-- tapline: rebuild` redefines a SQLite table in ways that ALTER TABLE can't.
 #pragma once
 
 #include <span>

@@ -1,4 +1,4 @@
-// A revision: one schema step, as its file says it. docs/revision-file.md is the format's page.
+// A revision: one schema step, as its file defines it. docs/revision-file.md describes the format.
 #pragma once
 
 #include <chrono>

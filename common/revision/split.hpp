@@ -1,4 +1,4 @@
-// Tokens -> statements.
+// Splits tokens into statements.
 #pragma once
 
 #include <cstddef>

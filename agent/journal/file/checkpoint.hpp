@@ -1,4 +1,4 @@
-// The one way in which we copy WAL pages back.
+// The only place where tapline checkpoints the WAL.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// How long a write of ours waits for somebody's read transaction to end.
+// Decides how long our writes wait for another process's read transaction to end.
 //
 // A program that reads, then writes in the same transaction is refused at once, whatever its
 // time-out, when somebody has committed in between (https://sqlite.org/rescode.html#busy_snapshot).

@@ -1,4 +1,4 @@
-// What is other than expected in a file, in the words of the findings of `check --json`.
+// A difference between a file and what was expected, in the format of `check --json` findings.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
-// What this process asks of the card: SQLite's writes and syncs, counted where SQLite hands them to
-// the system. The -shm is memory that the kernel writes back as it likes; it isn't in here.
+// Counts SQLite's writes and syncs in this process, where SQLite passes them to the system. The
+// -shm isn't counted, because it is mapped memory that the kernel writes back at any time.
 #pragma once
 
 #include <cstdint>

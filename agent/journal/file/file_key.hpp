@@ -1,4 +1,4 @@
-// Which file a path names, and what is said when it names another one than before.
+// Identifies the file at a path, and builds the error for a file that was replaced.
 #pragma once
 
 #include <filesystem>

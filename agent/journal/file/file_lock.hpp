@@ -1,4 +1,4 @@
-// One agent per journal.
+// The lock that allows only one agent per journal.
 #pragma once
 
 #include <filesystem>

@@ -1,5 +1,5 @@
-// Damaged files of a journal, kept beside it in FILE.tapline-damaged-<UTC>/, and the marks that
-// tell how far their salvage came (docs/salvage.md).
+// Damaged files of a journal, kept beside it in FILE.tapline-damaged-<UTC>/, and the marker files
+// that record the progress of their salvage (docs/salvage.md).
 #pragma once
 
 #include <filesystem>

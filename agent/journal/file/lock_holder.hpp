@@ -1,8 +1,8 @@
-// Which other process keeps us, or the tap's program, from a journal that is open here.
+// Finds the process that locks the agent or the tap's program out of an open journal.
 //
-// The kernel is asked by SQLite's own descriptors. Opening another one and closing it would drop
-// the locks that this process holds, and /proc/locks tells another device than stat on btrfs and
-// overlayfs.
+// The kernel is queried through SQLite's own descriptors. Opening another one and closing it would
+// drop the locks that this process holds, and /proc/locks reports a different device than stat on
+// btrfs and overlayfs.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,6 @@
-// Whether a journal's owner may write it. SQLite gives -wal and -shm the journal's own mode, and a
-// tap whose -shm is write-protected can't pour, also once the journal isn't any more.
+// Checks whether a journal's owner may write it. SQLite gives -wal and -shm the journal's own mode,
+// and a tap whose -shm is write-protected can't pour, even after the journal is made writable
+// again.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// What kind of file system a file is on, and whether that has given up writing.
+// Finds the type of a file's file system, and whether it has become read-only.
 #pragma once
 
 #include <cstdint>

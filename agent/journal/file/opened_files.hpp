@@ -1,4 +1,4 @@
-// Whether the names of a journal and its companions still lead to the files that are open.
+// Checks whether the names of a journal and its companions still lead to the files that are open.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Who may open a journal, and how root becomes that user first.
+// Checks who may open a journal, and switches from root to that user first.
 #pragma once
 
 #include <filesystem>

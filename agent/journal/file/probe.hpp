@@ -1,4 +1,4 @@
-// Is this file a journal? For files that nobody asked us to take care of.
+// Checks whether a file that tapline doesn't manage is a journal.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// Room on the card that is held back for pours.
+// Disk space reserved for pours.
 #pragma once
 
 #include <cstdint>

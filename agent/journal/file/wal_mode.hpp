@@ -1,4 +1,4 @@
-// WAL mode, which a file keeps (https://sqlite.org/wal.html, 3.3).
+// Switches a file to WAL mode, which is persistent (https://sqlite.org/wal.html, 3.3).
 #pragma once
 
 #include "agent/journal/file/database.hpp"

@@ -1,5 +1,5 @@
-// How long pours have been acked, by the time that the agent itself was running. A Pi has no RTC:
-// nothing is pruned by the wall clock. Pure; the file is retention's.
+// Tracks how long ago pours were acked, in the agent's running time. A Pi has no RTC, so pruning
+// never uses the wall clock. Pure; retention owns the file.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// What is remembered of a journal's rows, so that no call walks a backlog: a card reads 20 MB/s,
-// and after weeks without central there are hundreds.
+// Caches facts about a journal's rows, so that no call scans the backlog. A card reads 20 MB/s, and
+// weeks without central leave hundreds of MB.
 #pragma once
 
 #include <cstdint>

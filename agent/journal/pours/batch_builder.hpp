@@ -1,4 +1,4 @@
-// Rows of a journal -> one batch within its limits.
+// Builds one batch from a journal's rows, within the batch limits.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,5 @@
-// tapline_journal and tapline_hash: where central is, and the chain at past batches.
+// tapline_journal and tapline_hash: central's position in the journal, and the chain hashes of past
+// batches.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// Who a journal is, and on which hardware it lives.
+// The identity of a journal and of the hardware that it is on.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Pours as a person looks at them: with the writer's status, and how far they have come.
+// Pours for display, with the writer's status and their delivery state.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Which pours a journal needn't keep any more, and their removal.
+// Finds and deletes pours that a journal no longer needs to keep.
 #pragma once
 
 #include <chrono>

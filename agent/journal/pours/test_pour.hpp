@@ -1,5 +1,6 @@
 // A pour without beer that a technician writes to see whether pours get through
-// (common/test_pour.hpp): written as the tap's program writes them, so that it takes the same way.
+// (common/test_pour.hpp): written as the tap's program writes them, so that it follows the same
+// path.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Notices that somebody has put other content under a journal that is open.
+// Detects that an open journal was overwritten with other content.
 #pragma once
 
 #include <deque>

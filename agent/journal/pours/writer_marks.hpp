@@ -1,5 +1,5 @@
-// What the tap's program and its old sync loop leave in the rows: which release writes, and whether
-// somebody but us changes the status of pours.
+// Detects from the rows which release of the tap's program writes them, and whether another
+// program, such as the old sync loop, changes their status.
 #pragma once
 
 #include <optional>

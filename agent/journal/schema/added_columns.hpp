@@ -1,5 +1,5 @@
 // Columns of `pours` that neither a known release of the tap's program nor tapline made: a later
-// release's, or a technician's. They stay, with their values, when a revision makes the table anew.
+// release's, or a technician's. They stay, with their values, when a revision rebuilds the table.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// Takes a journal of any known shape under tapline's care.
+// Adopts a journal of any known shape, so that tapline manages it.
 #pragma once
 
 #include <filesystem>

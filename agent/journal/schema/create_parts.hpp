@@ -1,4 +1,4 @@
-// What only the text of a CREATE TABLE tells about its columns: SQLite has no pragma for it. Pure.
+// Parses CREATE TABLE text for column properties that no SQLite pragma reports. Pure.
 #pragma once
 
 #include <map>

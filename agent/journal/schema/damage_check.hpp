@@ -1,4 +1,4 @@
-// Whether a live journal is sound.
+// Checks a live journal for damage.
 #pragma once
 
 #include <chrono>

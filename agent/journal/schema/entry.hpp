@@ -1,4 +1,4 @@
-// Entry shapes -> gen8's table, so that j0001's own upgrade can take it from there.
+// Converts entry shapes to gen8's table, which j0001's upgrade starts from.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// What a technician added to the file: kept through every migration, or the migration is refused.
+// Schema objects that a technician added. A migration either keeps them or is refused.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// Somebody else's SQL on a copy: what it may do and how long it may take.
+// Limits what third-party SQL may do on a copy, and how long it may run.
 #pragma once
 
 #include <chrono>

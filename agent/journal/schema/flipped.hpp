@@ -1,5 +1,5 @@
-// Bits that a card flipped where SQLite has no checksum: integrity_check finds every tree in order
-// while each statement fails that meets the text, or a row says what was never written.
+// Detects flipped bits where SQLite has no checksum. integrity_check passes in such a file, but
+// statements that use the damaged text fail, or a row holds data that was never written.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// A look at a journal on stable copies, before anything opens the file itself.
+// Inspects a journal using stable copies, before anything opens the file itself.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Which revision, or which entry shape, is this file?
+// Identifies a file's revision or entry shape.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// tapline's own tables and triggers in a journal: what they are, and what they must be.
+// tapline's own tables and triggers in a journal: their actual and expected definitions.
 #pragma once
 
 #include <map>

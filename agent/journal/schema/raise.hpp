@@ -1,4 +1,4 @@
-// How far a journal may be raised, and how far down it may go. Pure.
+// Decides how far a journal may be upgraded or downgraded. Pure.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// A table of SQLite gets another definition. See run_section.hpp.
+// Rebuilds a SQLite table with a new definition. See run_section.hpp.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// A migration tried on a copy, with what the tap's program sends before and after it.
+// Tests a migration on a copy, running the SQL of the tap's program before and after it.
 #pragma once
 
 #include <filesystem>

@@ -1,5 +1,5 @@
-// What two SQLite files differ in, whatever they hold: `journal diff`. Column order, spelling, data
-// and what SQLite keeps for itself (sqlite_*, tables of a virtual table) don't count.
+// Compares the schemas of any two SQLite files, for `journal diff`. Column order, spelling, data
+// and SQLite's internal objects (sqlite_*, tables of a virtual table) are ignored.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// What the ways of running a migration share: in one transaction (schema.cpp), in steps
+// Code shared by both ways of running a migration: in one transaction (schema.cpp), in steps
 // (stepped.cpp).
 #pragma once
 

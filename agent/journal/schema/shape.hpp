@@ -1,5 +1,6 @@
-// The shape of one table: what it is apart from the order of its columns and the spelling of its
-// CREATE statement. Releases of the tap's program appended columns by ALTER, so order says nothing.
+// The shape of one table: its definition, ignoring the order of its columns and the spelling of its
+// CREATE statement. Releases of the tap's program appended columns by ALTER, so order is
+// irrelevant.
 #pragma once
 
 #include <map>

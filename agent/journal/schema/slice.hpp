@@ -1,4 +1,4 @@
-// Some rows of a journal, taken through a migration apart from the rest.
+// Migrates a subset of a journal's rows separately from the rest.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
-// What a migration in steps keeps in the file between its transactions: a note of how far it is,
-// shadow tables, and triggers on `pours` that record which rows changed after they were copied.
-// Left behind by a kill they harm nobody: the triggers write to a table of their own that goes with
-// them, and the next migration goes on or takes everything away.
+// The state that a migration in steps keeps in the file between its transactions: a progress
+// record, shadow tables, and triggers on `pours` that record which rows changed after they were
+// copied. They are harmless if a kill leaves them behind: the triggers write to a table of their
+// own that is dropped with them, and the next migration resumes or removes them all.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// What must be the same before and after a migration.
+// Totals that must be equal before and after a migration.
 #pragma once
 
 #include <cstdint>

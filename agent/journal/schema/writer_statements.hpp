@@ -1,5 +1,5 @@
-// The statements with which a tap's own program works on `pours`, as somebody registered them:
-// writer_statements in agent.toml, `--writer-sql FILE`.
+// The statements that a tap's program runs on `pours`, as registered by writer_statements in
+// agent.toml, `--writer-sql FILE`.
 #pragma once
 
 #include <array>
