@@ -67,7 +67,8 @@ void withdraw(const Context& context, const WithdrawOptions& options) {
 }  // namespace
 
 void add_accepted_verb(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("accepted", "the differences that maintainers let stand");
+    CLI::App* family =
+        app.add_subcommand("accepted", "list or withdraw accepted schema differences");
     add_common_options(*family, context);
     family->require_subcommand(0, 1);
     family->footer(
@@ -80,14 +81,16 @@ void add_accepted_verb(CLI::App& app, Context& context) {
         }
     });
 
-    CLI::App* list = family->add_subcommand("list", "which, by whom, since when and why");
+    CLI::App* list =
+        family->add_subcommand("list", "list them, with who accepted each, when and why");
     add_common_options(*list, context);
     list->callback([&context] { show_accepted(context); });
 
     const auto options = std::make_shared<WithdrawOptions>();
-    CLI::App* verb = family->add_subcommand("withdraw", "let an object's differences count again");
+    CLI::App* verb = family->add_subcommand("withdraw", "report an object's differences again");
     add_common_options(*verb, context);
-    verb->add_option("object", options->object, "as the list names it")->required();
+    verb->add_option("object", options->object, "the object's name, as shown in the list")
+        ->required();
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
@@ -95,7 +98,9 @@ void add_accepted_verb(CLI::App& app, Context& context) {
         },
         ""
     );
-    verb->add_option("--reason", options->reason, "for the record")->required()->check(not_blank);
+    verb->add_option("--reason", options->reason, "the reason to record")
+        ->required()
+        ->check(not_blank);
     verb->callback([&context, options] { withdraw(context, *options); });
 }
 

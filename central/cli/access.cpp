@@ -145,11 +145,11 @@ void grant_roles(const Context& context, const AccessOptions& options) {
 }
 
 CLI::Option* add_role(CLI::App& verb, AccessOptions& options) {
-    return verb.add_option("role", options.role, "a login role of PostgreSQL")->required();
+    return verb.add_option("role", options.role, "a PostgreSQL login role")->required();
 }
 
 void add_maintainers_verb(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("maintainers", "the roles that may stamp");
+    CLI::App* family = app.add_subcommand("maintainers", "manage the roles that may stamp");
     add_common_options(*family, context);
     family->require_subcommand(0, 1);
     family->footer(
@@ -162,18 +162,20 @@ void add_maintainers_verb(CLI::App& app, Context& context) {
         }
     });
 
-    CLI::App* list = family->add_subcommand("list", "who, since when, added by whom");
+    CLI::App* list =
+        family->add_subcommand("list", "list the maintainers, with who added each and when");
     add_common_options(*list, context);
     list->callback([&context] { show_list(context); });
 
     const auto added = std::make_shared<AccessOptions>();
-    CLI::App* verb = family->add_subcommand("add", "list a role, and give it what a stamp needs");
+    CLI::App* verb =
+        family->add_subcommand("add", "add a role, with the privileges needed to stamp");
     add_common_options(*verb, context);
     add_role(*verb, *added);
     verb->callback([&context, added] { add_to_maintainers(context, *added); });
 
     const auto removed = std::make_shared<AccessOptions>();
-    verb = family->add_subcommand("remove", "take a role off the list; the last one stays");
+    verb = family->add_subcommand("remove", "remove a role; the last maintainer can't be removed");
     add_common_options(*verb, context);
     add_role(*verb, *removed);
     const CLI::Validator not_blank(
@@ -183,24 +185,27 @@ void add_maintainers_verb(CLI::App& app, Context& context) {
         },
         ""
     );
-    verb->add_option("--reason", removed->reason, "for the record")->required()->check(not_blank);
+    verb->add_option("--reason", removed->reason, "the reason to record")
+        ->required()
+        ->check(not_blank);
     verb->callback([&context, removed] { remove(context, *removed); });
 }
 
 void add_grants_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<AccessOptions>();
     CLI::App* verb = app.add_subcommand(
-        "grants", "what the application's role may do, and the one that `serve` logs in with"
+        "grants", "set the privileges of the application's role or of the role that `serve` uses"
     );
     add_common_options(*verb, context);
     CLI::Option_group* which = verb->add_option_group("role");
-    which->add_option("--app-role", options->role, "with which the bar's application logs in")
+    which->add_option("--app-role", options->role, "the login role of the bar's application")
         ->type_name("ROLE");
-    which->add_option("--gateway-role", options->gateway_role, "with which `serve` logs in")
+    which
+        ->add_option("--gateway-role", options->gateway_role, "the role with which `serve` logs in")
         ->type_name("ROLE");
     which->require_option(1);
-    verb->add_flag("--dry-run,--sql", options->dry_run, "print the SQL, and run nothing");
-    verb->add_flag("--revoke", options->revoke, "take away again what this verb gives");
+    verb->add_flag("--dry-run,--sql", options->dry_run, "print the SQL without running it");
+    verb->add_flag("--revoke", options->revoke, "revoke the privileges that this command grants");
     verb->footer(
         "Examples:\n  tapline-central grants --app-role bar_app --dry-run\n"
         "  tapline-central grants --app-role bar_app\n"

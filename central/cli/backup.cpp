@@ -43,30 +43,33 @@ void mark_verified(const Context& context, const std::string& id) {
 
 void add_backup_verbs(CLI::App& app, Context& context) {
     CLI::App* family = app.add_subcommand(
-        "backup", "take backups that are known to restore; devices prune by them"
+        "backup", "take, verify and restore backups; verified ones let devices prune"
     );
     family->require_subcommand(1);
     family->footer(
-        "Examples:\n  tapline-central backup take\n  tapline-central backup list\n"
-        "With another tool:\n  tapline-central backup begin --note 'nightly'\n"
-        "  (take it, restore it elsewhere, look)\n"
+        "Examples:\n"
+        "  tapline-central backup take\n"
+        "  tapline-central backup list\n"
+        "With another tool:\n"
+        "  tapline-central backup begin --note 'nightly'\n"
+        "  (take it, restore it elsewhere, check it)\n"
         "  tapline-central backup mark-verified 20261120T031500-9f3c2a10"
     );
     add_backup_file_verbs(*family, context);
     const auto note = std::make_shared<std::string>();
     CLI::App* verb = family->add_subcommand(
-        "begin", "for another tool: write the cursors down, before its backup"
+        "begin", "record the journal cursors before a backup with another tool"
     );
     add_common_options(*verb, context);
-    verb->add_option("--note", *note, "where it will be");
+    verb->add_option("--note", *note, "a note on where the backup will be stored");
     verb->callback([&context, note] { begin(context, *note); });
 
     const auto id = std::make_shared<std::string>();
     verb = family->add_subcommand(
-        "mark-verified", "for another tool: its backup was restored and found good"
+        "mark-verified", "record that another tool's backup was restored and checked"
     );
     add_common_options(*verb, context);
-    verb->add_option("id", *id, "as `backup begin` printed it")->required();
+    verb->add_option("id", *id, "the backup id that `backup begin` printed")->required();
     verb->callback([&context, id] { mark_verified(context, *id); });
 }
 

@@ -244,37 +244,45 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
 
 void add_backup_file_verbs(CLI::App& family, Context& context) {
     const auto options = std::make_shared<BackupFileOptions>();
-    CLI::App* verb = family.add_subcommand("take", "pg_dump the database, restore it, compare");
+    CLI::App* verb =
+        family.add_subcommand("take", "dump the database, then verify the dump by restoring it");
     add_common_options(*verb, context);
     options->common.add_to(*verb);
-    verb->add_option("--note", options->note, "for people");
-    verb->add_flag("--no-verify", options->no_verify, "leave that to `backup verify`");
+    verb->add_option("--note", options->note, "a note to store with the backup");
+    verb->add_flag(
+        "--no-verify", options->no_verify, "skip verification; run `backup verify` later"
+    );
     verb->footer(
-        "The bar goes on. Devices may prune what a verified backup holds.\n"
-        "Example:\n  tapline-central backup take --dir /srv/backups --keep-days 14"
+        "The bar stays open. Devices may prune pours that are in a verified backup.\n"
+        "Example:\n"
+        "  tapline-central backup take --dir /srv/backups --keep-days 14"
     );
     verb->callback([&context, options] { take(context, *options); });
 
-    verb = family.add_subcommand("verify", "restore one beside the live database and compare");
+    verb =
+        family.add_subcommand("verify", "restore a backup into a scratch database and compare it");
     add_common_options(*verb, context);
     options->common.add_to(*verb);
-    verb->add_option("id", options->id, "as `backup list` names it")->required();
+    verb->add_option("id", options->id, "a backup id from `backup list`")->required();
     verb->callback([&context, options] { verify(context, *options); });
 
-    verb = family.add_subcommand("restore", "into a new database of that name");
+    verb = family.add_subcommand("restore", "restore a backup into a new database");
     add_common_options(*verb, context);
     options->common.add_to(*verb);
     verb->add_option(
-            "id", options->id, "as `backup list` names it; newest: of this database, verified"
+            "id",
+            options->id,
+            "an id from `backup list`, or newest: this database's latest verified backup"
     )
         ->required();
-    verb->add_option("--into", options->into, "the new database; it must not be there")->required();
+    verb->add_option("--into", options->into, "the new database; it must not exist yet")
+        ->required();
     verb->footer(
         "Example:\n  tapline-central backup restore 20261120T031500-9f3c2a10 --into bar_monday"
     );
     verb->callback([&context, options] { restore(context, *options); });
 
-    verb = family.add_subcommand("list", "what there is, and what of it is verified");
+    verb = family.add_subcommand("list", "list the backups and show which are verified");
     add_common_options(*verb, context);
     options->common.add_to(*verb);
     verb->callback([&context, options] { print_backups(context, *options); });

@@ -11,16 +11,16 @@ namespace tapline::cli {
 void BackupOptions::add_to(CLI::App& verb) {
     constexpr int most_jobs = 32;
     constexpr int most_days = 3'650;
-    verb.add_option("--dir", directory, "where backups are")
+    verb.add_option("--dir", directory, "the backup directory")
         ->type_name("DIR")
         ->option_text(std::string("DIR (") + default_backup_directory + ")");
-    verb.add_option("--keep-days", keep_days, "older ones are removed; the newest three stay")
+    verb.add_option("--keep-days", keep_days, "remove older backups, except the newest three")
         ->check(CLI::Range(1, most_days))
         ->option_text("DAYS (30)");
-    verb.add_option("--jobs", job_count, "connections that restore side by side")
+    verb.add_option("--jobs", job_count, "number of parallel restore connections")
         ->check(CLI::Range(1, most_jobs))
         ->option_text("N (2)");
-    verb.add_option("--scratch-url", scratch_url, "another server for the copy that is compared")
+    verb.add_option("--scratch-url", scratch_url, "another server on which to verify the backup")
         ->type_name("URL");
 }
 

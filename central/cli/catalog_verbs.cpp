@@ -253,21 +253,21 @@ void run_snapshot(Context& context, CatalogOptions options) {
 void add_catalog_verbs(CLI::App& app, Context& context) {
     const auto options = std::make_shared<CatalogOptions>();
     CLI::App* check = app.add_subcommand(
-        "check", "compare the database with what its revisions make; 1 when it differs"
+        "check", "compare the database with its revisions; exit 1 if it differs"
     );
     add_common_options(*check, context);
     add_lineage_options(*check, options);
     check->footer("Example:\n  tapline-central check --json");
-    check->add_flag("--sql", options->sql, "print the SQL that would take the differences away");
+    check->add_flag("--sql", options->sql, "print the SQL that would remove the differences");
     check->callback([&context, options] { run_check(context, *options); });
 
     CLI::App* diff =
-        app.add_subcommand("diff", "compare the schemas of two databases; 1 when they differ");
+        app.add_subcommand("diff", "compare the schemas of two databases; exit 1 if they differ");
     add_json_option(*diff, context);
-    diff->add_option("--from", options->from, "the database as it should be, without a password")
+    diff->add_option("--from", options->from, "URL of the reference database, without a password")
         ->type_name("URL")
         ->required();
-    diff->add_option("--to", options->to, "the database to look at, without a password")
+    diff->add_option("--to", options->to, "URL of the database to compare, without a password")
         ->type_name("URL")
         ->required();
     diff->footer(
@@ -276,13 +276,14 @@ void add_catalog_verbs(CLI::App& app, Context& context) {
     diff->callback([&context, options] { run_diff(context, *options); });
 
     CLI::App* snapshot = app.add_subcommand(
-        "snapshot", "run the revisions in a scratch database and write down what they make"
+        "snapshot", "run the revisions in a scratch database and save the resulting schema"
     );
     add_common_options(*snapshot, context);
     add_lineage_options(*snapshot, options);
     snapshot->footer(
-        "Examples:\n  tapline-central snapshot --dir migrations/postgres\nThe scratch database is "
-        "made on the server of DATABASE_URL, else on a private one."
+        "Examples:\n"
+        "  tapline-central snapshot --dir migrations/postgres\n"
+        "The scratch database is created on the server of DATABASE_URL, or else on a private one."
     );
     snapshot->callback([&context, options] { run_snapshot(context, *options); });
 }

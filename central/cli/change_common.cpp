@@ -60,9 +60,9 @@ std::string newest_of(
 
 void ChangeOptions::add_to(CLI::App& verb, bool with_id) {
     if (with_id) {
-        verb.add_option("change", id, "as `change list` names it; none: the newest");
+        verb.add_option("change", id, "an id from `change list`; default: the newest");
     }
-    verb.add_option("--changes", directory, "where the records of changes are")
+    verb.add_option("--changes", directory, "the directory of the change records")
         ->type_name("DIR")
         ->option_text(std::string("DIR (") + change::default_directory + ")");
 }
@@ -105,13 +105,13 @@ change::Site ChangeOptions::site(const Context& context) const {
 
 void add_hold_options(CLI::App& verb, change::HoldTimes& times) {
     constexpr int longest_minutes = 24 * 60;
-    verb.add_option("--hold", times.minutes, "taps keep their pours for at most so long")
+    verb.add_option("--hold", times.minutes, "maximum time to keep the taps on hold")
         ->type_name("MINUTES")
         ->check(CLI::Range(1, longest_minutes));
     verb.add_option(
             "--spread",
             times.spread_seconds,
-            "over which taps come back afterwards; by their number if it isn't given"
+            "period over which taps resume afterwards; the default depends on their number"
     )
         ->type_name("SECONDS")
         ->check(CLI::Range(0, static_cast<int>(hold::longest_spread.count())));
@@ -119,12 +119,12 @@ void add_hold_options(CLI::App& verb, change::HoldTimes& times) {
 
 void add_change_verbs(CLI::App& app, Context& context) {
     CLI::App* family = app.add_subcommand(
-        "change", "one migration of a production database, from its plan to its evidence"
+        "change", "plan, approve, run and record a migration of a production database"
     );
     family->require_subcommand(1);
     family->footer(
-        "`change status` says what comes next. Runbooks: docs/runbooks/.\n"
-        "  change plan, rehearse, approve (each role), run; and recover when it failed"
+        "`change status` shows the next step. Runbooks: docs/runbooks/.\n"
+        "  change plan, rehearse, approve (each role), run; recover if the run fails"
     );
     add_change_plan(*family, context);
     add_change_rehearse(*family, context);

@@ -225,26 +225,31 @@ CLI::App* add_look(
 
 void add_change_looks(CLI::App& family, Context& context) {
     const auto options = std::make_shared<LookOptions>();
-    CLI::App* verb =
-        add_look(family, context, options, "approve", "take a role in it, with your name");
+    CLI::App* verb = add_look(
+        family, context, options, "approve", "approve a change in one of its roles, under your name"
+    );
     verb->add_option("--as", options->role, "reviewer, operator, incident-owner")
         ->required()
         ->check(CLI::IsMember({"reviewer", "operator", "incident-owner"}));
     verb->callback([&context, options] { approve_change(context, *options); });
 
     const auto left = std::make_shared<LookOptions>();
-    verb = add_look(family, context, left, "abandon", "give up one that hasn't begun");
-    verb->add_option("--reason", left->reason, "for the record")->required();
+    verb = add_look(family, context, left, "abandon", "cancel a change that hasn't started");
+    verb->add_option("--reason", left->reason, "the reason to record")->required();
     verb->callback([&context, left] { abandon(context, *left); });
 
     const auto reminded = std::make_shared<LookOptions>();
     verb = add_look(
-        family, context, reminded, "remind", "a notice when its window opens within a day"
+        family,
+        context,
+        reminded,
+        "remind",
+        "send a notice if the change's window opens within a day"
     );
     verb->callback([&context, reminded] { remind(context, *reminded); });
 
     const auto asked = std::make_shared<LookOptions>();
-    verb = add_look(family, context, asked, "status", "where it stands, and what comes next");
+    verb = add_look(family, context, asked, "status", "show where it stands and what to do next");
     verb->callback([&context, asked] { status(context, *asked); });
 
     const auto listed = std::make_shared<LookOptions>();
@@ -254,16 +259,18 @@ void add_change_looks(CLI::App& family, Context& context) {
     verb->callback([&context, listed] { print_changes(context, *listed); });
 
     const auto told = std::make_shared<LookOptions>();
-    verb = add_look(family, context, told, "report", "everything that happened in it, as Markdown");
-    verb->add_flag("--html", told->html, "as one HTML page that loads nothing");
+    verb =
+        add_look(family, context, told, "report", "print the full history of a change as Markdown");
+    verb->add_flag("--html", told->html, "print one self-contained HTML page");
     verb->callback([&context, told] { report_change(context, *told); });
 }
 
 void add_audit_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("audit", "whether the records of changes are as written");
+    CLI::App* family = app.add_subcommand("audit", "check that the change records are unaltered");
     family->require_subcommand(1);
     const auto options = std::make_shared<LookOptions>();
-    CLI::App* verb = family->add_subcommand("verify", "every line, file and link of every change");
+    CLI::App* verb =
+        family->add_subcommand("verify", "verify every line, file and hash link of every change");
     add_common_options(*verb, context);
     options->common.add_to(*verb, false);
     verb->callback([&context, options] { audit(context, *options); });

@@ -76,18 +76,19 @@ void run_plan(const Context& context, const PlanOptions& options) {
 
 void add_change_plan(CLI::App& family, Context& context) {
     const auto options = std::make_shared<PlanOptions>();
-    CLI::App* verb = family.add_subcommand("plan", "write down what would run; nothing runs");
+    CLI::App* verb =
+        family.add_subcommand("plan", "record the steps of a change without running them");
     add_common_options(*verb, context);
     options->common.add_to(*verb, false);
     verb->add_option("--title", options->title, "for people")->required();
     verb->add_option("--to", options->target, "id, branch label, heads");
     verb->add_option("--dir", options->files, "directory of the revision files")->type_name("DIR");
-    verb->add_option("--stamp", options->stamp, "first say that the database is at this revision");
-    verb->add_option("--accept", options->accept, "a difference that may stay, and why")
+    verb->add_option("--stamp", options->stamp, "first stamp the database with this revision");
+    verb->add_option("--accept", options->accept, "a schema difference to accept, with the reason")
         ->type_name("OBJECT=REASON");
-    verb->add_option("--from", options->from, "when its window opens; UTC without a zone")
+    verb->add_option("--from", options->from, "start of the maintenance window; default zone: UTC")
         ->type_name("TIME");
-    verb->add_option("--until", options->until, "when it closes")->type_name("TIME");
+    verb->add_option("--until", options->until, "end of the maintenance window")->type_name("TIME");
     verb->footer(
         "Examples:\n  tapline-central change plan --title 'tail volumes'\n"
         "  tapline-central change plan --title 'under revisions' --stamp 0001_m1_baseline\n"

@@ -183,25 +183,30 @@ void recover(const Context& context, const RecoverOptions& options) {
 void add_change_recover(CLI::App& family, Context& context) {
     const auto options = std::make_shared<RecoverOptions>();
     CLI::App* verb = family.add_subcommand(
-        "recover", "take a failed one back: by downgrade where proven, else by restore"
+        "recover", "roll back a failed change: by downgrade if proven, otherwise by restore"
     );
     add_common_options(*verb, context);
     options->common.add_to(*verb);
     options->common.backups.add_to(*verb);
     add_hold_options(*verb, options->hold);
-    verb->add_option("--confirm", options->common.confirm, "the word, where nobody can type it")
+    verb->add_option(
+            "--confirm", options->common.confirm, "the confirmation word, for non-interactive use"
+    )
         ->type_name("WORD");
-    verb->add_flag("--restore", options->by_restore, "by restore although a downgrade would do");
+    verb->add_flag(
+        "--restore", options->by_restore, "restore the backup even if a downgrade would work"
+    );
     verb->add_flag(
         "--charge-again",
         options->charge_again,
-        "a restore doesn't take pours along: taps send them again, at the backup's prices"
+        "don't carry pours over in a restore: taps resend them, at the backup's prices"
     );
-    verb->add_option("--lose", options->lose, "what may go, as the refusal names it")
+    verb->add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
         ->type_name("NAME");
     verb->footer(
-        "Nothing is lost that taps wrote.\n"
-        "Example:\n  tapline-central change recover c0007"
+        "No data written by taps is lost.\n"
+        "Example:\n"
+        "  tapline-central change recover c0007"
     );
     verb->callback([&context, options] { recover(context, *options); });
 }

@@ -116,7 +116,7 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
 void add_change_rehearse(CLI::App& family, Context& context) {
     const auto options = std::make_shared<ChangeOptions>();
     CLI::App* verb = family.add_subcommand(
-        "rehearse", "run it on a restored copy of the newest verified backup, and back"
+        "rehearse", "test the change and its rollback on a copy of the newest verified backup"
     );
     add_common_options(*verb, context);
     options->add_to(*verb);

@@ -146,26 +146,36 @@ void run_change(Context& context, const RunOptions& options) {
 
 void add_change_run(CLI::App& family, Context& context) {
     const auto options = std::make_shared<RunOptions>();
-    CLI::App* verb = family.add_subcommand("run", "check every gate, ask for the word, and do it");
+    CLI::App* verb =
+        family.add_subcommand("run", "check every gate, ask for confirmation and run the change");
     add_common_options(*verb, context);
     options->common.add_to(*verb);
     options->common.backups.add_to(*verb);
     add_hold_options(*verb, options->hold);
     verb->add_option(
-            "--lock-wait", options->lock_wait_seconds, "how long a statement tries for its lock"
+            "--lock-wait",
+            options->lock_wait_seconds,
+            "how long a statement keeps retrying for a lock"
     )
         ->type_name("SECONDS")
         ->check(CLI::Range(1, 3'600));
-    verb->add_option("--watch", options->watch, "look at the bar for so long before it is closed")
+    verb->add_option("--watch", options->watch, "monitor this long before the change is closed")
         ->type_name("10m");
-    verb->add_option("--despite", options->despite, "a smoke check that may fail, as it is written")
+    verb->add_option(
+            "--despite", options->despite, "a smoke check that may fail, exactly as it is written"
+    )
         ->type_name("STATEMENT");
-    verb->add_option("--confirm", options->common.confirm, "the word, where nobody can type it")
+    verb->add_option(
+            "--confirm", options->common.confirm, "the confirmation word, for non-interactive use"
+    )
         ->type_name("WORD");
-    verb->add_flag("--gates", options->gates_only, "only measure the gates");
+    verb->add_flag("--gates", options->gates_only, "only check the gates");
     verb->footer(
-        "The word is the database's name and -PROD-OK. No variable and no file can carry it.\n"
-        "Examples:\n  tapline-central change run --gates\n  tapline-central change run c0007"
+        "The confirmation word is the database's name plus -PROD-OK. It can't come from a variable "
+        "or a file.\n"
+        "Examples:\n"
+        "  tapline-central change run --gates\n"
+        "  tapline-central change run c0007"
     );
     verb->callback([&context, options] { run_change(context, *options); });
 }

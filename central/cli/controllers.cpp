@@ -184,29 +184,30 @@ CLI::App* add_controller_verb(
 }
 
 void add_taps(CLI::App& verb, const SharedControllerFlags& flags) {
-    verb.add_option("--tap", flags->taps, "a tap that it may report for; repeatable")
+    verb.add_option("--tap", flags->taps, "a tap that the device may report for; repeatable")
         ->check(CLI::Range(std::int64_t{1}, std::int64_t{INT32_MAX}))
         ->type_name("N");
 }
 
 void add_enroll(CLI::App& family, Context& context) {
     const auto flags = std::make_shared<ControllerFlags>();
-    CLI::App* verb =
-        add_controller_verb(family, context, "enroll", "print a token for one device", flags);
+    CLI::App* verb = add_controller_verb(
+        family, context, "enroll", "print an enrolment token for one device", flags
+    );
     add_taps(*verb, flags);
     verb->add_option("--minutes", flags->minutes, "how long the token can be used")
         ->check(CLI::Range(std::int64_t{1}, max_minutes))
         ->capture_default_str();
-    verb->add_option("--tls", flags->tls_directory, "where the files of `tls init` are")
+    verb->add_option("--tls", flags->tls_directory, "the directory that `tls init` wrote")
         ->type_name("DIR");
-    verb->add_option("--tls-ca", flags->ca, "the authority's certificate")->type_name("FILE");
+    verb->add_option("--tls-ca", flags->ca, "the CA certificate")->type_name("FILE");
     verb->callback([&context, flags] { enroll(context, *flags); });
 }
 
 }  // namespace
 
 void add_controllers_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("controllers", "the devices, and who let them in");
+    CLI::App* family = app.add_subcommand("controllers", "enrol, list and manage the devices");
     add_common_options(*family, context);
     family->require_subcommand(1);
     family->footer(
@@ -215,12 +216,14 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
         "  tapline-central controllers revoke bar-3 --reason 'stolen on Saturday'"
     );
     add_enroll(*family, context);
-    CLI::App* listing = family->add_subcommand("list", "status, taps, certificates");
+    CLI::App* listing =
+        family->add_subcommand("list", "list the devices with their status, taps and certificates");
     add_common_options(*listing, context);
     listing->callback([&context] { print_controllers(context); });
 
     const auto revoked = std::make_shared<ControllerFlags>();
-    CLI::App* verb = add_controller_verb(*family, context, "revoke", "shut a device out", revoked);
+    CLI::App* verb =
+        add_controller_verb(*family, context, "revoke", "revoke a device's access", revoked);
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
@@ -228,33 +231,41 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
         },
         ""
     );
-    verb->add_option("--reason", revoked->reason, "for the record")->required()->check(not_blank);
+    verb->add_option("--reason", revoked->reason, "the reason to record")
+        ->required()
+        ->check(not_blank);
     verb->callback([&context, revoked] { revoke(context, *revoked); });
 
     const auto retired = std::make_shared<ControllerFlags>();
-    verb = add_controller_verb(
-        *family, context, "retire", "write a device off that won't come back", retired
-    );
-    verb->add_option("--reason", retired->reason, "for the record")->required()->check(not_blank);
-    verb->add_option("--journal", retired->journal, "only this journal: its card was replaced")
+    verb = add_controller_verb(*family, context, "retire", "retire a device permanently", retired);
+    verb->add_option("--reason", retired->reason, "the reason to record")
+        ->required()
+        ->check(not_blank);
+    verb->add_option(
+            "--journal", retired->journal, "retire only this journal, after its card was replaced"
+    )
         ->type_name("UUID");
     verb->footer(
-        "For good: its name can't be enrolled again. Late pours of it are kept in quarantine.\n"
-        "With --journal the device goes on; only that journal is waited for no more.\n"
-        "Example:\n  tapline-central controllers retire bar-3 --reason 'drowned in the cellar'"
+        "This is permanent: the name can't be enrolled again. Late pours of the device are kept in "
+        "quarantine.\n"
+        "With --journal the device stays active, and central stops waiting for that journal.\n"
+        "Example:\n"
+        "  tapline-central controllers retire bar-3 --reason 'drowned in the cellar'"
     );
     verb->callback([&context, retired] { retire(context, *retired); });
 
     const auto approved = std::make_shared<ControllerFlags>();
     verb = add_controller_verb(
-        *family, context, "approve", "let in a device that a backup forgot", approved
+        *family, context, "approve", "approve a device that is unknown after a restore", approved
     );
     verb->callback([&context, approved] { approve_controller(context, *approved); });
 
     const auto listed = std::make_shared<ControllerFlags>();
-    verb = add_controller_verb(*family, context, "taps", "which taps it may report for", listed);
+    verb = add_controller_verb(
+        *family, context, "taps", "set the taps that a device may report for", listed
+    );
     add_taps(*verb, listed);
-    verb->footer("Without --tap it may report for every tap.");
+    verb->footer("Without --tap the device may report for every tap.");
     verb->callback([&context, listed] { set_taps(context, *listed); });
     add_forks_verbs(*family, context);
 }

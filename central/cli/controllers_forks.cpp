@@ -192,23 +192,26 @@ void add_fork_reason(CLI::App& verb, const SharedForkFlags& flags) {
         },
         ""
     );
-    verb.add_option("--reason", flags->reason, "for the record")->required()->check(not_blank);
+    verb.add_option("--reason", flags->reason, "the reason to record")
+        ->required()
+        ->check(not_blank);
 }
 
 void add_journal(CLI::App& verb, const SharedForkFlags& flags) {
-    verb.add_option("journal", flags->journal, "its id, or how it begins")->required();
+    verb.add_option("journal", flags->journal, "the journal's id, or a prefix of it")->required();
 }
 
 }  // namespace
 
 void add_forks_verbs(CLI::App& family, Context& context) {
     const SharedForkFlags flags = std::make_shared<ForkFlags>();
-    CLI::App* forks = family.add_subcommand("forks", "journals that two devices show");
+    CLI::App* forks = family.add_subcommand("forks", "list journals that two devices report");
     add_common_options(*forks, context);
     forks->require_subcommand(0, 1);
-    forks->add_flag("--all", flags->all, "also those that were repaired by themselves");
+    forks->add_flag("--all", flags->all, "include forks that were repaired automatically");
     forks->footer(
-        "Exit code 1 when one of them needs somebody.\nExamples:\n"
+        "Exit code 1 means that a fork needs an operator's decision.\n"
+        "Examples:\n"
         "  tapline-central controllers forks\n"
         "  tapline-central controllers forks grant 6f0c --side 3 --reason 'side 4 is a copy'"
     );
@@ -217,19 +220,19 @@ void add_forks_verbs(CLI::App& family, Context& context) {
             print_forks(context, *flags);
         }
     });
-    CLI::App* verb = forks->add_subcommand("grant", "let these sides of a fork go on");
+    CLI::App* verb = forks->add_subcommand("grant", "allow these sides of a fork to continue");
     add_common_options(*verb, context);
     add_journal(*verb, flags);
     verb->add_option("--side", flags->sides, "its number; repeatable")->required()->type_name("N");
     add_fork_reason(*verb, flags);
     verb->footer(
-        "Each goes on in an epoch of its own. What isn't named is refused; its pours stay in its "
-        "file, and a later grant lets it in."
+        "Each side continues in its own epoch. Other sides are refused; they keep their pours, and "
+        "a later grant can admit them."
     );
     verb->callback([&context, flags] { grant_epoch(context, *flags); });
 
     const SharedForkFlags moved = std::make_shared<ForkFlags>();
-    verb = family.add_subcommand("move", "give a journal to another controller");
+    verb = family.add_subcommand("move", "assign a journal to another controller");
     add_common_options(*verb, context);
     add_journal(*verb, moved);
     verb->add_option("--to", moved->to, "the controller that has the card now")

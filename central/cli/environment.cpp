@@ -63,15 +63,21 @@ void run_environment(const Context& context, const EnvironmentOptions& options) 
 void add_environment_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<EnvironmentOptions>();
     CLI::App* verb = app.add_subcommand(
-        "environment", "dev, staging or production: a property of the database, asked or set"
+        "environment", "show or set the database's environment: dev, staging or production"
     );
     add_common_options(*verb, context);
-    verb->add_option("environment", options->wanted, "dev, staging, production; none: only ask");
-    verb->add_option("--confirm", options->confirm, "the word that lowering it asks for")
+    verb->add_option("environment", options->wanted, "dev, staging or production; omit to show it");
+    verb->add_option(
+            "--confirm",
+            options->confirm,
+            "the confirmation word, required to lower the environment"
+    )
         ->type_name("WORD");
     verb->footer(
-        "In production the schema changes inside a `change` only.\n"
-        "Examples:\n  tapline-central environment\n  tapline-central environment production"
+        "In production, only a `change` may alter the schema.\n"
+        "Examples:\n"
+        "  tapline-central environment\n"
+        "  tapline-central environment production"
     );
     verb->callback([&context, options] { run_environment(context, *options); });
 }

@@ -181,7 +181,8 @@ void compat_of(Context& context, const CompatOptions& options) {
 }  // namespace
 
 void add_fleet_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("fleet", "the controllers, as they last reported");
+    CLI::App* family =
+        app.add_subcommand("fleet", "show the last reported state of each controller");
     add_common_options(*family, context);
     family->require_subcommand(0, 1);
     family->footer(
@@ -191,7 +192,11 @@ void add_fleet_verbs(CLI::App& app, Context& context) {
     );
     const auto options = std::make_shared<CompatOptions>();
     CLI::App* verb = add_revision_verb(
-        *family, context, "compat", "who a contract would wait for; 1 when somebody", options->files
+        *family,
+        context,
+        "compat",
+        "list the journals that block a contract; exit 1 if there are any",
+        options->files
     );
     add_database_options(*verb, context);
     verb->add_option("revision", options->revision, "a contract's id, or a journal revision")

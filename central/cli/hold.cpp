@@ -144,7 +144,8 @@ void refuse_under_a_change(pg::Session& session) {
     // As ChangeHold names it; a person's own may begin with the same word.
     static const std::regex of_a_change("change c[0-9]{4,}");
     const std::optional<hold::Hold> open = hold::current(session);
-    if (open && std::regex_match(open->reason, of_a_change) && change::DatabaseLock::is_held(session)) {
+    if (open && std::regex_match(open->reason, of_a_change) &&
+        change::DatabaseLock::is_held(session)) {
         throw Error(
             ErrorKind::refused,
             "change_at_work",
@@ -170,26 +171,29 @@ void run_close(Context& context, bool despite_change) {
 
 void add_open(CLI::App& family, Context& context) {
     const SharedHoldOptions options = std::make_shared<HoldOptions>();
-    CLI::App* verb = family.add_subcommand("open", "take no pours from now on");
+    CLI::App* verb = family.add_subcommand("open", "stop accepting pours");
     add_common_options(*verb, context);
     verb->add_option("--reason", options->reason, "shown to operators and technicians")->required();
-    verb->add_option("--for", options->length, "when it ends by itself: 90s, 30m, 2h");
+    verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h");
     verb->add_option(
         "--spread",
         options->spread,
-        "over how long the journals come back afterwards; by their number if it isn't given"
+        "period over which journals resume afterwards; the default depends on their number"
     );
     verb->add_option(
         "--freeze-role", options->freeze_role, "make this role read-only here and end its sessions"
     );
-    verb->add_flag("--yes", options->yes, "freeze without showing it first");
+    verb->add_flag("--yes", options->yes, "freeze the role without a preview");
     verb->add_flag(
-        "--despite-space", options->despite_space, "although a controller may run out of room"
+        "--despite-space",
+        options->despite_space,
+        "proceed even if a controller may run out of disk space"
     );
     verb->footer(
-        "Returns when nothing is settled any more. Taps go on; their pours wait on the "
+        "The command returns once settling has stopped. Taps keep pouring; their pours wait on the "
         "controllers.\n"
-        "Example:\n  tapline-central hold open --reason 'contract step' --for 20m"
+        "Example:\n"
+        "  tapline-central hold open --reason 'contract step' --for 20m"
     );
     verb->callback([&context, options] { run_open(context, *options); });
 }
@@ -197,17 +201,19 @@ void add_open(CLI::App& family, Context& context) {
 }  // namespace
 
 void add_hold_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("hold", "take no pours for a while; no tap loses one");
+    CLI::App* family =
+        app.add_subcommand("hold", "pause the intake of pours; taps keep them meanwhile");
     family->require_subcommand(1);
     add_open(*family, context);
-    CLI::App* status = family->add_subcommand("status", "is there a hold? 1 when there is");
+    CLI::App* status =
+        family->add_subcommand("status", "show the current hold; exit 1 if there is one");
     add_common_options(*status, context);
     status->callback([&context] { run_status(context); });
-    CLI::App* close = family->add_subcommand("close", "take pours again");
+    CLI::App* close = family->add_subcommand("close", "resume accepting pours");
     add_common_options(*close, context);
     const auto despite_change = std::make_shared<bool>(false);
     close->add_flag(
-        "--despite-change", *despite_change, "although a change works in this database now"
+        "--despite-change", *despite_change, "close even while a change is running on this database"
     );
     close->callback([&context, despite_change] { run_close(context, *despite_change); });
 }

@@ -252,32 +252,36 @@ void import_project(Context& context, alembic::Project& project, const ImportOpt
 void add_import_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ImportOptions>();
     CLI::App* verb = app.add_subcommand(
-        "import-alembic", "make revision files of a project of Alembic, and prove them"
+        "import-alembic", "convert an Alembic project to revision files and verify them"
     );
-    verb->add_option("project", options->project.directory, "where `alembic` is run")
+    verb->add_option(
+            "project", options->project.directory, "the directory in which you run `alembic`"
+    )
         ->required()
         ->type_name("DIR");
     CLI::Option* to = verb->add_option("--to", options->to, "new directory for the files");
     CLI::Option* checked =
-        verb->add_option("--check", options->check, "prove the files of this directory instead");
+        verb->add_option("--check", options->check, "only verify the files in this directory");
     to->type_name("DIR")->excludes(checked);
     checked->type_name("DIR");
-    verb->add_option("--alembic", options->project.program, "the project's own Alembic")
+    verb->add_option("--alembic", options->project.program, "the project's Alembic executable")
         ->type_name("PROGRAM");
-    verb->add_option("--config", options->project.config, "its ini file, else DIR/alembic.ini")
+    verb->add_option("--config", options->project.config, "the ini file; default: DIR/alembic.ini")
         ->type_name("FILE");
     verb->add_option(
-            "--url-variable", options->project.url_variable, "where its env.py finds the database"
+            "--url-variable",
+            options->project.url_variable,
+            "the variable that gives env.py the database URL"
     )
         ->type_name("NAME")
         ->capture_default_str();
-    verb->add_option("--timeout", options->timeout_s, "seconds for one run of Alembic")
+    verb->add_option("--timeout", options->timeout_s, "time limit for one Alembic run, in seconds")
         ->check(CLI::Range(1, 86'400))
         ->capture_default_str();
     verb->add_flag(
-        "--incomplete", options->incomplete, "write files although steps are missing or differ"
+        "--incomplete", options->incomplete, "write files even if steps are missing or differ"
     );
-    verb->add_flag("--no-verify", options->no_verify, "don't run anything online");
+    verb->add_flag("--no-verify", options->no_verify, "skip verification against a database");
     add_json_option(*verb, context);
     verb->footer(
         "Examples:\n  tapline-central import-alembic ~/bar/backend --to migrations/bar\n"

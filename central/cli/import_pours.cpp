@@ -108,21 +108,29 @@ void run_import(const Context& context, const ImportFlags& flags) {
 
 void add_import_pours_verb(CLI::App& app, Context& context) {
     const auto flags = std::make_shared<ImportFlags>();
-    CLI::App* verb =
-        app.add_subcommand("import", "settle pours from a file of `tapline-agent journal export`");
+    CLI::App* verb = app.add_subcommand(
+        "import", "settle pours from a file written by `tapline-agent journal export`"
+    );
     add_common_options(*verb, context);
-    verb->add_option("file", flags->file, "the file, packed or not")->required();
-    verb->add_option("--controller", flags->controller, "whose journal it is, when it is new here")
+    verb->add_option("file", flags->file, "the export file, compressed or not")->required();
+    verb->add_option(
+            "--controller",
+            flags->controller,
+            "the journal's controller, if central doesn't know the journal"
+    )
         ->type_name("NAME");
     verb->add_flag("--dry-run", flags->dry_run, "verify and compare only");
     verb->footer(
-        "Settles as `serve` does, by the journal's cursor: what is here already counts once, "
-        "whoever "
-        "brought it,\nand the device goes on behind it. Killed: run it again.\n"
-        "Examples:\n  tapline-central import tap-3.jsonl.gz --dry-run\n"
+        "Like `serve`, this follows the journal's cursor: each pour counts once, however it "
+        "arrived,\n"
+        "and the device continues after the imported pours. If the import is interrupted, run it "
+        "again.\n"
+        "Examples:\n"
+        "  tapline-central import tap-3.jsonl.gz --dry-run\n"
         "  tapline-central import tap-3.jsonl.gz\n"
         "Exit codes: 0 done, 2 usage, 3 refused (a hold, an unknown journal), 4 the database is "
-        "away, 5 the file\nis damaged, has a gap, or is of another copy of the journal."
+        "unreachable, 5 the file\n"
+        "is damaged, has a gap, or is from another copy of the journal."
     );
     verb->callback([&context, flags] { run_import(context, *flags); });
 }

@@ -164,16 +164,18 @@ std::string lint_text(const lint::Report& report) {
 void add_lint_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<LintOptions>();
     CLI::App* verb =
-        app.add_subcommand("lint", "what revisions or SQL files would do to a bar that is open");
+        app.add_subcommand("lint", "find migrations that are unsafe on a live database");
     add_json_option(*verb, context);
-    verb->add_option("--schema", options->schema, "SQL of what exists already, with rows in it")
+    verb->add_option(
+            "--schema", options->schema, "SQL of the existing schema; its tables count as non-empty"
+    )
         ->type_name("FILE.sql");
     verb->add_option("--before", options->before, "SQL of revisions applied before")
         ->type_name("FILE.sql");
     verb->add_flag(
         "--no-transaction",
         options->no_transaction,
-        "a plain SQL file runs with transaction=off, each statement alone"
+        "treat plain SQL files as transaction=off: each statement runs alone"
     );
     verb->add_option("--dir", options->directory, "directory of revision files")->type_name("DIR");
     verb->add_option("--lineage", options->lineage, "only this lineage: app or tapline");

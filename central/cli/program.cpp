@@ -113,7 +113,7 @@ void add_database_options(CLI::App& verb, Context& context) {
     verb.add_option(
             "--database-url",
             context.database_url_flag,
-            "instead of DATABASE_URL; without a password"
+            "overrides DATABASE_URL; must not contain a password"
     )
         ->type_name("URL");
 }

@@ -267,15 +267,15 @@ void add_looking_verbs(CLI::App& family, Context& context) {
         family,
         context,
         "list",
-        "pours that wait, newest first",
+        "list the pours that wait in quarantine, newest first",
         "Example:\n  tapline-central quarantine list --code unknown_card"
     );
     verb->add_option("--code", options->code, "only this code");
     verb->add_option("--journal", options->journal_id, "only this journal")->type_name("UUID");
-    verb->add_option("--limit", options->limit, "at most N")
+    verb->add_option("--limit", options->limit, "show at most N pours")
         ->check(CLI::Range(std::int64_t{1}, settle::max_listed))
         ->type_name("N");
-    verb->add_flag("--dismissed", options->dismissed, "also the dismissed ones");
+    verb->add_flag("--dismissed", options->dismissed, "include dismissed pours");
     verb->callback([&context, options] { list_waiting(context, *options); });
 
     const auto shown = std::make_shared<QuarantineOptions>();
@@ -283,7 +283,7 @@ void add_looking_verbs(CLI::App& family, Context& context) {
         family,
         context,
         "show",
-        "one pour, whole, and what was decided",
+        "show one pour in full, with the decisions on it",
         "Example:\n  tapline-central quarantine show 17"
     );
     verb->add_option("id", shown->id, "ID of `list`")->required();
@@ -296,16 +296,17 @@ void add_retry_verb(CLI::App& family, Context& context) {
         family,
         context,
         "retry",
-        "settle again, after the card, tap or keg has been put right",
-        "Examples:\n  tapline-central quarantine retry 17\n"
+        "retry settling after you have corrected the card, tap or keg",
+        "Examples:\n"
+        "  tapline-central quarantine retry 17\n"
         "  tapline-central quarantine retry --code unknown_card\n"
-        "Exit code 5: some still wait."
+        "Exit code 5: some pours still wait."
     );
     verb->add_option("id", options->id, "ID of `list`");
-    verb->add_flag("--all", options->all, "every pour that waits");
-    verb->add_option("--code", options->code, "every pour that waits with this code");
+    verb->add_flag("--all", options->all, "retry all waiting pours");
+    verb->add_option("--code", options->code, "retry all waiting pours with this code");
     options->reason = "retried";
-    verb->add_option("--reason", options->reason, "for the log");
+    verb->add_option("--reason", options->reason, "the reason to log");
     verb->callback([&context, options] { retry(context, *options); });
 }
 
@@ -318,7 +319,7 @@ void add_reason(CLI::App& verb, std::string& reason) {
         },
         ""
     );
-    verb.add_option("--reason", reason, "for the log")->required()->check(not_blank);
+    verb.add_option("--reason", reason, "the reason to log")->required()->check(not_blank);
 }
 
 void add_deciding_verbs(CLI::App& family, Context& context) {
@@ -327,19 +328,20 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         family,
         context,
         "resolve",
-        "settle by your word: charge it, with the card, volume, tap or keg that you name",
-        "Example:\n  tapline-central quarantine resolve 17 --card 8c5efc0c --reason 'worn card, "
-        "guest asked'\n"
+        "settle a pour manually, with the card, volume, tap or keg that you specify",
+        "Example:\n"
+        "  tapline-central quarantine resolve 17 --card 8c5efc0c --reason 'worn card, guest "
+        "asked'\n"
         "  tapline-central quarantine resolve 18 --volume 400 --reason 'it came as 400.5 ml'\n"
-        "Exit code 5: it still waits."
+        "Exit code 5: the pour still waits."
     );
     verb->add_option("id", options->id, "ID of `list`")->required();
-    verb->add_option("--card", options->instead.card_uid, "card_uid as in cards");
+    verb->add_option("--card", options->instead.card_uid, "a card_uid from the cards table");
     verb->add_option("--tap", options->tap_id, "tap_id")->check(CLI::Range(1, 2147483647));
-    verb->add_option("--volume", options->volume_ml, "what was poured, in whole millilitres")
+    verb->add_option("--volume", options->volume_ml, "the volume poured, in whole millilitres")
         ->check(CLI::Range(std::int64_t{0}, max_volume_ml))
         ->type_name("ML");
-    verb->add_option("--keg", options->instead.keg_id, "the keg's key, as its table has it")
+    verb->add_option("--keg", options->instead.keg_id, "the keg's key in its table")
         ->type_name("KEY");
     add_reason(*verb, options->reason);
     verb->callback([&context, options] { resolve(context, *options); });
@@ -349,7 +351,7 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         family,
         context,
         "dismiss",
-        "nobody is charged; the pour is kept (refused in production)",
+        "keep the pour but charge nobody (refused in production)",
         "Example:\n  tapline-central quarantine dismiss 17 --reason 'cleaning water'"
     );
     verb->add_option("id", dismissed->id, "ID of `list`")->required();
@@ -360,7 +362,8 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
 }  // namespace
 
 void add_quarantine_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("quarantine", "pours that wait for a person");
+    CLI::App* family =
+        app.add_subcommand("quarantine", "manage pours that wait for an operator's decision");
     family->footer(
         "Examples:\n  tapline-central quarantine list\n  tapline-central quarantine retry --all"
     );

@@ -123,13 +123,15 @@ void add_recognise_verb(CLI::App& app, Context& context) {
         app,
         context,
         "recognise",
-        "which revision the schema is, whatever the version table says, and what mends that",
+        "identify the revision from the schema itself and suggest a fix for the version table",
         *options
     );
     add_database_options(*verb, context);
     verb->footer(
-        "Example:\n  tapline-central recognise --lineage app\n"
-        "Changes nothing. Exit code 1: the version table doesn't fit; one command is printed."
+        "Example:\n"
+        "  tapline-central recognise --lineage app\n"
+        "This changes nothing. Exit code 1: the version table doesn't match; a command to fix it "
+        "is printed."
     );
     verb->callback([&context, options] { run_recognise(context, *options); });
 }

@@ -329,42 +329,49 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
 void add_reconcile_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ReconcileOptions>();
     CLI::App* verb = app.add_subcommand(
-        "reconcile", "balances and kegs against what made them; 1 when something differs"
+        "reconcile", "check balances and kegs against their history; exit 1 on a difference"
     );
     verb->add_option("--guest", options->guest, "one guest")->type_name("UUID|all");
     verb->add_option("--keg", options->keg, "one keg")->type_name("UUID|all");
     verb->add_option("--journal", options->journal, "one journal")->type_name("UUID|all");
-    verb->add_option("--tap", options->tap_id, "one tap, of a --day")
+    verb->add_option("--tap", options->tap_id, "with --day: only this tap")
         ->check(CLI::Range(1, 2147483647))
         ->type_name("N");
-    verb->add_option("--day", options->day, "pours of that day, per tap")->type_name("YYYY-MM-DD");
-    verb->add_option("--zone", options->zone, "whose midnight ends the day")
+    verb->add_option("--day", options->day, "show that day's pours, per tap")
+        ->type_name("YYYY-MM-DD");
+    verb->add_option("--zone", options->zone, "the time zone for --day")
         ->type_name("NAME")
         ->option_text("NAME (UTC)");
     verb->add_option("--limit", options->limit, "explain at most N differing guests and kegs")
         ->check(CLI::Range(1, 100000))
         ->type_name("N");
     verb->add_flag(
-        "--correct", options->correct, "pours that cost another price than their beer had then"
+        "--correct", options->correct, "find pours not charged at the price in effect when poured"
     );
-    verb->add_option("--reason", options->reason, "with --correct: book the differences, and why")
+    verb->add_option(
+            "--reason", options->reason, "with --correct: book the differences with this reason"
+    )
         ->type_name("WHY");
-    verb->add_option("--beverage", options->price.beverage, "whose price is told by --price")
+    verb->add_option("--beverage", options->price.beverage, "the beverage that --price applies to")
         ->type_name("NAME");
     verb->add_option(
-            "--price", options->price.per_liter, "what a litre cost, before t0008 kept prices"
+            "--price",
+            options->price.per_liter,
+            "the price per litre before t0008 began to record prices"
     )
         ->check(CLI::Range(0.0, 99'999'999.0))
         ->type_name("MONEY");
-    verb->add_option("--from", options->price.from, "since when it cost that")->type_name("TIME");
+    verb->add_option("--from", options->price.from, "when that price took effect")
+        ->type_name("TIME");
     verb->add_option("--until", options->price.until, "until when")->type_name("TIME");
     verb->footer(
-        "Examples:\n  tapline-central reconcile\n"
+        "Examples:\n"
+        "  tapline-central reconcile\n"
         "  tapline-central reconcile --guest 00000000-0000-4000-8001-000000000001\n"
         "  tapline-central reconcile --tap 3 --day 2026-11-20 --zone Europe/Berlin\n"
         "  tapline-central reconcile --journal all --json\n"
         "  tapline-central reconcile --correct --reason 'charged after the change of price'\n"
-        "Without an option: every guest, keg and journal. docs/reconcile.md explains the words."
+        "By default every guest, keg and journal is checked. docs/reconcile.md explains the terms."
     );
     add_common_options(*verb, context);
     verb->callback([&context, options] { reconcile_all(context, *options); });

@@ -148,10 +148,16 @@ void export_alembic(const Context& context, const RevisionOptions& options) {
 void add_export_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
     CLI::App* verb = add_revision_verb(
-        app, context, "export-alembic", "tell a project of Alembic about our revisions", *options
+        app,
+        context,
+        "export-alembic",
+        "add stubs for tapline's revisions to an Alembic project",
+        *options
     );
     options->targets = {""};
-    verb->add_option("directory", options->targets.front(), "with env.py and versions/")
+    verb->add_option(
+            "directory", options->targets.front(), "the directory with env.py and versions/"
+    )
         ->required();
     verb->footer("Example:\n  tapline-central export-alembic ~/bar/backend/alembic");
     verb->callback([&context, options] { export_alembic(context, *options); });

@@ -108,7 +108,7 @@ void add_edit_verb(CLI::App& app, Context& context) {
         add_revision_verb(app, context, "edit", "open a revision's file in $EDITOR", *options);
     verb->get_option("--dir")->required();
     options->targets = {""};
-    verb->add_option("revision", options->targets.front(), "id, start of an id, label, head")
+    verb->add_option("revision", options->targets.front(), "id, id prefix, label, head")
         ->required();
     verb->footer("Example:\n  tapline-central edit head --dir migrations");
     verb->callback([options] { edit(*options); });
@@ -119,11 +119,12 @@ void add_edit_verb(CLI::App& app, Context& context) {
 void add_init_verbs(CLI::App& app, Context& context) {
     const SharedInitOptions options = std::make_shared<RevisionOptions>();
     CLI::App* verb = app.add_subcommand(
-        "init", "begin a directory of revision files of the bar's own, for --dir"
+        "init", "create a directory for your own revision files, for use with --dir"
     );
     add_json_option(*verb, context);
     options->targets = {""};
-    verb->add_option("directory", options->targets.front(), "made when it isn't there")->required();
+    verb->add_option("directory", options->targets.front(), "created if it isn't there")
+        ->required();
     verb->footer("Example:\n  tapline-central init migrations");
     verb->callback([&context, options] { init(context, *options); });
     add_edit_verb(app, context);

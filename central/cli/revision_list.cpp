@@ -179,7 +179,9 @@ void add_current_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
     CLI::App* verb = add_list_verb(app, context, "current", "where the database is", options);
     add_database_options(*verb, context);
-    verb->add_flag("-v,--verbose", options->verbose, "with file, message and what stands on it");
+    verb->add_flag(
+        "-v,--verbose", options->verbose, "also show the file, the message and dependent revisions"
+    );
     verb->callback([&context, options] {
         const LineageSet set = options->load_for(context);
         const AppliedHeads applied = applied_heads(context, *options, set);
@@ -199,12 +201,13 @@ void add_current_verb(CLI::App& app, Context& context) {
 
 void add_history_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb = add_list_verb(app, context, "history", "the revisions, newest first", options);
+    CLI::App* verb =
+        add_list_verb(app, context, "history", "list the revisions, newest first", options);
     add_database_options(*verb, context);
     verb->add_option("-r,--rev-range", options->range, "FROM:TO; ends may be left open, or current")
         ->type_name("FROM:TO");
-    verb->add_flag("-v,--verbose", options->verbose, "all headers and the file");
-    verb->add_flag("-i,--indicate-current", options->mark_current, "mark what is applied last");
+    verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
+    verb->add_flag("-i,--indicate-current", options->mark_current, "mark the current revisions");
     verb->footer(
         "Examples:\n  tapline-central history\n  tapline-central history -r current: -i\n"
         "  tapline-central history -r -3:head --lineage app"
@@ -215,12 +218,12 @@ void add_history_verb(CLI::App& app, Context& context) {
 void add_heads_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
     CLI::App* verb =
-        add_list_verb(app, context, "heads", "the revisions that nothing revises", options);
-    verb->add_flag("-v,--verbose", options->verbose, "all headers and the file");
+        add_list_verb(app, context, "heads", "list the revisions that have no children", options);
+    verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->add_flag(
         "--resolve-dependencies",
         options->resolve_dependencies,
-        "leave out those that another revision depends on"
+        "omit heads that another revision depends on"
     );
     verb->callback([&context, options] {
         list_revisions(context, *options, false, [&](const revision::Lineage& lineage) {
@@ -232,8 +235,8 @@ void add_heads_verb(CLI::App& app, Context& context) {
 void add_bases_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
     CLI::App* verb =
-        add_list_verb(app, context, "bases", "the revisions that revise nothing", options);
-    verb->add_flag("-v,--verbose", options->verbose, "all headers and the file");
+        add_list_verb(app, context, "bases", "list the revisions that have no parent", options);
+    verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->callback([&context, options] {
         list_revisions(context, *options, false, [](const revision::Lineage& lineage) {
             return lineage.bases();
@@ -243,15 +246,16 @@ void add_bases_verb(CLI::App& app, Context& context) {
 
 void add_branches_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb =
-        add_list_verb(app, context, "branches", "where branches part, and into what", options);
-    verb->add_flag("-v,--verbose", options->verbose, "all headers and the file");
+    CLI::App* verb = add_list_verb(
+        app, context, "branches", "list the branch points and their children", options
+    );
+    verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->callback([&context, options] { list_revisions(context, *options, true, branch_points); });
 }
 
 void add_show_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb = add_list_verb(app, context, "show", "everything about revisions", options);
+    CLI::App* verb = add_list_verb(app, context, "show", "show the details of revisions", options);
     add_database_options(*verb, context);
     verb->add_option("revision", options->targets, "ids, labels, head, heads, label@…, current")
         ->required();

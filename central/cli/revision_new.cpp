@@ -276,11 +276,12 @@ CLI::App* add_new_verb(
     const SharedNewOptions& options
 ) {
     CLI::App* verb = add_revision_verb(app, context, name, help, *options);
-    verb->add_option("-m,--message", options->message, "what it does, in a few words");
+    verb->add_option("-m,--message", options->message, "a short description of the revision");
     verb->add_option("--branch-label", options->labels, "a name for the branch; may be repeated")
         ->type_name("LABEL")
         ->allow_extra_args(false);
-    verb->add_option("--rev-id", options->id, "instead of 12 random hex digits")->type_name("ID");
+    verb->add_option("--rev-id", options->id, "the revision id; default: 12 random hex digits")
+        ->type_name("ID");
     return verb;
 }
 
@@ -289,13 +290,17 @@ void add_revision_verb_itself(CLI::App& app, Context& context) {
     CLI::App* verb = add_new_verb(app, context, "revision", "write a new revision file", options);
     verb->get_option("--message")->required();
     options->targets = {"head"};
-    verb->add_option("--head", options->targets, "what it revises: an id, label@head, base")
+    verb->add_option("--head", options->targets, "the parent revision: an id, label@head, base")
         ->type_name("HEAD")
         ->allow_extra_args(false);
-    verb->add_option("--depends-on", options->depends_on, "must be applied before; may be repeated")
+    verb->add_option(
+            "--depends-on",
+            options->depends_on,
+            "a revision that must be applied first; may be repeated"
+    )
         ->type_name("ID")
         ->allow_extra_args(false);
-    verb->add_flag("--splice", options->splice, "let --head be one that has children");
+    verb->add_flag("--splice", options->splice, "allow a --head that already has children");
     verb->add_option("--phase", options->phase, "expand, migrate or contract")->type_name("PHASE");
     verb->add_option(
             "--sql", options->sql_file, "SQL of the upgrade, or of both sections; - is stdin"
@@ -303,14 +308,16 @@ void add_revision_verb_itself(CLI::App& app, Context& context) {
         ->type_name("FILE");
     verb->add_option("--downgrade-sql", options->downgrade_file, "SQL of the downgrade")
         ->type_name("FILE");
-    verb->add_option("--irreversible", options->irreversible, "why there is no way back")
+    verb->add_option(
+            "--irreversible", options->irreversible, "the reason why the revision has no downgrade"
+    )
         ->type_name("WHY");
     verb->add_flag(
         "--autogenerate",
         options->autogenerate,
         "draft it from the difference between the database and the head"
     );
-    verb->add_option("--from", options->from, "draft from this file of SQL; - is stdin")
+    verb->add_option("--from", options->from, "draft from this SQL file; - is stdin")
         ->type_name("FILE");
     add_database_options(*verb, context);
     verb->footer(
@@ -336,7 +343,9 @@ void add_merge_verb(CLI::App& app, Context& context) {
         app, context, "merge", "write a revision that joins heads and changes nothing", options
     );
     verb->add_option("revisions", options->targets, "heads; 'heads' for all")->required();
-    verb->add_flag("--show-steps", options->show_steps, "print what it would join, write nothing");
+    verb->add_flag(
+        "--show-steps", options->show_steps, "print the revisions to merge without writing a file"
+    );
     verb->footer("Example:\n  tapline-central merge heads -m \"visits and tips\"");
     verb->callback([&context, options] { merge(context, *options); });
 }

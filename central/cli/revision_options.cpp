@@ -107,7 +107,7 @@ void add_current_option(CLI::App& verb, RevisionOptions& options) {
     verb.add_option_function<std::string>(
             "--current",
             [&options](const std::string& text) { options.current = text; },
-            "take these for the version rows and ask no database; base: none"
+            "assume these version rows instead of querying a database; base means none"
     )
         ->type_name("ID,ID");
 }

@@ -192,7 +192,8 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
         app,
         context,
         up ? "upgrade" : "downgrade",
-        up ? "run revisions up to a target" : "take revisions down to a target, which stays",
+        up ? "apply revisions up to a target"
+           : "revert revisions down to a target, which stays applied",
         *options
     );
     add_database_options(*verb, context);
@@ -205,11 +206,11 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
             "FROM:TO"
     )
         ->required(!up);
-    verb->add_flag("--show-steps", options->show_steps, "print what would run, and run nothing");
+    verb->add_flag("--show-steps", options->show_steps, "print the steps without running them");
     verb->add_flag(
             "--dry-run",
             options->dry_run,
-            "check what a run checks first, then print each statement and its locks; run nothing"
+            "run the preflight checks and print each statement and its locks; change nothing"
     )
         ->excludes("--show-steps");
     verb->add_flag("--sql", options->sql, "print a script for psql, FROM:TO; no database is asked");
@@ -217,7 +218,7 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
         verb->add_flag(
             "--discard-rows",
             options->discard_rows,
-            "drop tables of the bar although they hold rows"
+            "drop the bar's tables even if they contain rows"
         );
     }
     verb->footer(
@@ -304,7 +305,7 @@ void add_stamp_verb(CLI::App& app, Context& context) {
         app,
         context,
         "stamp",
-        "write the version without running anything, if the schema is what it says",
+        "set the version without running revisions, if the schema matches",
         *options
     );
     add_database_options(*verb, context);
@@ -312,11 +313,17 @@ void add_stamp_verb(CLI::App& app, Context& context) {
     verb->add_option("revision", options->targets, "ids, labels, head, heads, base, label@…")
         ->required();
     verb->add_option(
-            "--accept", options->accept, "a difference that may stay, and why; kept in the database"
+            "--accept",
+            options->accept,
+            "a difference to accept, with the reason; stored in the database"
     )
         ->type_name("OBJECT=REASON");
-    verb->add_flag("--purge", options->purge, "forget the rows that are there, known or not");
-    verb->add_flag("--show-steps", options->show_steps, "print the rows to be, and write nothing");
+    verb->add_flag(
+        "--purge", options->purge, "delete the existing version rows, even unknown ones"
+    );
+    verb->add_flag(
+        "--show-steps", options->show_steps, "print the resulting version rows without writing them"
+    );
     verb->footer(
         "Examples:\n  tapline-central stamp 0001_m1_baseline\n  tapline-central stamp --purge heads"
     );
@@ -343,7 +350,7 @@ void ensure_version(Context& context, const RevisionOptions& options) {
 void add_ensure_version_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
     CLI::App* verb = add_revision_verb(
-        app, context, "ensure-version", "make the version tables where they are missing", *options
+        app, context, "ensure-version", "create the version tables if they are missing", *options
     );
     add_database_options(*verb, context);
     verb->footer("Example:\n  tapline-central ensure-version --lineage app");

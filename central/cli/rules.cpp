@@ -201,7 +201,9 @@ void add_trial_verb(
     const auto options = std::make_shared<RulesOptions>();
     options->keep = keep;
     CLI::App* verb = add_rules_verb(family, context, name, help, footer);
-    verb->add_option("file", options->file, "rules to try; without: those of this database")
+    verb->add_option(
+            "file", options->file, "the rules file to test; default: the rules of this database"
+    )
         ->required(keep)
         ->type_name("FILE");
     verb->add_option("--card", options->pour.card_uid, "a card that can pay, as a tap reads it")
@@ -211,7 +213,7 @@ void add_trial_verb(
         ->required()
         ->check(CLI::Range(1, 2147483647))
         ->type_name("N");
-    verb->add_option("--ml", options->pour.volume_ml, "of each of the two pours")
+    verb->add_option("--ml", options->pour.volume_ml, "the volume of each of the two test pours")
         ->check(CLI::Range(std::int64_t{1}, max_volume_ml))
         ->type_name("ML");
     verb->callback([&context, options] { check_rules(context, *options); });
@@ -221,14 +223,16 @@ void add_trial_verb(
 
 void add_rules_verbs(CLI::App& app, Context& context) {
     CLI::App* family =
-        app.add_subcommand("rules", "by which SQL pours are settled into this database");
+        app.add_subcommand("rules", "manage the SQL by which pours are settled into this database");
     family->require_subcommand(1);
     CLI::App* verb = add_rules_verb(
         *family,
         context,
         "list",
-        "the rules that there are, and which are used",
-        "Example:\n  tapline-central rules list\nExit code 1: none fit the tables."
+        "list the available rules and show which are in use",
+        "Example:\n"
+        "  tapline-central rules list\n"
+        "Exit code 1: no rules fit the tables."
     );
     verb->callback([&context] { list_rules(context); });
 
@@ -237,7 +241,7 @@ void add_rules_verbs(CLI::App& app, Context& context) {
         *family,
         context,
         "show",
-        "the SQL of some rules, to copy from",
+        "print the SQL of a rule set, to use as a template",
         "Example:\n  tapline-central rules show bar_0001"
     );
     verb->add_option("name", shown->name, "NAME of `list`")->required();
@@ -247,27 +251,31 @@ void add_rules_verbs(CLI::App& app, Context& context) {
         *family,
         context,
         "check",
-        "settle two pours by way of trial, and keep nothing",
-        "Example:\n  tapline-central rules check my_bar.sql --card 8C5EFC0C --tap 1\n"
-        "Exit code 1: something is wrong; each thing is named.",
+        "settle two test pours and roll them back",
+        "Example:\n"
+        "  tapline-central rules check my_bar.sql --card 8C5EFC0C --tap 1\n"
+        "Exit code 1: the check failed; each problem is listed.",
         false
     );
     add_trial_verb(
         *family,
         context,
         "add",
-        "the same, and keep the rules if nothing is wrong",
-        "Example:\n  tapline-central rules add my_bar.sql --card 8C5EFC0C --tap 1\n"
-        "On production, once pours have been settled, a revision brings rules (docs/settling.md).",
+        "check the rules and store them if they pass",
+        "Example:\n"
+        "  tapline-central rules add my_bar.sql --card 8C5EFC0C --tap 1\n"
+        "On production, once pours have been settled, rules must come in a revision "
+        "(docs/settling.md).",
         true
     );
     verb = add_rules_verb(
         *family,
         context,
         "start",
-        "make the schema tapline beside tables of your own",
-        "Example:\n  tapline-central rules start\n"
-        "Changes no table that is there. Where the tables are the bar's, `upgrade` does this."
+        "create the schema tapline beside your own tables",
+        "Example:\n"
+        "  tapline-central rules start\n"
+        "Existing tables aren't changed. For the bar's standard tables, `upgrade` does this."
     );
     verb->callback([&context] { start(context); });
 }

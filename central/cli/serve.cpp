@@ -110,34 +110,40 @@ void run_serve(const Context& context, const ServeFlags& flags) {
 
 void add_serve_verb(CLI::App& app, Context& context) {
     const auto flags = std::make_shared<ServeFlags>();
-    CLI::App* verb = app.add_subcommand("serve", "take in pours and settle them");
+    CLI::App* verb = app.add_subcommand("serve", "receive pours and settle them");
     add_common_options(*verb, context);
-    verb->add_option("--listen", flags->listen, "address of this machine, default 127.0.0.1:8080")
-        ->type_name("HOST:PORT");
     verb->add_option(
-            "--metrics", flags->metrics, "GET /metrics here, on the loopback; default: nowhere"
+            "--listen", flags->listen, "local address to listen on, default 127.0.0.1:8080"
     )
+        ->type_name("HOST:PORT");
+    verb->add_option("--metrics", flags->metrics, "loopback address for GET /metrics; default: off")
         ->type_name("HOST:PORT");
     verb->add_option(
             "--embedded",
             flags->embedded,
-            "run a private PostgreSQL in this directory; a new one is set up by itself"
+            "run a private PostgreSQL in this directory; a new one is set up automatically"
     )
         ->type_name("DIR");
-    verb->add_option("--tls", flags->tls.directory, "TLS with the files of `tls init` in it")
+    verb->add_option(
+            "--tls", flags->tls.directory, "enable TLS with the directory that `tls init` wrote"
+    )
         ->type_name("DIR");
-    verb->add_option("--tls-cert", flags->tls.certificate, "TLS with files of one's own")
+    verb->add_option(
+            "--tls-cert", flags->tls.certificate, "enable TLS with your own server certificate"
+    )
         ->type_name("FILE");
     verb->add_option("--tls-key", flags->tls.key, "the private key of --tls-cert")
         ->type_name("FILE");
-    verb->add_option("--tls-ca", flags->tls.ca, "the authority of server and devices")
+    verb->add_option("--tls-ca", flags->tls.ca, "the CA certificate for the server and devices")
         ->type_name("FILE");
-    verb->add_option("--tls-ca-key", flags->tls.ca_key, "its key; without it nobody can enrol")
+    verb->add_option(
+            "--tls-ca-key", flags->tls.ca_key, "the CA's private key, required to enrol devices"
+    )
         ->type_name("FILE");
     verb->add_flag(
             "--check",
             flags->check,
-            "only say whether the database has what this version needs; 3 when not"
+            "only check that the database has what this version needs; exit 3 if not"
     )
         ->excludes("--embedded");
     verb->footer(

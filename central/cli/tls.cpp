@@ -81,7 +81,7 @@ CLI::App* add_tls_verb(
 ) {
     CLI::App* verb = family.add_subcommand(name, help);
     add_json_option(*verb, context);
-    verb->add_option("--dir", flags->directory, "where the files are")
+    verb->add_option("--dir", flags->directory, "the directory of the certificates and keys")
         ->type_name("DIR")
         ->capture_default_str();
     return verb;
@@ -90,14 +90,17 @@ CLI::App* add_tls_verb(
 }  // namespace
 
 void add_tls_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("tls", "certificates of central and of its authority");
+    CLI::App* family = app.add_subcommand(
+        "tls", "manage central's certificate and its certificate authority (CA)"
+    );
     family->require_subcommand(1);
     family->footer(
         "Examples:\n  tapline-central tls init --name central.example --name 10.0.0.5\n"
         "  tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"
     );
     const auto made = std::make_shared<TlsFlags>();
-    CLI::App* verb = add_tls_verb(*family, context, "init", "make an authority and a server", made);
+    CLI::App* verb =
+        add_tls_verb(*family, context, "init", "create a CA and a server certificate", made);
     verb->add_option("--name", made->names, "name or address that agents connect to; repeatable")
         ->type_name("HOST")
         ->required();
@@ -108,8 +111,8 @@ void add_tls_verbs(CLI::App& app, Context& context) {
         );
     });
     const auto renewed = std::make_shared<TlsFlags>();
-    verb = add_tls_verb(*family, context, "renew", "a new certificate for the server", renewed);
-    verb->add_option("--name", renewed->names, "instead of the names it has; repeatable")
+    verb = add_tls_verb(*family, context, "renew", "issue a new server certificate", renewed);
+    verb->add_option("--name", renewed->names, "replace the certificate's names; repeatable")
         ->type_name("HOST");
     verb->callback([&context, renewed] {
         const SystemClock clock;
@@ -117,12 +120,13 @@ void add_tls_verbs(CLI::App& app, Context& context) {
         show_certificates(context, renewed->directory, material);
     });
     const auto rotated = std::make_shared<TlsFlags>();
-    verb = add_tls_verb(*family, context, "rotate", "another authority, in two steps", rotated);
-    verb->add_flag("--finish", rotated->finish, "the new authority signs from now on");
+    verb = add_tls_verb(*family, context, "rotate", "replace the CA, in two steps", rotated);
+    verb->add_flag("--finish", rotated->finish, "start signing with the new CA");
     verb->footer(
-        "First `tls rotate` and SIGHUP: each device learns of the new root when it renews. When "
-        "all "
-        "have\n(`controllers list`), `tls rotate --finish` and SIGHUP. No device enrols again."
+        "First run `tls rotate` and send SIGHUP. Each device gets the new root when it renews. "
+        "When all have it\n"
+        "(see `controllers list`), run `tls rotate --finish` and send SIGHUP. No device has to "
+        "enrol again."
     );
     verb->callback([&context, rotated] {
         const SystemClock clock;
@@ -130,7 +134,8 @@ void add_tls_verbs(CLI::App& app, Context& context) {
         show_certificates(context, rotated->directory, step(rotated->directory, clock.now_utc()));
     });
     const auto shown = std::make_shared<TlsFlags>();
-    verb = add_tls_verb(*family, context, "show", "names, fingerprints and ends", shown);
+    verb =
+        add_tls_verb(*family, context, "show", "show names, fingerprints and expiry dates", shown);
     verb->callback([&context, shown] {
         show_certificates(
             context, shown->directory, trust::load(trust::paths_in(shown->directory))

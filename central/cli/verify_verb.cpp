@@ -188,15 +188,16 @@ void add_verify_verb(CLI::App& app, Context& context) {
         app,
         context,
         "verify-migrations",
-        "run every revision up, down and up in a scratch database, and compare; 1 when one differs",
+        "run every revision up, down and up in a scratch database; exit 1 if a result differs",
         *options
     );
     add_database_options(*verb, context);
     verb->footer(
-        "Examples:\n  tapline-central verify-migrations\n"
+        "Examples:\n"
+        "  tapline-central verify-migrations\n"
         "  tapline-central verify-migrations --dir migrations/postgres --json\n"
-        "The scratch database is made on the server of DATABASE_URL, else on a private one, and "
-        "dropped."
+        "The scratch database is created on the server of DATABASE_URL, or else on a private one, "
+        "and then dropped."
     );
     verb->callback([&context, options] { verify_migrations(context, *options); });
 }
