@@ -187,8 +187,8 @@ void refuse_in_production(pg::Session& session, std::string_view doing) {
             found.source.empty() ? ", because nothing says otherwise" : "",
             doing
         ),
-        "nothing was changed. `tapline-central change plan` (--stamp too) begins one; "
-        "a database that is for trying things: `tapline-central environment dev`"
+        "nothing was changed. `tapline-central change plan` (--stamp too) starts a change; for a "
+        "test database, run `tapline-central environment dev`"
     );
 }
 

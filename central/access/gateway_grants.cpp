@@ -93,8 +93,8 @@ void refuse_other_kind(pg::Session& session, const std::string& role) {
         ErrorKind::refused,
         "is_app_role",
         fmt::format("{} has the rights of the bar's application", role),
-        "give `serve` a role of its own (CREATE ROLE tapline_gateway LOGIN PASSWORD '…'), or "
-        "take the others first: grants --app-role ROLE --revoke"
+        "give `serve` a role of its own (CREATE ROLE tapline_gateway LOGIN PASSWORD '…'), or first "
+        "revoke the other privileges: grants --app-role ROLE --revoke"
     );
 }
 

@@ -97,12 +97,12 @@ std::string some(const std::vector<std::string>& names) {
 
 [[noreturn]] void refuse_superuser(const std::string& role, bool bootstrap) {
     const std::string advice =
-        bootstrap ? fmt::format("{} made this cluster and stays a superuser for ever", role)
+        bootstrap ? fmt::format("{} created this cluster and always remains a superuser", role)
                   : fmt::format("or ALTER ROLE {} NOSUPERUSER", role);
     throw Error(
         ErrorKind::refused,
         "superuser",
-        fmt::format("{} is a superuser: nothing can be taken from it", role),
+        fmt::format("{} is a superuser: its privileges can't be revoked", role),
         fmt::format(
             "give the application a role of its own (CREATE ROLE bar_app LOGIN PASSWORD '…'), put "
             "that into its DATABASE_URL, then run this for bar_app; {}",
@@ -131,7 +131,7 @@ std::string free_owner_name(pg::Session& session) {
     throw Error(
         ErrorKind::refused,
         "owner",
-        fmt::format("{} owns {}, and an owner's rights can't be taken", role, some(owned)),
+        fmt::format("{} owns {}, and an owner's privileges can't be revoked", role, some(owned)),
         fmt::format(
             "as a superuser: CREATE ROLE {2} NOLOGIN; ALTER DATABASE {0} OWNER TO {2}; "
             "REASSIGN OWNED BY {1} TO {2}; REVOKE {2} FROM {1}; then run this again. "
@@ -169,7 +169,7 @@ Names check_role(pg::Session& session, const std::string& role, std::string_view
         throw Error(
             ErrorKind::refused,
             "no_list",
-            "this database keeps no record of what roles were given yet",
+            "this database doesn't record the privileges granted to roles yet",
             "run `tapline-central upgrade --lineage tapline` first"
         );
     }
@@ -291,13 +291,13 @@ void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke) {
             fmt::format(
                 "{} could still create in {}; nothing was changed", plan.role, some(places)
             ),
-            groups.empty()
-                ? "run this as the owner of the database and its schemas: others' grants stay"
-                : fmt::format(
-                      "it gets that from a role that it is a member of ({}): REVOKE that "
-                      "membership, then run this again",
-                      some(groups)
-                  )
+            groups.empty() ? "run this as the owner of the database and its schemas: grants made "
+                             "by other roles can't be revoked otherwise"
+                           : fmt::format(
+                                 "it inherits that privilege from a role that it is a member of "
+                                 "({}): REVOKE that membership, then run this again",
+                                 some(groups)
+                             )
         );
     }
     session.query(remember_sql, plan.role, plan.kind);

@@ -57,8 +57,8 @@ void require_list(const MaintainerList& list) {
             "no_list",
             "this database keeps no list of maintainers yet",
             fmt::format(
-                "`tapline-central upgrade --lineage tapline` makes it; until then {} may stamp, "
-                "the owner of the database, and superusers",
+                "`tapline-central upgrade --lineage tapline` creates the list; until then {} may "
+                "stamp, the owner of the database, and superusers",
                 list.owner
             )
         );
@@ -114,7 +114,7 @@ void require_maintainer(pg::Session& session, std::string_view doing) {
         "not_a_maintainer",
         fmt::format("the role {} may not {} this database", list.person, doing),
         fmt::format(
-            "{} may; one of them lists it with `tapline-central maintainers add {}`",
+            "{} may do so; one of them can add the role with `tapline-central maintainers add {}`",
             who,
             list.person
         )
@@ -176,7 +176,7 @@ void remove_maintainer(
         throw Error(
             ErrorKind::refused,
             "last_maintainer",
-            fmt::format("{} is the only maintainer, and the last one stays", role),
+            fmt::format("{} is the only maintainer, and the last one can't be removed", role),
             "add another one first: `tapline-central maintainers add ROLE`"
         );
     }

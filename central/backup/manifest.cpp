@@ -90,7 +90,7 @@ Manifest parse_manifest(const std::string& text, const std::string& source) {
             ErrorKind::data,
             "backup_manifest",
             fmt::format("{} isn't what a backup writes: {}", source, failure.what()),
-            "the dump beside it may be whole: pg_restore --list shows what is in it"
+            "the dump beside it may be intact: pg_restore --list shows what is in it"
         );
     }
     return manifest;

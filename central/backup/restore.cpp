@@ -52,7 +52,8 @@ catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
             fmt::join(begin, end, "; "),
             lines.size() > shown ? fmt::format("; and {} more", lines.size() - shown) : ""
         ),
-        "don't rely on it; take another one. A schema that was changed while it was taken does this"
+        "don't rely on it; take another one. A schema that was changed while it was taken can "
+        "cause this"
     );
 }
 
@@ -102,7 +103,7 @@ std::chrono::milliseconds restore_into(
             ErrorKind::data,
             "backup_damaged",
             fmt::format("{} isn't the file that was written", store.dump(manifest.id).string()),
-            "use another backup, and look at the disk it lies on"
+            "use another backup, and check the disk that stores this one"
         );
     }
     int server_major = 0;

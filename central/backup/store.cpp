@@ -82,7 +82,7 @@ Manifest Store::read(const std::string& id) const {
             ErrorKind::usage,
             "unknown_backup",
             fmt::format("there is no backup {} in {}", printable(id, 80), directory_.string()),
-            "`tapline-central backup list` names them"
+            "`tapline-central backup list` lists the backups"
         );
     }
     return parse_manifest(*text, file.string());

@@ -67,7 +67,9 @@ std::string line(
                      seconds,
                      left
                  )
-               : fmt::format("{}: rows are done, indexes and keys go on, {} s", doing, seconds);
+               : fmt::format(
+                     "{}: rows are done, indexes and keys are being built, {} s", doing, seconds
+                 );
 }
 
 /// With several workers the last line says only that one of them died.
@@ -96,17 +98,17 @@ std::string_view advice_for(const std::string& line) {
         return "policies hide rows from this role: connect as a superuser or a role with BYPASSRLS";
     }
     if (says("permission denied to create extension")) {
-        return "only a superuser may make that extension: connect as one, or have it made in "
+        return "only a superuser may create that extension: connect as one, or have it created in "
                "template1";
     }
     if (says("role \"")) {
-        return "that role has to be made on the server first";
+        return "create that role on the server first";
     }
     if (says("does not exist")) {
         return "a function that finds its tables or other functions by search_path has to name "
                "their schema";
     }
-    return "the message above is the program's own; put its cause right, then take another one";
+    return "the message above comes from that program; fix its cause, then take another backup";
 }
 
 void check_end(const ChildEnd& end, const std::string& program) {

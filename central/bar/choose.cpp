@@ -178,13 +178,13 @@ void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
         ErrorKind::refused,
         "unknown_schema",
         fmt::format(
-            "{}.{} has no unique index, by which a pour that comes twice is known",
+            "{}.{} has no unique index, which is needed to detect duplicate pours",
             target.table,
             column
         ),
         fmt::format(
-            "make it: CREATE UNIQUE INDEX CONCURRENTLY ON {} ({}). If two rows have one id, "
-            "PostgreSQL names it: put those rows right first",
+            "create it: CREATE UNIQUE INDEX CONCURRENTLY ON {} ({}). If two rows share an id, "
+            "PostgreSQL names it: correct those rows first",
             target.table,
             column
         )
@@ -214,7 +214,7 @@ Chosen choose_rules(pg::Session& session) {
             ErrorKind::refused,
             "unknown_schema",
             *obstacle,
-            "docs/settling.md tells into which schemas this release settles"
+            "docs/settling.md lists the schemas that this release supports"
         );
     }
     const Rules* rules = std::get<const Rules*>(fit);

@@ -272,8 +272,8 @@ std::string wrong_parameters(const Text& text, int found) {
         return {};
     }
     return fmt::format(
-        "it is given {} parameters, and its SQL has {}: each has to stand in it, also one that you "
-        "have no use for",
+        "it is given {} parameters, and its SQL has {}: every parameter must appear in the SQL, "
+        "even an unused one",
         section->parameters,
         found
     );

@@ -116,8 +116,9 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
         throw Error(
             ErrorKind::refused,
             "no_revision",
-            "the database is at no revision, so nothing says what it should look like",
-            "run `tapline-central upgrade`, or `tapline-central stamp` what it already is"
+            "the database is at no revision, so there is no schema to compare it with",
+            "run `tapline-central upgrade`, or `tapline-central stamp` with the revision that it "
+            "matches"
         );
     }
     revision::AppliedHeads compared = heads;
@@ -131,8 +132,8 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
             ErrorKind::refused,
             "no_revision",
             fmt::format(
-                "the lineage {} isn't applied to this database, so nothing says what it should "
-                "look like",
+                "the lineage {} isn't applied to this database, so there is no schema to compare "
+                "it with",
                 to_string(options.only.value_or(LineageName::app))
             ),
             "run `tapline-central upgrade`, or leave --lineage out to check the other one"

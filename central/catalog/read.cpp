@@ -173,7 +173,9 @@ Catalog read_patiently(
         throw Error(
             ErrorKind::refused,
             "server_too_old",
-            fmt::format("the server is PostgreSQL {}; schemas are compared from 15 on", major),
+            fmt::format(
+                "the server is PostgreSQL {}; comparing schemas requires 15 or later", major
+            ),
             "upgrade the server"
         );
     }

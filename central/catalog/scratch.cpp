@@ -46,7 +46,8 @@ void sweep_left_databases(pg::Session& session, const ScratchKind& kind) {
         } catch (const Error& error) {
             fmt::print(
                 stderr,
-                "database {} is an old trial's and can't be dropped ({}): drop it by hand\n",
+                "database {} is left over from an earlier trial and can't be dropped ({}): drop it "
+                "by hand\n",
                 name,
                 error.what()
             );

@@ -32,7 +32,7 @@ constexpr const char* follows_key = "follows";
         ErrorKind::usage,
         "snapshot",
         fmt::format("{} can't be used as a snapshot: {}", source, why),
-        "make it again with `tapline-central snapshot`"
+        "regenerate it with `tapline-central snapshot`"
     );
 }
 

@@ -17,7 +17,8 @@ CancelOnStop::CancelOnStop(
           if (over_) {
               return;
           }
-          std::cerr << "stopping: what runs now is cancelled, and a step's transaction undone\n";
+          std::cerr << "stopping: the running statement is cancelled, and the step's transaction "
+                       "is rolled back\n";
           try {
               pg::Session session(connect);
               while (!over_) {
@@ -25,7 +26,8 @@ CancelOnStop::CancelOnStop(
                   std::this_thread::sleep_for(std::chrono::seconds(1));
               }
           } catch (const Error&) {
-              std::cerr << "it can't be cancelled; this ends after the statement that runs\n";
+              std::cerr << "the running statement can't be cancelled; the command stops when it "
+                           "finishes\n";
           }
       }) {}
 

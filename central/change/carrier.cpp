@@ -156,14 +156,16 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
             if (found.empty() || !found[0].boolean(0)) {
                 refuse(
                     found.empty() ? "isn't there" : "is no table with a primary key",
-                    "a restore couldn't take its new rows along; leave it out"
+                    "a restore couldn't carry its new rows over; remove it from `carry`"
                 );
             }
         } catch (const Error& error) {
             if (error.sqlstate() != "42602") {  // invalid_name
                 throw;
             }
-            refuse("is no name", "capitals and blanks want quotes: 'public.\"Odd Name\"'");
+            refuse(
+                "is no name", "quote names that contain capitals or spaces: 'public.\"Odd Name\"'"
+            );
         }
     }
 }
@@ -182,11 +184,11 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
     for (const std::string& name : in_order(copy, tables_)) {
         const pg::SharedTable table = pg::shared_table(failed, copy, name);
         if (table.key.empty()) {
-            reasons_[name] = "rows of a table without a primary key can't come along";
+            reasons_[name] = "rows of a table without a primary key can't be carried over";
             continue;
         }
         if (has_other_numbers(failed, copy, table, is_written(writes_, name))) {
-            reasons_[name] = "new rows can't come along: the change has made its numbers others";
+            reasons_[name] = "new rows can't come along: the change has altered its numbers";
             continue;
         }
         const auto [added, left, why] = pg::add_new_rows(failed, copy, table, since_);

@@ -43,7 +43,7 @@ const Plan& Change::planned() const {
             ErrorKind::data,
             "record_broken",
             fmt::format("the plan of {} can't be read any more", id),
-            "`tapline-central audit verify` names what was changed"
+            "`tapline-central audit verify` shows what was changed"
         );
     }
     return *plan;
@@ -123,7 +123,7 @@ bool take_run(Change& change, const Event& event) {
         change.taken_back_by = {event.who, event.at};
         change.before_recovering = {change.state, change.failure};
         change.state = State::failed;
-        change.failure = "a way back was begun and didn't come to its end";
+        change.failure = "a rollback was started but didn't finish";
     } else if (event.kind == "stays") {
         change.taken_back_by = {};
         std::tie(change.state, change.failure) = change.before_recovering;

@@ -87,7 +87,8 @@ class Measuring {
             !same
                 ? fmt::format("set DATABASE_URL to {} on server {}", plan_.database, plan_.cluster)
             : named ? ""
-                    : "name it by DATABASE_URL: that is what the night's checklist shows"};
+                    : "set DATABASE_URL to name the database, because the checklist relies on that "
+                      "variable"};
     }
 
     /// Which commit ran must be known afterwards.
@@ -122,23 +123,25 @@ class Measuring {
             "plan",
             same,
             same ? fmt::format(
-                       "{} of {} steps are to do",
+                       "{} of {} steps remain",
                        before_stamp ? plan_.steps.size() : left->size(),
                        plan_.steps.size()
                    )
-                 : "files or database have changed since it was planned",
+                 : "the files or the database have changed since it was planned",
             same ? ""
             : input_.change.state < State::running
-                ? "abandon it and plan anew: what runs is what was planned, or nothing"
-                : "put the files back as they were, or `change recover`, and plan anew"};
+                ? "abandon the change and plan it again: a change runs only exactly as planned"
+                : "restore the planned files, or run `change recover` and plan again"};
     }
 
     /// What was measured before its first step isn't asked again of a run that goes on.
     [[nodiscard]] std::optional<Gate> begun(const char* name) const {
         const bool untouched =
             half_done_.empty() && (heads_ == plan_.begins_at || heads_ == plan_.rows_before);
-        return untouched ? std::nullopt
-                         : std::optional(Gate{name, true, "it has begun: not asked again", ""});
+        return untouched
+                   ? std::nullopt
+                   : std::optional(Gate{
+                         name, true, "not checked again, because the change has started", ""});
     }
 
     Gate window() {
@@ -158,11 +161,11 @@ class Measuring {
             "window",
             open,
             from.empty() && until.empty()
-                ? "none was planned: any time"
+                ? "no window was planned, so any time is allowed"
                 : fmt::format(
                       "{} to {}", from.empty() ? "now" : from, until.empty() ? "any time" : until
                   ),
-            open ? "" : "wait for it, or plan anew with another one"};
+            open ? "" : "wait for the window, or plan again with another window"};
     }
 
     Gate roles() {
@@ -178,7 +181,9 @@ class Measuring {
                 "roles",
                 false,
                 named + ": nobody reviews their own plan",
-                fmt::format("somebody else: `change approve {} --as reviewer`", input_.change.id)};
+                fmt::format(
+                    "another person must run `change approve {} --as reviewer`", input_.change.id
+                )};
         }
         std::set<std::string> persons;
         for (const auto& [role, person] : people) {
@@ -190,9 +195,14 @@ class Measuring {
                 "roles",
                 false,
                 fmt::format(
-                    "{}: {} people, and {} are wanted (people)", named, persons.size(), wanted
+                    "{}: {} people, and {} are required (setting: people)",
+                    named,
+                    persons.size(),
+                    wanted
                 ),
-                fmt::format("somebody else: `change approve {} --as operator`", input_.change.id)};
+                fmt::format(
+                    "another person must run `change approve {} --as operator`", input_.change.id
+                )};
         }
         return {
             "roles",
@@ -273,7 +283,7 @@ class Measuring {
             "AND datname = current_database()"
         );
         if (!dumps.empty()) {
-            return {"backup", false, "one is being taken now", "wait for its end"};
+            return {"backup", false, "a backup is being taken now", "wait for it to finish"};
         }
         const auto found = backups_.newest_verified(plan_.cluster, plan_.database);
         const auto begun = found ? backup::begun_at(found->id) : std::nullopt;
@@ -285,7 +295,7 @@ class Measuring {
             "backup",
             young,
             found ? fmt::format("{}, verified, {} h old", found->id, age.count())
-                  : "none is verified",
+                  : "no backup is verified",
             young ? "" : "`tapline-central backup take`"};
     }
 
@@ -305,13 +315,17 @@ class Measuring {
             blocking.empty(),
             blocking.empty() ? fmt::format("{} notes, nothing blocks", report.findings.size())
                              : few(blocking),
-            blocking.empty() ? "" : "write it the safe way (`lint` shows it), then plan anew"};
+            blocking.empty() ? "" : "use the safe form that `lint` shows, then plan again"};
     }
 
     Gate drift() {
         std::vector<std::string> found;
         if (!half_done_.empty()) {
-            return {"drift", true, half_done_ + " is half done: compared once it is whole", ""};
+            return {
+                "drift",
+                true,
+                half_done_ + " is half done: the schema is compared after it finishes",
+                ""};
         }
         const bool begun = std::any_of(heads_.begin(), heads_.end(), [](const auto& each) {
             return !each.empty();
@@ -330,10 +344,10 @@ class Measuring {
         return {
             "drift",
             found.empty(),
-            found.empty() ? "the schema is what its revisions make" : few(found),
+            found.empty() ? "the schema matches its revisions" : few(found),
             found.empty() ? ""
-                          : "put it right (`check --sql`), or plan anew with --accept "
-                            "'OBJECT=WHY' for each that may stay"};
+                          : "fix the schema (`check --sql`), or plan again with --accept "
+                            "'OBJECT=WHY' for each difference to keep"};
     }
 
     Gate fleet() {
@@ -399,7 +413,7 @@ class Measuring {
             names.empty()
                 ? fmt::format("every tap can keep its pours for {} min", input_.hold.count() / 60)
                 : "full before the end: " + few(names),
-            names.empty() ? "" : "make room there, or choose a shorter --hold"};
+            names.empty() ? "" : "make room on those controllers, or choose a shorter --hold"};
     }
 
     /// A restore takes the database's place only when nobody is in it.
@@ -412,7 +426,9 @@ class Measuring {
             return {
                 "sessions",
                 false,
-                fmt::format("{} can't end others' sessions for a way back", role[0].text(0)),
+                fmt::format(
+                    "{} can't end other roles' sessions, which a rollback requires", role[0].text(0)
+                ),
                 fmt::format(
                     "as a superuser: GRANT pg_signal_backend, pg_read_all_stats TO \"{}\"",
                     role[0].text(0)
@@ -427,21 +443,21 @@ class Measuring {
                     role[0].text(0),
                     staying
                 ),
-                "close them, or run the change as a superuser"};
+                "close those sessions, or run the change as a superuser"};
         }
         if (!session_.run(may_create_sql)[0].boolean(0)) {
             return {
                 "sessions",
                 false,
                 fmt::format(
-                    "{} may not create the database that a way back needs", role[0].text(0)
+                    "{} may not create the database that a rollback needs", role[0].text(0)
                 ),
                 fmt::format("as a superuser: ALTER ROLE \"{}\" CREATEDB", role[0].text(0))};
         }
         return frozen_role().value_or(Gate{
             "sessions",
             true,
-            fmt::format("{} may end others' sessions for a way back", role[0].text(0)),
+            fmt::format("{} may end other roles' sessions for a rollback", role[0].text(0)),
             ""});
     }
 
@@ -466,7 +482,7 @@ class Measuring {
         return {
             "contacts",
             there,
-            there ? few(settings_.contacts) : "nobody to call is named",
+            there ? few(settings_.contacts) : "no contacts are configured",
             there ? "" : "contacts = [\"name, number\"] in [change] of central.toml"};
     }
 

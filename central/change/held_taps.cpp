@@ -92,7 +92,8 @@ void ChangeHold::keep() {
                 std::cerr << "somebody has closed the hold: taps are served while the steps run\n";
             }
             if (hold::prolong(session, least_left, more_time) && !prolonged_.exchange(true)) {
-                std::cerr << "this takes longer than --hold: taps stay on hold until it ends\n";
+                std::cerr
+                    << "the change is taking longer than --hold: taps stay on hold until it ends\n";
             }
         } catch (const Error&) {
             // A server that is away settles nothing; the next try is soon.
@@ -106,7 +107,7 @@ ChangeHold::~ChangeHold() {
         release();
     } catch (const Error& error) {
         std::cerr << fmt::format(
-            "the hold isn't closed ({}); it ends by its time, or by `hold close`\n",
+            "the hold couldn't be closed ({}); wait until it expires, or run `hold close`\n",
             printable(error.what())
         );
     }

@@ -12,7 +12,7 @@ namespace tapline::change {
 
 /// What a change says of a database that can't tell taps to wait.
 constexpr const char* no_holds_yet =
-    "no tap is told to wait: holds come to this database with t0004_holds";
+    "taps aren't put on hold: this database supports holds only from t0004_holds on";
 
 struct HoldTimes {
     int minutes = 30;                   ///< taps keep their pours for at most so long

@@ -188,13 +188,14 @@ void Losses::refuse(const std::vector<std::string>& lost) {
         ErrorKind::refused,
         "would_be_lost",
         fmt::format(
-            "written since by others than taps, and gone on this way back: {}",
+            "data written since then, other than by taps, would be lost on this way back: {}",
             fmt::join(refused, "; ")
         ),
         fmt::format(
-            "{}. Look at the rows; what may go is signed off one by one: --lose '{}'",
-            steps_down_ == 0 ? "nothing was taken back"
-                             : fmt::format("{} steps are taken down, this one isn't", steps_down_),
+            "{}. Review the rows, then accept each loss separately: --lose '{}'",
+            steps_down_ == 0
+                ? "nothing was taken back"
+                : fmt::format("{} steps were reverted, but this one wasn't", steps_down_),
             refused.front().substr(0, refused.front().find(" ("))
         )
     );

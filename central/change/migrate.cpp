@@ -68,7 +68,7 @@ class Migration {
             drop_copy(session, copy_name(change_));
         } catch (const Error& error) {
             std::cerr << fmt::format(
-                "{} stays, and takes room: {}\n", copy_name(change_), printable(error.what())
+                "{} is kept and uses disk space: {}\n", copy_name(change_), printable(error.what())
             );
         }
     }

@@ -15,8 +15,9 @@ const std::map<std::string, std::string>& default_texts() {
         {"planned", "{change} is planned for {database}: {title}. {detail}"},
         {"soon", "{change} begins within a day on {database}: {title}. {detail}"},
         {"started",
-         "{change} has begun on {database}: {title}. Taps go on, their pours wait on the devices."},
-        {"progress", "{change} is at work on {database}: {detail}"},
+         "{change} has begun on {database}: {title}. Taps keep pouring, and their pours wait on "
+         "the devices."},
+        {"progress", "{change} is running on {database}: {detail}"},
         {"finished", "{change} is done on {database}: {title}"},
         {"failed", "{change} FAILED on {database}: {detail}"},
         {"recovered", "{change} was taken back, {database} is as it was before: {detail}"}};

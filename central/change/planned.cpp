@@ -56,13 +56,13 @@ void require_planned_database(pg::Session& session, const Plan& plan) {
         ErrorKind::refused,
         "other_database",
         fmt::format(
-            "this is {} on server {}; the change is of {} on server {}",
+            "this is {} on server {}; the change was planned for {} on server {}",
             found.name,
             found.cluster,
             plan.database,
             plan.cluster
         ),
-        "nothing was changed; set DATABASE_URL to that one"
+        "nothing was changed; set DATABASE_URL to the planned database"
     );
 }
 
@@ -71,8 +71,8 @@ DatabaseLock::DatabaseLock(const pg::ConnectOptions& connect) : session_(connect
         throw Error(
             ErrorKind::refused,
             "change_busy",
-            "another change works on this database now",
-            "nothing was changed; wait for its end"
+            "another change is running on this database",
+            "nothing was changed; wait for it to finish"
         );
     }
 }

@@ -46,8 +46,8 @@ void refuse_open_change(const std::string& directory, const Plan& plan) {
                       "run it, or `tapline-central change abandon {} --reason WHY`", found.id
                   )
                 : fmt::format(
-                      "`tapline-central change run {0}` goes on, `change recover {0}` takes it "
-                      "back",
+                      "`tapline-central change run {0}` resumes it, and `change recover {0}` rolls "
+                      "it back",
                       found.id
                   )
         );
@@ -73,7 +73,7 @@ std::string read_time(pg::Session& session, const std::string& text) {
         "((UTC|GMT)|:[0-9]{2} *[a-z]{3,})[+-][0-9]", std::regex::icase
     );
     if (std::regex_search(text, posix_zone)) {
-        refuse_time(text, "has a zone that PostgreSQL reads the other way round: UTC+1 is west");
+        refuse_time(text, "has a zone that PostgreSQL reads with the opposite sign: UTC+1 is west");
     }
     try {
         const pg::Result time = session.query(
@@ -89,7 +89,7 @@ std::string read_time(pg::Session& session, const std::string& text) {
             throw;
         }
     }
-    refuse_time(text, "is no time");
+    refuse_time(text, "isn't a valid time");
 }
 
 Window read_window(pg::Session& session, const std::string& from, const std::string& until) {
@@ -100,7 +100,7 @@ Window read_window(pg::Session& session, const std::string& from, const std::str
         window.from
     );
     if (past[0].boolean(0)) {
-        refuse_time(from, fmt::format("is {}, which is over", window.from).c_str());
+        refuse_time(from, fmt::format("is {}, which is in the past", window.from).c_str());
     }
     const pg::Result never = session.query(
         "SELECT coalesce(nullif($2, '')::timestamptz <= "
@@ -113,7 +113,7 @@ Window read_window(pg::Session& session, const std::string& from, const std::str
             ErrorKind::usage,
             "window",
             fmt::format("a window until {} never opens", window.until),
-            "--until is after --from, and after now"
+            "--until must be later than --from and in the future"
         );
     }
     return window;
@@ -158,11 +158,13 @@ AppliedHeads stamped(
             ErrorKind::refused,
             "not_equal",
             fmt::format(
-                "the schema isn't what {} makes:\n{}",
+                "the schema doesn't match {}:\n"
+                "{}",
                 options.stamp.front(),
                 catalog::findings_text(parity.blocking)
             ),
-            "nothing was planned; put it right, or accept what may stay: --accept 'OBJECT=REASON'"
+            "nothing was planned; fix the schema, or accept the differences to keep: --accept "
+            "'OBJECT=REASON'"
         );
     }
     AppliedHeads heads = rows;
@@ -191,8 +193,8 @@ void stamp_what_stands(
         throw Error(
             ErrorKind::usage,
             "accept",
-            "the database is at no revision, so nothing says what differs",
-            "say what it is: --stamp REVISION (`tapline-central recognise` tells)"
+            "the database is at no revision, so there is no schema to compare it with",
+            "give its revision with --stamp REVISION (`tapline-central recognise` finds it)"
         );
     }
 }
@@ -212,7 +214,8 @@ WHERE root.relkind IN ('r', 'p', 'f') AND CASE WHEN strpos($1, '.') > 0 THEN hom
         ErrorKind::refused,
         "foreign_table",
         fmt::format("{} writes into {}, which is on another server", step, table),
-        "no rehearsal can try that without doing it: write there by a change of that server"
+        "a rehearsal would really write to that server; use a separate change on that server "
+        "instead"
     );
 }
 

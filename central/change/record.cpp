@@ -51,7 +51,7 @@ std::string digest_of(std::string_view text) {
         errno == ENOSPC ? ErrorKind::storage_full : ErrorKind::storage,
         "write_file",
         fmt::format("can't {} {}: {}", what, path.string(), std::strerror(errno)),
-        "nothing was begun that isn't written down; look at space and permissions there"
+        "no unrecorded action was started; check the free space and permissions there"
     );
 }
 
@@ -207,8 +207,8 @@ Lock::Lock(const fs::path& directory) {
         throw Error(
             ErrorKind::refused,
             "change_busy",
-            fmt::format("somebody works on the changes in {} now", directory.string()),
-            "`tapline-central change status` tells what; wait for its end"
+            fmt::format("another process is working on the changes in {}", directory.string()),
+            "`tapline-central change status` shows what is running; wait for it to finish"
         );
     }
 }
@@ -262,7 +262,7 @@ Record::Record(const fs::path& directory, const std::string& id, Author author, 
             ErrorKind::usage,
             "unknown_change",
             fmt::format("there is no change {} in {}", printable(id, 40), directory.string()),
-            "`tapline-central change list` names them"
+            "`tapline-central change list` lists the changes"
         );
     }
     Reading reading = read_events(directory, id);
@@ -275,8 +275,8 @@ Record::Record(const fs::path& directory, const std::string& id, Author author, 
             "record_broken",
             fmt::format("{}/{} {}", id, first.file, first.what),
             fmt::format(
-                "`tapline-central audit verify` names everything; `change recover {}` and `change "
-                "abandon {}` work all the same",
+                "`tapline-central audit verify` lists all the damage; `change recover {}` and "
+                "`change abandon {}` still work",
                 id,
                 id
             )

@@ -66,7 +66,7 @@ std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
         if (!lost.empty()) {
             why = "it changes rows: " + lost.front();
         } else if (settling_rules(copy.run.connect) != before.rules) {
-            why = "it leaves other settling rules than there were";
+            why = "it doesn't restore the previous settling rules";
         }
         must_settle(copy.run.connect);
         revision::Runner(copy.set, copy.run).upgrade(copy.plan.target);
@@ -144,7 +144,7 @@ backup::Manifest backup_to_rehearse(const backup::Store& store, const Plan& plan
                 store.directory().string(),
                 plan.database
             ),
-            "`tapline-central backup take` makes one"
+            "run `tapline-central backup take` to create one"
         );
     }
     return *found;

@@ -185,7 +185,9 @@ std::string report_html(const std::string& title, const std::string& markdown) {
             MD_FLAG_TABLES | MD_FLAG_NOHTML,
             0
         ) != 0) {
-        throw Error(ErrorKind::data, "report", "the report doesn't become a page", "take Markdown");
+        throw Error(
+            ErrorKind::data, "report", "the report can't be rendered as HTML", "take Markdown"
+        );
     }
     return page + "</html>\n";
 }

@@ -227,8 +227,8 @@ class Restoring {
                 ErrorKind::refused,
                 "no_backup",
                 fmt::format("{} has no backup from before its first step", change_.id),
-                "`tapline-central backup list` names others; `backup restore` makes a database of "
-                "one"
+                "`tapline-central backup list` lists other backups; `backup restore` restores one "
+                "into a new database"
             );
         }
         pg::Session session(connect_);

@@ -57,7 +57,7 @@ struct Kept {
         tell("nobody can write to", readers);
         tell("nobody can change what is written in", written);
         if (!large.empty()) {
-            text += fmt::format("    it takes longer, the larger {}\n", fmt::join(large, ", "));
+            text += fmt::format("    it takes longer with a larger {}\n", fmt::join(large, ", "));
         }
         return text;
     }

@@ -21,7 +21,7 @@ std::string place_of(const Connect& connect, const Plan& plan) {
         }
         const revision::LineageSet set = planned_files(plan);
         if (!has_planned_steps(plan, set)) {
-            return "unknown, because the files aren't those that were planned: put them back";
+            return "unknown, because the files differ from the plan: put them back";
         }
         const auto heads = heads_now(set, connect());
         if (heads == plan.begins_at) {
@@ -29,7 +29,7 @@ std::string place_of(const Connect& connect, const Plan& plan) {
         }
         const auto left = steps_to_do(plan, set, heads, NewerFiles::left_out);
         if (!left) {
-            return "somewhere that the plan doesn't pass";
+            return "at a revision that isn't in the plan";
         }
         return left->empty()
                    ? "at its end: every step is done"
@@ -44,7 +44,7 @@ std::string place_of(const Connect& connect, const Plan& plan) {
 std::string next_of(const Change& found, bool cut) {
     if (cut) {
         return fmt::format(
-            "`change run {0}` goes on from there, `change recover {0}` takes it back", found.id
+            "`change run {0}` resumes from there, and `change recover {0}` rolls it back", found.id
         );
     }
     switch (found.state) {
@@ -63,8 +63,8 @@ std::string next_of(const Change& found, bool cut) {
             return "wait: it is being worked on";
         case State::failed:
             return fmt::format(
-                "`change recover {0}` takes it back; when the cause is mended, `change run {0}` "
-                "goes on (--despite 'STATEMENT': a smoke check that may fail)",
+                "`change recover {0}` rolls it back; after you fix the cause, `change run {0}` "
+                "resumes it (--despite 'STATEMENT' lets that smoke check fail)",
                 found.id
             );
         case State::closed:
@@ -181,7 +181,7 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
         if (const std::string hold = hold_of(connect); !hold.empty()) {
             standing.json["hold"] = hold;
             standing.text +=
-                fmt::format("taps are on hold ({}); `hold close` lets them go on\n", hold);
+                fmt::format("taps are on hold ({}); `hold close` releases them\n", hold);
         }
     }
     if (is_over(found.state)) {

@@ -116,10 +116,11 @@ void write_stamp(
             ErrorKind::refused,
             "not_equal",
             fmt::format(
-                "the schema isn't any more what was planned to be stamped:\n{}",
+                "the schema has changed since the stamp was planned:\n"
+                "{}",
                 catalog::findings_text(parity.blocking)
             ),
-            "nothing was stamped; plan anew"
+            "nothing was stamped; plan again"
         );
     }
 }
@@ -134,7 +135,8 @@ void refuse_other_plan(const Change& change) {
             change.planned().digest.substr(0, 12)
         ),
         fmt::format(
-            "nothing was changed; `tapline-central change abandon {} --reason WHY`, then plan anew",
+            "nothing was changed; run `tapline-central change abandon {} --reason WHY`, then plan "
+            "again",
             change.id
         )
     );

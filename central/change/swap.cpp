@@ -108,7 +108,7 @@ void swap_databases(
             ErrorKind::unreachable,
             "database_in_use",
             fmt::format("{} can't be renamed: {}", live, error.what()),
-            "nothing was renamed; stop what keeps coming back, then run this again",
+            "nothing was renamed; stop the client that keeps reconnecting, then run this again",
             error.sqlstate()
         );
     }

@@ -33,7 +33,7 @@ bool brings_tapline(const Plan& plan) {
 }
 
 void require_files(const Change& found) {
-    std::string why = "they aren't those that were planned";
+    std::string why = "they differ from the planned files";
     try {
         if (has_planned_steps(found.planned(), planned_files(found.planned()))) {
             return;
@@ -44,10 +44,10 @@ void require_files(const Change& found) {
     throw Error(
         ErrorKind::refused,
         "other_files",
-        fmt::format("the way back is a downgrade, and its files can't be used: {}", why),
+        fmt::format("the rollback needs a downgrade, but its files can't be used: {}", why),
         fmt::format(
-            "nothing was changed; put them back as they were, or `tapline-central change recover "
-            "{} --restore`",
+            "nothing was changed; restore the planned files, or run `tapline-central change "
+            "recover {} --restore`",
             found.id
         )
     );
@@ -121,7 +121,7 @@ void require_recoverable(const std::string& directory, const Change& found) {
             ErrorKind::refused,
             "not_the_newest",
             fmt::format("{} came after {}", newest, found.id),
-            "going back would take that one down, too; mend it forward: docs/runbooks/hotfix.md"
+            "a rollback would also revert that one; fix forward instead: docs/runbooks/hotfix.md"
         );
     }
     if (!begun) {
@@ -159,7 +159,8 @@ void require_own_heads(pg::Session& session, const Change& found) {
                 ErrorKind::refused,
                 "not_the_newest",
                 fmt::format("the database is at {}, which came after {}", head, found.id),
-                "going back would take that one down, too; mend it forward: docs/runbooks/hotfix.md"
+                "a rollback would also revert that one; fix forward instead: "
+                "docs/runbooks/hotfix.md"
             );
         }
     }
@@ -211,7 +212,7 @@ void step_back(
         throw Error(
             ErrorKind::data,
             "drift",
-            "after the way back the schema isn't what it was: " + drift.front(),
+            "the rollback didn't restore the previous schema: " + drift.front(),
             fmt::format("`tapline-central change recover {} --restore`", change.id)
         );
     }

@@ -60,7 +60,7 @@ void withdraw(const Context& context, const WithdrawOptions& options) {
     print(
         context,
         {{"withdrawn", options.object}, {"differences", count}},
-        fmt::format("{} counts again: `check` reports it\n", options.object)
+        fmt::format("{} is no longer accepted: `check` reports it\n", options.object)
     );
 }
 
@@ -94,7 +94,7 @@ void add_accepted_verb(CLI::App& app, Context& context) {
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("say why: the record keeps it") : std::string{};
+            return blank ? std::string("give a reason for the record") : std::string{};
         },
         ""
     );

@@ -63,12 +63,12 @@ std::string list_text(const access::MaintainerList& list) {
         );
     }
     if (list.kept && !list.readable) {
-        text += "there is a list, which your role may not read\n";
+        text += "there is a list of maintainers, which your role may not read\n";
     } else if (list.listed.empty()) {
         text += fmt::format(
             "nobody is listed{}; until then {} (owner of the database) and superusers may stamp, "
             "and the first who does, or adds somebody, is listed\n",
-            list.kept ? "" : ", `upgrade --lineage tapline` makes the list",
+            list.kept ? "" : ", `upgrade --lineage tapline` creates the list",
             list.owner
         );
     }
@@ -92,7 +92,7 @@ void add_to_maintainers(const Context& context, const AccessOptions& options) {
     if (added.caller_too) {
         const std::string person = access::read_maintainers(session).person;
         also = person;
-        text += fmt::format("{}, who began the list, is one too\n", person);
+        text += fmt::format("{} created the list and is also a maintainer\n", person);
     }
     for (const std::string& statement : added.left_to_do) {
         text += fmt::format("the owner of that table still has to run: {};\n", statement);
@@ -111,7 +111,7 @@ void remove(const Context& context, const AccessOptions& options) {
     print(
         context,
         {{"removed", options.role}},
-        fmt::format("{} is no maintainer any more\n", options.role)
+        fmt::format("{} is no longer a maintainer\n", options.role)
     );
 }
 
@@ -134,7 +134,7 @@ void grant_roles(const Context& context, const AccessOptions& options) {
                                     : "reads and writes rows, and can't create anything in this "
                                       "database";
         text += fmt::format(
-            "-- done: {} {}\n", plan.role, options.revoke ? "has none of this any more" : given
+            "-- done: {} {}\n", plan.role, options.revoke ? "no longer has these privileges" : given
         );
     }
     print(
@@ -181,7 +181,7 @@ void add_maintainers_verb(CLI::App& app, Context& context) {
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("say why: the list keeps it") : std::string{};
+            return blank ? std::string("give a reason for the record") : std::string{};
         },
         ""
     );

@@ -20,8 +20,9 @@ void begin(const Context& context, const std::string& note) {
         context,
         {{"backup", begun.id}, {"journals", begun.journals}},
         fmt::format(
-            "{}\n{} journals written down. Take the backup now; when it was restored somewhere and "
-            "found good: tapline-central backup mark-verified {}\n",
+            "{}\n"
+            "{} journals recorded. Take the backup now; after you have restored and checked it, "
+            "run: tapline-central backup mark-verified {}\n",
             begun.id,
             begun.journals,
             begun.id

@@ -142,7 +142,7 @@ Manifest newest_backup_of(const Store& store, const pg::DatabaseUrl& url) {
         fmt::format(
             "{} has no verified backup of {}", store.directory().string(), printable(name, 63)
         ),
-        "`tapline-central backup list` names what there is"
+        "`tapline-central backup list` lists the backups"
     );
 }
 

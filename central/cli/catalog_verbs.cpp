@@ -109,7 +109,9 @@ void tell_about_comments(const std::vector<catalog::Finding>& findings) {
     const auto comments = std::count_if(findings.begin(), findings.end(), catalog::is_comment_only);
     if (comments > 0) {
         std::cerr << fmt::format(
-            "{} of {} differences are comments only, which is no drift\n", comments, findings.size()
+            "{} of {} differences are comments only, which doesn't count as drift\n",
+            comments,
+            findings.size()
         );
     }
 }
@@ -125,8 +127,8 @@ void tell_about_tables(const std::vector<catalog::Finding>& findings) {
     }
     if (!tables.empty()) {
         std::cerr << fmt::format(
-            "no revision made {}: was it the application's create_all? Take CREATE from its role "
-            "(`tapline-central grants --app-role ROLE`), and make them by a revision\n",
+            "no revision made {}: was it the application's create_all? Revoke CREATE from its role "
+            "(`tapline-central grants --app-role ROLE`), and create them in a revision\n",
             tables
         );
     }

@@ -79,7 +79,7 @@ change::Record ChangeOptions::record(const Context& context, change::Record::Tru
             ErrorKind::usage,
             "unknown_change",
             fmt::format("there is no change in {}", where),
-            "`tapline-central change plan` begins one"
+            "run `tapline-central change plan` to create one"
         );
     }
     return {

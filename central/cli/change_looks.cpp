@@ -31,7 +31,7 @@ void require_waiting(const change::Change& found) {
             ErrorKind::refused,
             "wrong_state",
             fmt::format("{} is {}", found.id, change::to_string(found.state)),
-            "`tapline-central change status` says what may follow"
+            "`tapline-central change status` shows the possible next steps"
         );
     }
 }
@@ -48,8 +48,8 @@ void approve_change(const Context& context, const LookOptions& options) {
         throw Error(
             ErrorKind::refused,
             "own_review",
-            fmt::format("{} planned {}, and nobody reviews their own plan", author, found.id),
-            "somebody else approves it; a team of one person says so: one_person = true in [change]"
+            fmt::format("{} planned {} and can't review their own plan", author, found.id),
+            "another person must approve it; if you work alone, set one_person = true in [change]"
         );
     }
     if (options.role == "reviewer" && !found.rehearsal) {
@@ -59,7 +59,7 @@ void approve_change(const Context& context, const LookOptions& options) {
             fmt::format(
                 "no rehearsal of {} has passed, so there is nothing to review yet", found.id
             ),
-            fmt::format("`tapline-central change rehearse {}` first", found.id)
+            fmt::format("run `tapline-central change rehearse {}` first", found.id)
         );
     }
     std::cerr << change::review_text(record, found);
@@ -90,7 +90,7 @@ void abandon(const Context& context, const LookOptions& options) {
     print(
         context,
         {{"change", found.id}, {"state", "abandoned"}},
-        fmt::format("{} is abandoned; nothing of it ran\n", found.id)
+        fmt::format("{} is abandoned; none of its steps ran\n", found.id)
     );
 }
 
@@ -185,7 +185,8 @@ void audit(Context& context, const LookOptions& options) {
             ErrorKind::usage,
             "no_record",
             fmt::format("no change is recorded in {}: there is nothing to verify", directory),
-            "if there were changes, their record is gone; else name its directory: --changes DIR"
+            "if there were changes, their record is gone, or it is in another directory: use "
+            "--changes DIR"
         );
     }
     for (const change::Broken& one : change::verify(directory)) {
@@ -204,7 +205,7 @@ void audit(Context& context, const LookOptions& options) {
     print(
         context,
         {{"changes", all.size()}, {"findings", json}},
-        text.empty() ? fmt::format("{} changes, every byte as it was written\n", all.size()) : text
+        text.empty() ? fmt::format("{} changes, all records are unaltered\n", all.size()) : text
     );
 }
 

@@ -37,7 +37,7 @@ std::string plan_text(const std::string& id, const change::Plan& plan, const Jso
         );
     }
     if (!plan.blockers.empty()) {
-        text += fmt::format("{} journals are in its way: `fleet compat`\n", plan.blockers.size());
+        text += fmt::format("{} journals block it: see `fleet compat`\n", plan.blockers.size());
     }
     return text +
            fmt::format(

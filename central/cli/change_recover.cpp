@@ -32,7 +32,7 @@ struct RecoverOptions {
 void tell_of_copy(pg::Session& session, const std::string& copy) {
     try {
         if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", copy).empty()) {
-            std::cerr << fmt::format("{} stays for the next try; it takes room\n", copy);
+            std::cerr << fmt::format("{} is kept for the next attempt and uses disk space\n", copy);
         }
     } catch (const Error&) {
         // The failure itself is what has to be told.
@@ -66,7 +66,9 @@ std::string outcome_text(
         text += fmt::format("  {}: {} new rows came along\n", table, rows);
     }
     for (const auto& [table, rows] : carried.set) {
-        text += fmt::format("  {}: {} rows are as staff have set them since\n", table, rows);
+        text += fmt::format(
+            "  {}: {} rows keep the values that staff set since the backup\n", table, rows
+        );
     }
     for (const std::string& setting : restored.settings_left) {
         text += fmt::format("next, as a superuser: {};\n", printable(setting));

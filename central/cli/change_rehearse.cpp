@@ -32,7 +32,7 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
         text += fmt::format("  smoke: {}\n", line);
     }
     if (!result.drift.empty()) {
-        text += "  what may stay is accepted by a new plan: --accept 'OBJECT=WHY'\n";
+        text += "  to keep a difference, plan again with --accept 'OBJECT=WHY'\n";
     }
     for (const change::ReplayedPours& each : result.replayed) {
         text += fmt::format(

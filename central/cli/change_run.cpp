@@ -116,8 +116,8 @@ void run_change(Context& context, const RunOptions& options) {
         throw Error(
             ErrorKind::refused,
             "gate_shut",
-            "a gate has shut while the word was waited for",
-            "nothing was changed; see above how it opens"
+            "a gate failed while the command waited for confirmation",
+            "nothing was changed; the output above shows how to pass the gate"
         );
     }
     record.add("started", {{"gates", change::gates_json(gates)}});
@@ -132,7 +132,7 @@ void run_change(Context& context, const RunOptions& options) {
          {"failure", found.failure},
          {"backup", found.backup},
          {"gates", change::gates_json(gates)}},
-        good ? fmt::format("{} is closed: every step ran, and the checks hold\n", found.id)
+        good ? fmt::format("{} is closed: every step ran, and the checks passed\n", found.id)
              : fmt::format(
                    "{} FAILED: {}\ntaps are served again; next: tapline-central change status {}\n",
                    found.id,

@@ -65,8 +65,9 @@ void enroll(const Context& context, const ControllerFlags& flags) {
          {"expires_at", made.expires_at},
          {"taps", made.taps}},
         fmt::format(
-            "{}\nFor {} ({}), once, until {}. It isn't shown again.\nOn the device: tapline-agent "
-            "enroll https://HOST:PORT, and paste it there.\n",
+            "{}\n"
+            "For {} ({}), valid for one use until {}. It isn't shown again.\n"
+            "On the device: tapline-agent enroll https://HOST:PORT, and paste it there.\n",
             token,
             flags.name,
             made.taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(made.taps, ", ")),
@@ -112,8 +113,8 @@ void revoke(const Context& context, const ControllerFlags& flags) {
     print(
         context,
         {{"revoked", flags.name}, {"already", !fresh}},
-        flags.name + (fresh ? " is shut out; its journal stays on the device\n"
-                            : " is revoked already; the first reason stays\n")
+        flags.name + (fresh ? " is revoked; its journal stays on the device\n"
+                            : " is revoked already; the original reason is kept\n")
     );
 }
 
@@ -227,7 +228,7 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("say why: the list keeps it") : std::string{};
+            return blank ? std::string("give a reason for the record") : std::string{};
         },
         ""
     );

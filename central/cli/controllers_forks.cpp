@@ -34,9 +34,9 @@ std::string shortened(const std::string& text) {
 std::string what_now(const fleet::ListedFork& fork) {
     if (fork.state == "two_alive") {
         return fmt::format(
-            "two devices show it at once; both keep their pours. Switch one off, or: "
+            "two devices report it at once; both keep their pours. Switch one off, or: "
             "tapline-central controllers forks grant {} --side N --reason WHY (--side twice: both "
-            "go on)",
+            "continue)",
             fork.journal_id
         );
     }
@@ -50,8 +50,8 @@ std::string what_now(const fleet::ListedFork& fork) {
     }
     if (fork.state == "refused") {
         return fmt::format(
-            "a device that wasn't chosen still asks; its pours are in its file. To let it in too: "
-            "tapline-central controllers forks grant {} --side N --reason WHY",
+            "a device that wasn't chosen is still connecting; its pours are in its file. To admit "
+            "it too: tapline-central controllers forks grant {} --side N --reason WHY",
             fork.journal_id
         );
     }
@@ -147,7 +147,9 @@ void print_forks(Context& context, const ForkFlags& flags) {
              {"epochs", std::move(epochs)}}
         );
     }
-    print(context, {{"forks", json}}, text.empty() ? "no journal is shown by two devices\n" : text);
+    print(
+        context, {{"forks", json}}, text.empty() ? "no journal is reported by two devices\n" : text
+    );
 }
 
 void grant_epoch(const Context& context, const ForkFlags& flags) {
@@ -188,7 +190,7 @@ void add_fork_reason(CLI::App& verb, const SharedForkFlags& flags) {
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("say why: the list keeps it") : std::string{};
+            return blank ? std::string("give a reason for the record") : std::string{};
         },
         ""
     );

@@ -27,7 +27,7 @@ std::chrono::seconds read_duration(
             ErrorKind::usage,
             "time",
             fmt::format(
-                "'{}' isn't a time from {} s to {} s",
+                "'{}' isn't a duration from {} s to {} s",
                 printable(text, 40),
                 least.count(),
                 most.count()

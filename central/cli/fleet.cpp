@@ -166,10 +166,10 @@ void compat_of(Context& context, const CompatOptions& options) {
         {{"revision", options.revision},
          {"requires_journal", required},
          {"blockers", preflight::blockers_json(found)}},
-        found.empty() ? fmt::format("nobody writes or keeps pours from before {}\n", required)
+        found.empty() ? fmt::format("no journal writes or holds pours from before {}\n", required)
                       : fmt::format(
                             "{}{} in the way of {}; `tapline-central controllers retire NAME "
-                            "--reason WHY` writes one off\n",
+                            "--reason WHY` retires a controller\n",
                             blockers_text(found),
                             found.size(),
                             required

@@ -96,7 +96,7 @@ void GatewayRun::use(const trust::Material& material) {
     const SystemClock clock;
     if (end < clock.now_utc() + warn_before_end) {
         spdlog::warn(
-            "the server's certificate ends at {}: tapline-central tls renew", format_utc(end)
+            "the server's certificate expires at {}: run tapline-central tls renew", format_utc(end)
         );
     }
 }
@@ -108,8 +108,8 @@ void GatewayRun::reload_on_signal() {
         }
         if (options_.tls->by_systemd) {
             spdlog::warn(
-                "SIGHUP: systemd hands certificates over at the start only: "
-                "systemctl restart tapline-central"
+                "SIGHUP: systemd passes certificates only at startup: run systemctl restart "
+                "tapline-central"
             );
             reload_on_signal();
             return;
@@ -118,7 +118,7 @@ void GatewayRun::reload_on_signal() {
             const auto material = trust::load(options_.tls->paths);
             server_.use(server_tls(material));
             use(material);
-            spdlog::info("SIGHUP: new connections get the certificates that are there now");
+            spdlog::info("SIGHUP: new connections get the reloaded certificates");
         } catch (const Error& failure) {
             spdlog::error("SIGHUP: the certificates stay as they were: {}", failure.what());
         }
@@ -166,7 +166,7 @@ void GatewayRun::stop() {
 void GatewayRun::run() {
     signals_.async_wait([this](const boost::system::error_code& failure, int signal) {
         if (!failure) {
-            spdlog::info("signal {}: answering what is in flight, then stopping", signal);
+            spdlog::info("signal {}: finishing the requests in flight, then stopping", signal);
             notifier_.stopping();
             stop();
         }

@@ -55,11 +55,12 @@ std::string hold_text(const hold::Hold& one) {
         one.ends_at,
         one.left_seconds / 60,
         one.left_seconds % 60,
-        one.drained ? "drained: nothing is settled any more" : "not drained yet"
+        one.drained ? "drained: settling has stopped" : "not drained yet"
     );
     if (!one.frozen_role.empty()) {
         text += fmt::format(
-            "{} is read-only in this database; a writer that says READ WRITE itself gets by\n",
+            "{} is read-only in this database; a session that sets READ WRITE explicitly can still "
+            "write\n",
             one.frozen_role
         );
     }
@@ -112,7 +113,12 @@ void run_open(Context& context, const HoldOptions& options) {
     open.despite_space = options.despite_space;
     open.who = revision::who();
     if (open.reason.find_first_not_of(' ') == std::string::npos) {
-        throw Error(ErrorKind::usage, "reason", "--reason is empty", "say why, for who comes next");
+        throw Error(
+            ErrorKind::usage,
+            "reason",
+            "--reason is empty",
+            "give a reason, which other operators will see"
+        );
     }
     pg::Session session(context.connect_options());
     if (!open.freeze_role.empty() && !may_freeze(context, session, options)) {
@@ -149,9 +155,9 @@ void refuse_under_a_change(pg::Session& session) {
         throw Error(
             ErrorKind::refused,
             "change_at_work",
-            fmt::format("{} is at work, and ends its hold itself", open->reason),
-            "wait for it: `tapline-central change status` tells where it is. Only if its program "
-            "hangs: `hold close --despite-change`"
+            fmt::format("{} is running and will close its own hold", open->reason),
+            "wait for it: `tapline-central change status` shows its progress. Only if its process "
+            "hangs, use `hold close --despite-change`"
         );
     }
 }

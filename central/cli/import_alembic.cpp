@@ -91,7 +91,7 @@ class NewDirectory {
             throw Error(
                 ErrorKind::usage,
                 "file_exists",
-                fmt::format("{} is there already and stays as it is", target_.string()),
+                fmt::format("{} is there already and wasn't changed", target_.string()),
                 "name a directory that isn't there yet with --to"
             );
         }
@@ -168,10 +168,10 @@ void refuse(
     Context& context, const std::vector<ImportedFiles>& all, const std::vector<MissingStep>& missing
 ) {
     const std::string message =
-        fmt::format("Alembic can't tell the SQL of {} steps", missing.size());
+        fmt::format("Alembic can't render the SQL of {} steps", missing.size());
     const std::string hint =
-        "nothing was written; --incomplete writes the rest, with sections that refuse to run in "
-        "their place";
+        "nothing was written; --incomplete writes the rest, and replaces these steps with sections "
+        "that refuse to run";
     if (context.json) {
         const nlohmann::ordered_json body{
             {"kind", "not_rendered"},
@@ -294,8 +294,8 @@ void add_import_verb(CLI::App& app, Context& context) {
             throw Error(
                 ErrorKind::usage,
                 "usage",
-                "neither --to nor --check says what to do",
-                "--to DIR makes files, --check DIR proves those that are there"
+                "either --to or --check is required",
+                "--to DIR creates files, --check DIR verifies existing files"
             );
         }
         options->project.limits.time = std::chrono::seconds(options->timeout_s);

@@ -78,8 +78,9 @@ void print_import(const offline::ImportResult& result, bool dry_run) {
         std::cout << fmt::format("  {} in quarantine: {}\n", rows, code);
     }
     if (!result.quarantined.empty()) {
-        std::cout << "Somebody has to look at what is in quarantine: `tapline-central quarantine "
-                     "list`, then `show`,\n`retry`, `resolve` or `dismiss`.\n";
+        std::cout
+            << "Review the pours in quarantine: `tapline-central quarantine list`, then `show`,\n"
+               "`retry`, `resolve` or `dismiss`.\n";
     }
     if (dry_run) {
         std::cout << "Nothing was changed.\n";

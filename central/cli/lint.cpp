@@ -153,7 +153,7 @@ std::string lint_text(const lint::Report& report) {
     }
     for (const lint::UnusedAllowance& each : report.unused) {
         text += fmt::format(
-            "{}:{}: 'allow {}' silences nothing; take it out\n", each.file, each.line, each.hazard
+            "{}:{}: 'allow {}' silences nothing; remove it\n", each.file, each.line, each.hazard
         );
     }
     return text + fmt::format("{} findings, {} of them block\n", report.findings.size(), blocking);

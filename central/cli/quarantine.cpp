@@ -239,7 +239,7 @@ void resolve(Context& context, const QuarantineOptions& options) {
             ErrorKind::usage,
             "usage",
             "--keg isn't a UUID in lower case",
-            "take keg_id as kegs has it"
+            "use a keg_id from the kegs table"
         );
     }
     const auto word = word_of(context, options);
@@ -315,7 +315,7 @@ void add_reason(CLI::App& verb, std::string& reason) {
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("say why: the log keeps it") : std::string{};
+            return blank ? std::string("give a reason for the log") : std::string{};
         },
         ""
     );

@@ -91,9 +91,8 @@ void run_recognise(Context& context, const RevisionOptions& options) {
             text += public_creates_text;
         }
         if (one.nearest.comments > 0 && !one.nearest.heads.empty()) {
-            text += fmt::format(
-                "comments that differ, which is no obstacle: {}\n", one.nearest.comments
-            );
+            text +=
+                fmt::format("comments that differ, which is allowed: {}\n", one.nearest.comments);
         }
     }
     const Json settling = settling_json(context);

@@ -56,21 +56,21 @@ void check(const ReconcileOptions& options) {
         static_cast<int>(!options.guest.empty()) + static_cast<int>(!options.keg.empty()) +
         static_cast<int>(!options.journal.empty()) + static_cast<int>(!options.day.empty());
     if (subjects > 1) {
-        usage("--guest, --keg, --journal and --day are four questions; ask one");
+        usage("--guest, --keg, --journal and --day can't be combined; use one of them");
     }
     const auto& price = options.price;
     const bool has_price = !price.per_liter.empty();
     if (!options.correct && (has_price || !options.reason.empty())) {
-        usage("--price and --reason belong to --correct");
+        usage("--price and --reason require --correct");
     }
     if (options.correct && subjects > static_cast<int>(!options.guest.empty())) {
-        usage("--correct is for every guest, or for one --guest");
+        usage("--correct applies to every guest, or to one --guest");
     }
     if (has_price != !price.beverage.empty() || has_price != !price.until.empty()) {
-        usage("what a beer cost once is said by --beverage, --price and --until together");
+        usage("to give a past price, use --beverage, --price and --until together");
     }
     if (options.tap_id != 0 && options.day.empty()) {
-        usage("--tap wants a --day");
+        usage("--tap requires --day");
     }
     for (const auto* id : {&options.guest, &options.keg, &options.journal}) {
         if (!id->empty() && *id != "all" && !is_uuid(*id)) {
@@ -179,8 +179,8 @@ void refuse_without_accounts(const reconcile::Books& books, const std::string& w
             ErrorKind::refused,
             "own_tables",
             fmt::format(
-                "{}: nobody writes down what else changes balances in this database, which has "
-                "tables of its own",
+                "{}: other balance changes aren't recorded in this database, which has tables of "
+                "its own",
                 what
             ),
             "`reconcile --journal all` and `--day` compare your pours with their receipts"
@@ -218,7 +218,7 @@ std::string wrong_text(const std::vector<reconcile::WrongPour>& pours, std::int6
         difference += pour.difference();
         if (shown++ < limit) {
             text += fmt::format(
-                "{}  {}  {} ml {}: charged {}, right is {}\n",
+                "{}  {}  {} ml {}: charged {}, should be {}\n",
                 pour.poured_at,
                 printable(pour.guest, 40),
                 pour.volume_ml,
@@ -232,7 +232,7 @@ std::string wrong_text(const std::vector<reconcile::WrongPour>& pours, std::int6
         text += fmt::format("(the first {}; --limit N shows more)\n", limit);
     }
     return text + fmt::format(
-                      "{} pours cost another price than their beer had then; guests {} {}\n",
+                      "{} pours weren't charged at the price in effect when poured; guests {} {}\n",
                       pours.size(),
                       difference < 0 ? "owe" : "get back",
                       money(difference < 0 ? -difference : difference)

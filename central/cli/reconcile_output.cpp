@@ -160,7 +160,8 @@ std::string account_text(const AccountReport& report) {
         value(account.actual)
     );
     if (!account.opening) {
-        return text + "  no opening is known: the row came in while triggers were off\n";
+        return text +
+               "  the opening value is unknown: the row was inserted while triggers were off\n";
     }
     text += fmt::format("  {:>12}  opening, {}\n", value(*account.opening), account.opened_at);
     if (guest || account.change_count > 0) {
@@ -231,7 +232,9 @@ std::string journal_text(const reconcile::JournalState& state) {
         state.hash
     );
     if (state.max_seq && *state.max_seq > state.complete_through) {
-        text += fmt::format("  not here yet: up to {}, as its agent said last\n", *state.max_seq);
+        text += fmt::format(
+            "  not here yet: up to {}, according to its agent's last report\n", *state.max_seq
+        );
     }
     if (state.waiting + state.dismissed > 0) {
         text += fmt::format(

@@ -102,8 +102,7 @@ class Autogeneration {
                 "not_at_head",
                 fmt::format(
                     "{} stands at {} of lineage {}, and the draft is to revise {}: the difference "
-                    "would "
-                    "hold what revisions between them do",
+                    "would include the changes of the revisions in between",
                     shown_as,
                     shown_ids(stands),
                     to_string(name_),

@@ -43,7 +43,7 @@ void refuse_filled(const fs::path& folder) {
             ErrorKind::usage,
             "file_exists",
             fmt::format("{} is there already", folder.string()),
-            "name another directory; a project that was begun goes on with --dir"
+            "name another directory; to use an existing project, pass --dir"
         );
     }
 }

@@ -165,7 +165,7 @@ void tell_half_done(
                  {"began_at", half.began_at}}
             );
             text += fmt::format(
-                "half way through the {} of {} since {}; the same command goes on\n",
+                "half way through the {} of {} since {}; the same command resumes it\n",
                 revision::to_string(half.direction),
                 half.id,
                 half.began_at

@@ -109,7 +109,7 @@ void check_labels(const std::vector<std::string>& labels) {
                 ErrorKind::usage,
                 "bad_label",
                 fmt::format("'{}' can't be a branch label", label),
-                "a label is 1 to 64 of 0-9 A-Z a-z _ . -, and not head, heads or base"
+                "a label is 1 to 64 characters from 0-9 A-Z a-z _ . -, and not head, heads or base"
             );
         }
     }

@@ -57,7 +57,7 @@ void tell_passed_over(const std::string& directory) {
     }
     if (const auto files = passed_over(directory); !files.empty()) {
         std::cerr << fmt::format(
-            "not read: {}{}; revision files end in .sql and lie in {} itself, or in its app or "
+            "not read: {}{}; revision files end in .sql and must be in {} itself, or in its app or "
             "tapline\n",
             printable(fmt::format("{}", fmt::join(files, ", ")), 300),
             files.size() == 1 ? "" : fmt::format(" ({} files)", files.size()),
@@ -141,7 +141,7 @@ fs::path lineage_directory(const std::string& directory, revision::LineageName n
             ErrorKind::usage,
             "no_directory",
             fmt::format("there is no directory {}", (parted ? folder : root).string()),
-            "make it, or name the directory of the revision files with --dir DIR"
+            "create it, or name the directory of the revision files with --dir DIR"
         );
     }
     return root;

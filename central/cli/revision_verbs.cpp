@@ -34,7 +34,7 @@ void check_current(const RevisionOptions& options) {
         throw Error(
             ErrorKind::usage,
             "current_without_show_steps",
-            "--current is for --show-steps: nothing runs on a state that isn't the database's",
+            "--current requires --show-steps: revisions only run from the database's actual state",
             "add --show-steps, or leave --current out"
         );
     }
@@ -109,9 +109,9 @@ void warn_of_alembic(
                               .boolean(0);
     if (step != steps.end() && has_both && session.run(by_alembic_sql)[0].boolean(0)) {
         std::cerr << fmt::format(
-            "the bar's own Alembic has brought this database here, and may not know {}: where its "
-            "program checks the version at its start, give its project the ids first "
-            "(`tapline-central export-alembic DIR`)\n",
+            "the bar's own Alembic migrated this database and may not know {}: if the application "
+            "checks the version at startup, export the ids to its project first (`tapline-central "
+            "export-alembic DIR`)\n",
             step->step.id
         );
     }
@@ -237,10 +237,10 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
 void refuse_stamp(Context& context, const preflight::Parity& parity) {
     const std::vector<catalog::Finding>& findings = parity.blocking;
     const std::string message =
-        fmt::format("the schema isn't what these revisions make: {} differences", findings.size());
+        fmt::format("the schema doesn't match these revisions: {} differences", findings.size());
     constexpr const char* hint =
-        "nothing was stamped; put the schema right, stamp another revision, or accept what may "
-        "stay: --accept 'OBJECT=REASON' for each";
+        "nothing was stamped; fix the schema, stamp another revision, or accept the differences to "
+        "keep: --accept 'OBJECT=REASON' for each";
     if (context.json) {
         auto list = nlohmann::ordered_json::parse(catalog::findings_json(findings));
         print(
@@ -286,7 +286,7 @@ void stamp(Context& context, const RevisionOptions& options) {
     const std::optional<revision::RunReport> report =
         naming_the_mend(context, options, [&] { return runner.stamp_if(request); });
     if (!parity.comments.empty()) {
-        std::cerr << "comments differ, which is no obstacle:\n"
+        std::cerr << "comments differ, which is allowed:\n"
                   << catalog::findings_text(parity.comments);
     }
     if (parity.public_creates) {

@@ -82,7 +82,7 @@ void show_rules(const Context& context, const std::string& name) {
                 ErrorKind::usage,
                 "unknown_rules",
                 fmt::format("there are no settling rules '{:.100}'", name),
-                "`tapline-central rules list` names them"
+                "`tapline-central rules list` lists the available rules"
             );
         }
         text = found[0].text(0);
@@ -106,7 +106,9 @@ bar::StoredRules read_file(const std::string& path) {
             ErrorKind::usage,
             "rules_file",
             fmt::format(
-                "the file {} has {} bytes, and rules have at most a million", path, body.size()
+                "the file {} has {} bytes, but the limit for rules is one million",
+                path,
+                body.size()
             ),
             "is it the right file?"
         );
@@ -154,12 +156,14 @@ void check_rules(Context& context, const RulesOptions& options) {
     for (const std::string& line : trial.faults) {
         text += "wrong: " + line + '\n';
     }
-    text += !trial.faults.empty() ? "pours can't be settled like this; nothing was changed\n"
-            : kept
-                ? fmt::format(
-                      "the rules {} are kept, and `serve` goes by them; these pours aren't\n", name
-                  )
-                : fmt::format("the rules {} settle pours; nothing was changed\n", trial.rules);
+    text +=
+        !trial.faults.empty() ? "pours can't be settled like this; nothing was changed\n"
+        : kept
+            ? fmt::format(
+                  "the rules {} are kept, and `serve` uses them; the test pours were rolled back\n",
+                  name
+              )
+            : fmt::format("the rules {} settle pours; nothing was changed\n", trial.rules);
     context.exit_code = trial.faults.empty() ? 0 : 1;
     print(
         context,

@@ -47,7 +47,7 @@ std::optional<TlsOptions> tls_options(
         throw Error(
             ErrorKind::usage,
             "tls_files",
-            "a certificate is named without its key or without the authority",
+            "a certificate was given without its key or without the CA certificate",
             "give --tls-cert, --tls-key and --tls-ca together, or --tls DIR"
         );
     }

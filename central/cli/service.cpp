@@ -166,8 +166,8 @@ ListenAddress parse_metrics(const std::string& text, const std::string& where) {
             ErrorKind::refused,
             "metrics_beyond_loopback",
             fmt::format("{}: '{}' can be reached from other machines", where, text),
-            "metrics are given on the loopback only, with TLS or without: write 127.0.0.1:9464, "
-            "and collect them on this machine"
+            "metrics are served on loopback only, even with TLS: use 127.0.0.1:9464, and collect "
+            "them on this machine"
         );
     }
     return address;

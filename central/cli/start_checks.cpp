@@ -56,9 +56,8 @@ void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads
                     revision::to_string(set[i].name),
                     *unknown
                 ),
-                "run the tapline-central that took it there; `tapline-central history` lists what "
-                "this "
-                "one knows"
+                "run the tapline-central version that applied that revision; `tapline-central "
+                "history` lists the revisions that this one knows"
             );
         }
         throw Error(

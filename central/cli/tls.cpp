@@ -58,7 +58,7 @@ void show_certificates(
     const SystemClock clock;
     const bool ended = server.not_after() <= clock.now_utc();
     if (ended) {
-        text += "the server's certificate has ended: `tapline-central tls renew`\n";
+        text += "the server's certificate has expired: run `tapline-central tls renew`\n";
         context.exit_code = negative;
     }
     if (!material.authority) {

@@ -71,7 +71,7 @@ void refuse_stranger(pg::Session& server, const std::string& role) {
         throw Error(
             ErrorKind::refused,
             "no_trial_server",
-            fmt::format("the role of --scratch-url may not make databases for {}", role),
+            fmt::format("the role of --scratch-url may not create databases for {}", role),
             fmt::format(
                 "as a superuser there: GRANT {} TO {}",
                 role,
@@ -86,8 +86,8 @@ void refuse_stranger(pg::Session& server, const std::string& role) {
         ErrorKind::refused,
         "no_trial_server",
         fmt::format(
-            "a backup is restored once to be compared. The bar's server takes no copy: {}. A "
-            "private one doesn't do: {}",
+            "a backup is verified by restoring it. The bar's server can't hold the copy: {}. A "
+            "private server can't be used: {}",
             why,
             problem
         ),

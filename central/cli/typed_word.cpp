@@ -31,7 +31,7 @@ void require_word(
         ErrorKind::refused,
         "not_confirmed",
         typed.empty() ? fmt::format("{}: nobody confirmed it", what)
-                      : fmt::format("{}: that wasn't the word", what),
+                      : fmt::format("{}: the confirmation word was wrong", what),
         fmt::format(
             "nothing was done; type {} at the terminal, or give --confirm {}", wanted, wanted
         )

@@ -119,7 +119,8 @@ std::string verdict_text(const Verdict& verdict) {
     }
     if (!verdict.after_again.empty()) {
         text += fmt::format(
-            "{} ({}): the second upgrade makes something else than the first\n{}",
+            "{} ({}): the second upgrade gives a different schema than the first\n"
+            "{}",
             verdict.id,
             verdict.lineage,
             catalog::findings_text(verdict.after_again)
@@ -172,9 +173,9 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
     if (good) {
         last = drift.empty()
                    ? (snapshots_of_heads(set, options.directory)
-                          ? "the result is what the snapshots say\n"
+                          ? "the result matches the snapshots\n"
                           : "up, down and up; there is no snapshot of the heads to compare with\n")
-                   : "the result isn't what the snapshots say:\n" + catalog::findings_text(drift);
+                   : "the result doesn't match the snapshots:\n" + catalog::findings_text(drift);
     }
     print(context, {{"revisions", list}, {"findings", findings_of(drift)}}, last);
     context.exit_code = good && drift.empty() ? 0 : 1;

@@ -112,7 +112,7 @@ std::string claim_words(const Recognition& one) {
             return "the version table is empty";
         case VersionState::several:
             return fmt::format(
-                "the version table has {} rows that can't stand together: {}", one.rows.size(), rows
+                "the version table has {} rows that conflict: {}", one.rows.size(), rows
             );
         case VersionState::unknown:
             return fmt::format("the version table says {}, and no file has that id", rows);
@@ -272,7 +272,7 @@ std::string words_of(const Recognition& one) {
     }
     if (one.equal.empty()) {
         text += fmt::format(
-            "; the schema is no revision's, the nearest is {} with {} difference{}",
+            "; the schema matches no revision, the nearest is {} with {} difference{}",
             shown_heads(one.nearest.heads),
             one.nearest.findings.size(),
             one.nearest.findings.size() == 1 ? "" : "s"

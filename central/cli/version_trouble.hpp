@@ -62,8 +62,8 @@ struct Recognition {
 
 /// What `recognise` and `stamp` say of Likeness::public_creates.
 inline constexpr const char* public_creates_text =
-    "PUBLIC may create tables in schema public, which is no obstacle: `tapline-central grants "
-    "--app-role ROLE` takes that away\n";
+    "PUBLIC may create tables in schema public, which is allowed: `tapline-central grants "
+    "--app-role ROLE` revokes that privilege\n";
 
 /// One sentence per lineage: what the version table says, and what the schema is.
 [[nodiscard]] std::string words_of(const Recognition& one);

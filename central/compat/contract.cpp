@@ -58,7 +58,7 @@ bool has_fleet(pg::Session& session, const Contract& contract) {
             ErrorKind::refused,
             "fleet_unknown",
             fmt::format(
-                "{} waits for the fleet, and what its journals are isn't known before t0006_compat",
+                "{} waits for the fleet, but journal revisions aren't tracked before t0006_compat",
                 contract.id
             ),
             "run `tapline-central upgrade --lineage tapline` first"
@@ -109,9 +109,9 @@ Blocked::Blocked(const Contract& contract, std::vector<Blocker> blockers)
               some(blockers)
           ),
           fmt::format(
-              "nothing was changed; `tapline-central fleet compat {}` tells when they are through, "
-              "`tapline-central controllers retire NAME --reason WHY` writes one off; what comes "
-              "before {} can be run by naming its revision",
+              "nothing was changed; `tapline-central fleet compat {}` shows when they are ready, "
+              "`tapline-central controllers retire NAME --reason WHY` retires one; to apply the "
+              "revisions before {}, name one as the target",
               contract.journal,
               contract.id
           )

@@ -67,7 +67,9 @@ std::string properties(Builder& builder, const std::string& object) {
             object,
             fmt::format("ALTER {} OWNER TO {};", spoken(word), identifier(owner)),
             "",
-            fmt::format("its owner is {}, who needn't exist elsewhere: decide whose it is", owner)
+            fmt::format(
+                "its owner is {}, who needn't exist elsewhere: decide who should own it", owner
+            )
         );
     }
     if (is.contains("privileges")) {
@@ -87,7 +89,7 @@ std::string properties(Builder& builder, const std::string& object) {
                 object,
                 fmt::format("{}", fmt::join(grants.proposed, "\n")),
                 "",
-                "rights that an object has by default are taken away: decide whether that is meant"
+                "default privileges are revoked: decide whether that is intended"
             );
         }
     }

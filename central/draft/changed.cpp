@@ -82,7 +82,8 @@ void change_privileges(Builder& builder, Differences& d) {
             d.object,
             fmt::format("{}", fmt::join(grants.proposed, "\n")),
             "",
-            "rights are taken away, or the owner's change: decide whether that is meant"
+            "privileges are revoked, or the owner's privileges change: decide whether that is "
+            "intended"
         );
     }
     d.done("privileges");
@@ -202,7 +203,7 @@ Proposal propose_column(const Differences& d) {
             set ? "it is to be NOT NULL: decide what rows without a value get; then a CHECK (… IS "
                   "NOT NULL) "
                   "NOT VALID, its VALIDATE in a later revision, and SET NOT NULL reads nothing"
-                : "it may be NULL from now on: decide whether everybody who reads it can take that"
+                : "it may be NULL from now on: decide whether all its readers can handle NULL"
         );
     }
     if (d.has("default")) {
@@ -233,7 +234,7 @@ Proposal propose_routine(Builder& builder, const Differences& d) {
     return {
         routine_sql(d.object, wanted, true),
         routine_sql(d.object, head, true),
-        "it does something else from now on: decide whether all who call it want that"};
+        "its behaviour changes: decide whether that suits all its callers"};
 }
 
 Proposal propose_view(Builder& builder, const Differences& d) {
@@ -245,9 +246,8 @@ Proposal propose_view(Builder& builder, const Differences& d) {
     return {
         sql(builder.wanted(d.object).attributes),
         sql(builder.sides.head.objects.at(d.object).attributes),
-        "it says something else from now on: decide whether all who read it want that. OR REPLACE "
-        "takes "
-        "new columns at the end only; anything else is DROP and CREATE"};
+        "its query changes: decide whether that suits all its readers. OR REPLACE accepts new "
+        "columns at the end only; anything else needs DROP and CREATE"};
 }
 
 Proposal propose_anything(Builder& builder, const Differences& d) {
@@ -270,27 +270,27 @@ Proposal propose_anything(Builder& builder, const Differences& d) {
         return {
             head + value_of(d.found, "definition") + ";",
             head + value_of(d.expected, "definition") + ";",
-            "it refuses something else from now on: decide what becomes of rows that it would "
-            "refuse; add "
-            "the new one NOT VALID under another name and validate it before the old one goes"};
+            "it rejects different rows from now on: decide what becomes of rows that it would "
+            "refuse; add the new one NOT VALID under another name and validate it before you drop "
+            "the old one"};
     }
     if (d.word.kind == "type" && d.has("values")) {
         return {
             "",
             "",
             "values are gone or in another order, which PostgreSQL can't do to an enumeration: "
-            "decide "
-            "whether rows hold them; a new type, a column of it and a switch-over is the way"};
+            "decide whether rows hold them; create a new type and a column of that type, then "
+            "switch over"};
     }
     const std::string& of = builder.wanted(d.object).of;
     if (d.word.kind == "index" && builder.sides.head.objects.at(d.object).of != of) {
-        return {"", "", fmt::format("it stands on {} now: decide first what becomes of that", of)};
+        return {"", "", fmt::format("it depends on {} now: decide first what becomes of that", of)};
     }
     if (d.word.kind == "index" && d.has("definition")) {
         return {
             value_of(d.found, "definition") + ";",
             "",
-            "it is made otherwise: build the new one CONCURRENTLY under another name, then drop "
+            "its definition changes: build the new one CONCURRENTLY under another name, then drop "
             "the old one"};
     }
     return {"", "", "it differs: decide what is meant and write it by hand"};

@@ -24,14 +24,14 @@ std::string advice(const Word& word) {
     }
     if (word.part_kind == "constraint" || word.part_kind == "trigger" ||
         word.part_kind == "policy") {
-        return "it isn't wanted any more: decide whether what it refuses may come in from now on";
+        return "it isn't wanted any more: decide whether the rows that it rejects may be accepted "
+               "from now on";
     }
     if (word.kind == "index") {
-        return "it isn't wanted any more: decide whether no query needs it; DROP INDEX "
-               "CONCURRENTLY, in "
-               "a revision with transaction=off, holds nobody up";
+        return "it isn't wanted any more: decide whether any query needs it; DROP INDEX "
+               "CONCURRENTLY, in a revision with transaction=off, blocks no clients";
     }
-    return "it isn't wanted any more: decide whether nobody uses it";
+    return "it isn't wanted any more: decide whether anything still uses it";
 }
 
 }  // namespace

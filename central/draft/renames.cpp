@@ -122,7 +122,9 @@ std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
                 to,
                 "",
                 "",
-                fmt::format("it is new; see {}, which may be it under its old name", old[i])
+                fmt::format(
+                    "it is new; see {}, which may be the same object under its old name", old[i]
+                )
             );
             items.back().provides.insert({word.schema, word.name});
             if (word.part_kind == "column") {

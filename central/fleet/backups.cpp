@@ -64,7 +64,8 @@ std::int64_t mark_backup_verified(
             ErrorKind::usage,
             "unknown_backup",
             fmt::format("no backup {} was begun", printable(id, 80)),
-            "`tapline-central backup list` names them; `backup begin` comes before the dump"
+            "`tapline-central backup list` lists the backups; `backup begin` must run before the "
+            "dump"
         );
     }
     session.query(lock_sql, id);

@@ -101,7 +101,7 @@ std::string must_find(pg::Session& session, const std::string& name) {
             ErrorKind::usage,
             "unknown_controller",
             fmt::format("there is no controller {}", printable(name, 80)),
-            "`tapline-central controllers list` names them"
+            "`tapline-central controllers list` lists the controllers"
         );
     }
     return std::string(found[0].text(0));
@@ -230,8 +230,8 @@ void approve(pg::Session& session, const std::string& name, const std::string& w
         throw Error(
             ErrorKind::refused,
             "nothing_pending",
-            fmt::format("{} is {} and has no certificate that waits", name, status),
-            "a device that was shut out or is new gets in with `tapline-central controllers enroll`"
+            fmt::format("{} is {} and has no certificate awaiting approval", name, status),
+            "enrol a new or revoked device with `tapline-central controllers enroll`"
         );
     }
     session.query(set_status_sql, name, "enrolled", "approved", who);

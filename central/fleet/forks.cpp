@@ -135,7 +135,7 @@ pg::Result lock_journal(pg::Session& session, const std::string& journal_id) {
             ErrorKind::usage,
             "unknown_journal",
             fmt::format("there is no journal {}", journal_id),
-            "`tapline-central controllers forks --all` and `reconcile --journal` name them"
+            "`tapline-central controllers forks --all` and `reconcile --journal` list the journals"
         );
     }
     return found;
@@ -193,7 +193,7 @@ std::string find_journal_id(pg::Session& session, const std::string& prefix) {
             : fmt::format(
                   "{} journal's id begins with '{}'", found.empty() ? "no" : "more than one", shown
               ),
-        "give the whole id, or four of its characters at least; `controllers forks --all` lists "
+        "give the whole id, or at least its first four characters; `controllers forks --all` lists "
         "journals with several epochs, `reconcile` all of them"
     );
 }
@@ -227,7 +227,7 @@ Decided decide_fork(
             ErrorKind::usage,
             "unknown_side",
             fmt::format("journal {} of {} has no such side", journal_id, controller),
-            "`tapline-central controllers forks` numbers them"
+            "`tapline-central controllers forks` shows the side numbers"
         );
     }
     Decided decided;
@@ -265,7 +265,7 @@ std::string move_journal(
             ErrorKind::usage,
             "unknown_controller",
             fmt::format("there is no controller {}", printable(to, 80)),
-            "`tapline-central controllers list` names them"
+            "`tapline-central controllers list` lists the controllers"
         );
     }
     const auto status = target[0].text(0);

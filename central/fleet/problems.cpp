@@ -11,7 +11,8 @@ namespace {
 
 constexpr std::chrono::seconds ask_again_pending{60};
 constexpr std::chrono::seconds ask_again_contested{15};
-constexpr const char* new_code = "an operator prints a new one: tapline-central controllers enroll";
+constexpr const char* new_code =
+    "ask an operator for a new one: tapline-central controllers enroll";
 
 wire::Problem refusal(const char* code, const char* title, std::string detail) {
     wire::Problem made;
@@ -43,7 +44,7 @@ wire::Problem code_used() {
     return refusal(
         "code_used",
         "Another device has used this code",
-        fmt::format("if nobody of yours did, revoke that controller; {}", new_code)
+        fmt::format("if none of your staff used it, revoke that controller; {}", new_code)
     );
 }
 
@@ -71,7 +72,9 @@ wire::Problem revoked(const std::string& name) {
     return refusal(
         "revoked",
         "This device was shut out",
-        fmt::format("{}: keep the journal; an operator enrols it again if that is right", name)
+        fmt::format(
+            "{}: keep the journal; an operator can enrol the device again if appropriate", name
+        )
     );
 }
 
@@ -86,7 +89,7 @@ wire::Problem not_same_key() {
 wire::Problem grace_over() {
     return refusal(
         "grace_over",
-        "The certificate ended too long ago to be renewed",
+        "The certificate expired too long ago to be renewed",
         fmt::format("keep the journal and enrol again; {}", new_code)
     );
 }
@@ -96,8 +99,8 @@ wire::Problem another_alive(const std::string& journal_id, std::chrono::seconds 
         "another_alive",
         "Another device showed this journal a moment ago",
         fmt::format(
-            "journal {}: if the other one stays silent for {} s this one goes on, else an operator "
-            "decides",
+            "journal {}: if the other device stays silent for {} s, this one continues; otherwise "
+            "an operator decides",
             journal_id,
             until.count()
         )
@@ -124,7 +127,7 @@ wire::Problem too_many_epochs(const std::string& journal_id) {
     auto made = refusal(
         "too_many_epochs",
         "This journal forks over and over again",
-        fmt::format("journal {}: look at the card, and whether two devices share it", journal_id)
+        fmt::format("journal {}: check the card, and whether two devices share it", journal_id)
     );
     made.status = 409;
     made.retry_after = std::chrono::minutes(10);

@@ -38,7 +38,7 @@ void retire(
             ErrorKind::usage,
             "unknown_controller",
             fmt::format("there is no controller {}", printable(name, 80)),
-            "`tapline-central controllers list` names them"
+            "`tapline-central controllers list` lists the controllers"
         );
     }
     const std::string status(found[0].text(0));

@@ -49,7 +49,7 @@ wire::Problem bad_http(const std::string& detail) {
 wire::Problem no_controller() {
     return with_detail(
         make(400, "no_controller", "the request doesn't say which controller makes it", "wait"),
-        "send the header Tapline-Controller: 1 to 64 of A-Z a-z 0-9 . _ -"
+        "send the header Tapline-Controller: 1 to 64 characters from A-Z a-z 0-9 . _ -"
     );
 }
 
@@ -96,7 +96,9 @@ wire::Problem no_certificate() {
 
 wire::Problem wrong_authority() {
     return with_detail(
-        make(403, "wrong_authority", "this certificate isn't of central's authority", "wait"),
+        make(
+            403, "wrong_authority", "this certificate wasn't issued by central's authority", "wait"
+        ),
         "the device was enrolled elsewhere, or central has another authority now; enrol it again"
     );
 }
@@ -104,13 +106,13 @@ wire::Problem wrong_authority() {
 wire::Problem certificate_expired() {
     return with_detail(
         make(403, "certificate_expired", "the device's certificate has ended", "renew"),
-        "POST /v1/renew takes it for a while yet; agents do that by themselves"
+        "POST /v1/renew still accepts it for a limited time; agents renew automatically"
     );
 }
 
 wire::Problem tls_required() {
     return with_detail(
-        make(403, "tls_required", "certificates are given over TLS only", "wait"),
+        make(403, "tls_required", "certificates are issued over TLS only", "wait"),
         "use the https address of central"
     );
 }
@@ -152,7 +154,7 @@ wire::Problem wrong_schema(const std::string& detail) {
 
 wire::Problem too_many_connections() {
     auto problem =
-        make(503, "too_many_connections", "central serves as many connections as it may", "retry");
+        make(503, "too_many_connections", "central has reached its connection limit", "retry");
     problem.retry_after = 5s;
     return problem;
 }
@@ -166,7 +168,7 @@ wire::Problem not_your_turn(std::chrono::seconds wait) {
 }
 
 wire::Problem too_many_requests(std::chrono::seconds later) {
-    auto problem = make(503, "overloaded", "central has as much to do as it may take on", "retry");
+    auto problem = make(503, "overloaded", "central has reached its load limit", "retry");
     problem.retry_after = later;
     return problem;
 }

@@ -26,7 +26,7 @@ constexpr std::size_t max_turned_away = 64;
 
 std::string hint_for(const error_code& failure, const std::string& option) {
     if (failure == boost::system::errc::permission_denied) {
-        return fmt::format("ports below 1024 are root's; choose another {}", option);
+        return fmt::format("ports below 1024 require root; choose another {}", option);
     }
     if (failure == boost::system::errc::address_not_available) {
         return fmt::format("this machine hasn't got that address; choose another {}", option);

@@ -52,7 +52,7 @@ TlsContext make_context(const ServerTls& tls) {
             ErrorKind::usage,
             "tls_files",
             fmt::format("the certificates can't be used: {}", failure.code().message()),
-            "`tapline-central tls show` tells what the files hold"
+            "`tapline-central tls show` shows what the files contain"
         );
     }
 }

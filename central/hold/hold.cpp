@@ -163,7 +163,7 @@ Error no_hold(const Tidied& tidied) {
         ErrorKind::refused,
         "no_hold",
         tidied.ended
-            ? fmt::format("no hold is open: its time was over at {}", tidied.ended->ends_at)
+            ? fmt::format("no hold is open: the last one expired at {}", tidied.ended->ends_at)
             : "no hold is open",
         tidied.thawed.empty()
             ? "nothing to do"
@@ -261,7 +261,7 @@ NoSpace::NoSpace(std::vector<Keeper> full)
           fmt::format(
               "these would have no room for pours before the hold ends: {}", names_of(full)
           ),
-          "hold for a shorter time, give them room, or take the risk with --despite-space"
+          "hold for a shorter time, free up space on them, or take the risk with --despite-space"
       ),
       full_(std::move(full)) {}
 
@@ -271,12 +271,12 @@ Freeze plan_freeze(pg::Session& session, const std::string& role) {
         throw Error(
             ErrorKind::refused,
             "role_not_frozen",
-            rows.empty()
-                ? fmt::format("there is no role {}", role)
-                : fmt::format(
-                      "{} is a superuser or a role of ours: freezing it would lock ourselves out",
-                      role
-                  ),
+            rows.empty() ? fmt::format("there is no role {}", role)
+                         : fmt::format(
+                               "{} is a superuser or a role that tapline uses: freezing it would "
+                               "lock tapline out",
+                               role
+                           ),
             "name the role that the other writers log in with"
         );
     }
@@ -348,9 +348,9 @@ Hold open(pg::Session& session, const OpenOptions& options) {
         throw Error(
             ErrorKind::refused,
             "not_drained",
-            fmt::format("settling didn't come to an end within {} s", drain_limit.count()),
-            "the hold stands and nothing new is taken; `tapline-central hold status` tells when it "
-            "is drained, `hold close` ends it"
+            fmt::format("settling didn't finish within {} s", drain_limit.count()),
+            "the hold stays open and no new pours are accepted; `tapline-central hold status` "
+            "shows when it is drained, `hold close` ends it"
         );
     }
     return *made;

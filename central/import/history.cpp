@@ -100,7 +100,7 @@ std::vector<AlembicRevision> read_entries(std::string_view text) {
     }
     for (AlembicRevision& each : revisions) {
         if (each.id.empty() || each.path.empty()) {
-            fail(fmt::format("Alembic's history tells of a revision '{}' without a file", each.id));
+            fail(fmt::format("Alembic's history lists a revision '{}' without a file", each.id));
         }
         while (!each.prose.empty() && each.prose.back().empty()) {
             each.prose.pop_back();
@@ -177,7 +177,7 @@ std::vector<AlembicRevision> in_order(std::vector<AlembicRevision> revisions) {
             }
         }
         if (sorted.size() == before) {
-            fail("the revisions of Alembic's history stand on each other in a circle");
+            fail("the revisions of Alembic's history depend on each other in a circle");
         }
     }
     return sorted;

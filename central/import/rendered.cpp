@@ -275,8 +275,8 @@ class Reader {
         }
         if (!parsed.never.empty()) {
             return fmt::format(
-                "no section takes '{}': it can't run in a transaction, and nothing would tell "
-                "after a crash whether it happened",
+                "no section can contain '{}': it can't run in a transaction, and after a crash "
+                "tapline couldn't tell whether it ran",
                 parsed.never
             );
         }

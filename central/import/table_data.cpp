@@ -96,7 +96,8 @@ DataDifferences compare_data(const DatabaseData& alembic, const DatabaseData& ou
             if (own != mine->second.fleeting.end() && own->second != sum &&
                 theirs.rows == mine->second.rows) {
                 differences.notes.push_back(fmt::format(
-                    "table {} column {}: a moment or a random id that is made while the step runs?",
+                    "table {} column {}: is it a timestamp or a random id that is generated while "
+                    "the step runs?",
                     name,
                     column
                 ));

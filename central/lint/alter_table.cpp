@@ -186,7 +186,7 @@ void alter_index(Statement& s, const std::string& index, Node command) {
         s.find(
             Hazard::blocks_reads_and_writes,
             "index " + index,
-            "the index is copied to the other tablespace, and every query plan asks for it"
+            "the index is copied to the other tablespace, and every query plan has to lock it"
         );
     } else if (kind == "AT_ChangeOwner") {
         s.find(Hazard::access_change, "index " + index, "the new owner may do everything with it");

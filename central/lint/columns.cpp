@@ -114,7 +114,11 @@ void judge_new_constraint(
             object,
             "with a default every row is looked up in the other table"
         );
-        s.find(Hazard::fails_on_existing_rows, object, "the default has to be a key over there");
+        s.find(
+            Hazard::fails_on_existing_rows,
+            object,
+            "the default must exist as a key in the referenced table"
+        );
         s.grows_with("table " + table);
     }
 }
@@ -215,7 +219,7 @@ void drop_column(Statement& s, const std::string& table, const std::string& name
         s.find(
             {Hazard::data_loss,
              object,
-             "what was written into it since the upgrade is gone",
+             "data written to it since the upgrade is lost",
              {},
              Severity::warn}
         );

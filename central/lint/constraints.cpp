@@ -191,7 +191,7 @@ void judge_foreign_key(
     );
     if (!s.catalog.all_blank(table, key.columns)) {
         s.find(
-            Hazard::fails_on_existing_rows, object, "a row that refers to nothing makes it fail"
+            Hazard::fails_on_existing_rows, object, "a row without a referenced row makes it fail"
         );
     }
     s.grows_with("table " + table);
@@ -276,7 +276,7 @@ void judge_drop_constraint(Statement& s, const std::string& table, const std::st
         s.find(
             Hazard::relaxes_integrity,
             constraint_object(table, name),
-            "rows that the constraint refuses are let in from now on"
+            "rows that violate the constraint are accepted from now on"
         );
     }
 }

@@ -26,8 +26,8 @@ void whole_table(Statement& s, const std::string& table, const std::string& verb
     s.find(
         Hazard::whole_table_write,
         "table " + table,
-        s.looped ? fmt::format("{} in a loop, once per row of something", verb)
-                 : fmt::format("{} of as many rows as happen to fit", verb)
+        s.looped ? fmt::format("{} in a loop, so it runs once per row", verb)
+                 : fmt::format("{} of an unbounded number of rows", verb)
     );
 }
 

@@ -91,7 +91,7 @@ void drop_table(Statement& s, const std::string& name, bool cascade) {
         s.find(
             {Hazard::data_loss,
              object,
-             "what was written into it since the upgrade is gone",
+             "data written to it since the upgrade is lost",
              {},
              Severity::warn}
         );
@@ -136,7 +136,7 @@ void drop_index(Statement& s, const std::string& name, bool concurrent) {
         );
     }
     if (existing && guards && !fresh && !s.made_again(object)) {
-        s.find(Hazard::relaxes_integrity, object, "rows that collide are let in from now on");
+        s.find(Hazard::relaxes_integrity, object, "duplicate rows are accepted from now on");
     }
     s.catalog.indexes.erase(name);
     s.catalog.fresh_objects.insert("no " + object);
@@ -149,7 +149,7 @@ void drop_on_table(Statement& s, const Target& target, const std::string& word) 
         return;
     }
     if (word == "trigger") {
-        s.find(Hazard::relaxes_integrity, object, "what the trigger saw to isn't done any more");
+        s.find(Hazard::relaxes_integrity, object, "the trigger's work is no longer done");
     } else if (word == "policy") {
         s.find(Hazard::access_change, object, "other rows can be seen or written from now on");
     } else {

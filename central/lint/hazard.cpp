@@ -14,19 +14,19 @@ constexpr std::array policies = {
         Hazard::table_rewrite,
         "table_rewrite",
         block,
-        "pours can't be settled for as long as the table is large",
+        "pours can't be settled meanwhile, and the delay grows with the table's size",
         "add a new column, fill it in batches, let clients move over, then drop the old one"},
     HazardPolicy{
         Hazard::full_scan_under_lock,
         "full_scan_under_lock",
         block,
-        "pours can't be settled for as long as the table is large",
+        "pours can't be settled meanwhile, and the delay grows with the table's size",
         "ADD CONSTRAINT … CHECK … NOT VALID first, VALIDATE CONSTRAINT in a later revision"},
     HazardPolicy{
         Hazard::index_build_under_lock,
         "index_build_under_lock",
         block,
-        "pours can't be settled for as long as the table is large",
+        "pours can't be settled meanwhile, and the delay grows with the table's size",
         "CREATE UNIQUE INDEX CONCURRENTLY in a revision with transaction=off, then ADD CONSTRAINT "
         "… USING INDEX"},
     HazardPolicy{
@@ -40,13 +40,14 @@ constexpr std::array policies = {
         Hazard::blocks_reads_and_writes,
         "blocks_reads_and_writes",
         block,
-        "everybody waits, and there is a form that takes a weaker lock",
+        "all clients are blocked, although another form takes a weaker lock",
         "use the CONCURRENTLY form in a revision with transaction=off"},
     HazardPolicy{
         Hazard::many_tables_locked,
         "many_tables_locked",
         warn,
-        "short when nothing else is slow; a deadlock ends one side, and the runner tries again",
+        "the wait is short unless something else is slow; a deadlock aborts one side, and the "
+        "runner tries again",
         "one table per revision"},
     HazardPolicy{
         Hazard::slow_work_under_lock,
@@ -77,32 +78,32 @@ constexpr std::array policies = {
         Hazard::data_loss,
         "data_loss",
         block,
-        "no downgrade brings it back, only a backup",
-        "keep it until nobody needs it; a verified backup first"},
+        "a downgrade can't recover the data; only a backup can",
+        "keep it until nobody needs it, and take a verified backup first"},
     HazardPolicy{
         Hazard::breaks_clients,
         "breaks_clients",
         block,
-        "programs of the bar that run now fail at once",
+        "the bar's running programs fail immediately",
         "expand, let every client move over, contract in a later revision"},
     HazardPolicy{
         Hazard::relaxes_integrity,
         "relaxes_integrity",
         warn,
-        "nothing fails now; wrong rows may come in unseen",
-        "put the new guard in place before the old one goes"},
+        "nothing fails now, but invalid rows may be stored unnoticed",
+        "put the new guard in place before you remove the old one"},
     HazardPolicy{
         Hazard::access_change,
         "access_change",
         warn,
-        "often wanted; somebody who answers for it should have looked",
+        "this is often intended, but the person responsible should review it",
         "have it reviewed, and name the roles in the change"},
     HazardPolicy{
         Hazard::not_allowed_in_transaction,
         "not_allowed_in_transaction",
         block,
         "the revision can't run",
-        "a revision of its own with 'transaction=off' behind its section's marker"},
+        "use a separate revision with 'transaction=off' after its section's marker"},
     HazardPolicy{
         Hazard::enum_value_used_too_early,
         "enum_value_used_too_early",
@@ -114,7 +115,7 @@ constexpr std::array policies = {
         "transaction_control",
         block,
         "half of the revision would be durable without its version row",
-        "take it out; the runner opens and ends the transaction"},
+        "remove it; the runner opens and ends the transaction"},
     HazardPolicy{
         Hazard::session_setting_left,
         "session_setting_left",
@@ -126,18 +127,18 @@ constexpr std::array policies = {
         "guard_disabled",
         block,
         "without the limit one long query of a client stops the bar behind this revision",
-        "a longer limit as the section's option: lock_timeout=5s, statement_timeout=10min"},
+        "set a longer limit as the section's option: lock_timeout=5s, statement_timeout=10min"},
     HazardPolicy{
         Hazard::may_keep_invalid_index,
         "may_keep_invalid_index",
         warn,
-        "an index that no query uses and every write pays for, recorded as built",
+        "the index is recorded as built, but no query uses it and it slows every write",
         "DROP INDEX CONCURRENTLY IF EXISTS before it, and no IF NOT EXISTS"},
     HazardPolicy{
         Hazard::name_truncated,
         "name_truncated",
         warn,
-        "it runs; the next one who uses the whole name may meet another object",
+        "it runs, but a later use of the full name may refer to another object",
         "at most 63 bytes"},
     HazardPolicy{
         Hazard::settling_rules_broken,
@@ -149,7 +150,7 @@ constexpr std::array policies = {
         Hazard::cannot_be_checked,
         "cannot_be_checked",
         warn,
-        "nothing is known against it; a person has to read it",
+        "no hazard is known, but a person has to review it",
         "write the statements out, or have the block reviewed"},
 };
 

@@ -89,7 +89,7 @@ void judge_build(Statement& s, Node node, const std::string& table, const std::s
             Hazard::fails_on_existing_rows,
             object,
             node["concurrent"].flag()
-                ? "rows that collide make it fail, and leave an invalid index behind"
+                ? "duplicate rows make it fail, and leave an invalid index behind"
                 : "rows that collide make it fail"
         );
     }
@@ -113,7 +113,7 @@ void judge_create_index(Statement& s, Node node) {
         s.find(
             Hazard::may_keep_invalid_index,
             object,
-            "after a build that failed, IF NOT EXISTS finds the invalid index and says it is done"
+            "after a build that failed, IF NOT EXISTS finds the invalid index and reports success"
         );
     }
     if (node["if_not_exists"].flag() && s.catalog.indexes.contains(name)) {
@@ -164,7 +164,7 @@ void judge_reindex(Statement& s, Node node) {
     s.find(
         {Hazard::blocks_reads_and_writes,
          object,
-         "every query plan asks for the index and waits, writes wait for the table",
+         "query planning waits for the index, and writes wait for the table",
          safe,
          std::nullopt}
     );
@@ -228,7 +228,7 @@ void judge_refresh(Statement& s, Node node) {
     s.find(
         {Hazard::blocks_reads_and_writes,
          object,
-         "nobody can read it until its query is through",
+         "nobody can read it until its query finishes",
          "REFRESH MATERIALIZED VIEW CONCURRENTLY, which needs a unique index",
          std::nullopt}
     );

@@ -128,7 +128,7 @@ void SectionLint::check_syntax() {
                     each.line + line_of(each.text, problem->offset),
                     problem->message
                 ),
-                "correct the statement; it is read as PostgreSQL 15 reads it"
+                "correct the statement; lint uses the grammar of PostgreSQL 15"
             );
         }
         auto& remakes = remakes_.emplace_back();

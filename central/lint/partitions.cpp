@@ -62,7 +62,9 @@ void judge_scan(Statement& s, const std::string& table, const std::string& messa
          std::nullopt}
     );
     s.find(
-        Hazard::fails_on_existing_rows, "table " + table, "a row on the wrong side makes it fail"
+        Hazard::fails_on_existing_rows,
+        "table " + table,
+        "a row on the wrong side of the bounds makes it fail"
     );
     s.grows_with("table " + table);
 }

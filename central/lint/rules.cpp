@@ -36,7 +36,7 @@ void change_access(Statement& s, Node node) {
     s.find(
         Hazard::access_change,
         role.empty() ? "roles" : "role " + role,
-        "what roles may do, or who they are, changes"
+        "roles or their privileges change"
     );
 }
 

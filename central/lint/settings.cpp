@@ -137,7 +137,7 @@ void judge_transaction(Statement& s, Node node) {
     s.find(
         Hazard::transaction_control,
         "transaction",
-        within ? "the runner rolls back to its own points only"
+        within ? "the runner rolls back to its own savepoints only"
                : "the runner's transaction and its version row come apart"
     );
     if (!within) {

@@ -67,7 +67,7 @@ void judge_enum(Statement& s, Node node) {
             s.find(
                 Hazard::breaks_clients,
                 "type " + type,
-                "SQL with the old value fails, and clients read a word that they don't know"
+                "SQL with the old value fails, and clients read a value that they don't know"
             );
         }
         values.erase(node["oldVal"].text());
@@ -110,7 +110,7 @@ void judge_domain(Statement& s, Node node) {
         s.find(
             Hazard::relaxes_integrity,
             "domain " + name,
-            "values that the domain refuses are let in from now on"
+            "values that violate the domain are accepted from now on"
         );
     }
 }
@@ -143,9 +143,7 @@ void judge_create_rule(Statement& s, Node node) {
     s.lock(table, Lock::access_exclusive);
     const bool is_view = relation != nullptr && relation->kind == RelationKind::view;
     if (node["instead"].flag() && !is_view && s.catalog.existing(table)) {
-        s.find(
-            Hazard::breaks_clients, object, "what clients write is done in another way from now on"
-        );
+        s.find(Hazard::breaks_clients, object, "clients' writes behave differently from now on");
     }
     s.catalog.fresh_objects.insert(object);
 }

@@ -145,7 +145,7 @@ void write_fleet(Writer& to, const FleetView& fleet) {
     );
     to.gauge(
         "tapline_fleet_depth_pours_max",
-        "The same of the journal with the most.",
+        "The largest number of waiting pours in one journal.",
         number(fleet.max_depth_pours)
     );
     to.gauge("tapline_hold_open", "1 while the fleet is held.", fleet.hold_open ? 1.0 : 0.0);
@@ -180,7 +180,7 @@ std::vector<MetricFamily> families_of(const Moment& moment) {
     if (moment.certificate_end_s) {
         to.gauge(
             "tapline_tls_certificate_end_timestamp_seconds",
-            "When the server's certificate ends, Unix time.",
+            "When the server's certificate expires, Unix time.",
             static_cast<double>(*moment.certificate_end_s)
         );
     }

@@ -92,7 +92,7 @@ FleetView FleetNumbers::ask() {
     try {
         view = read_fleet(database_url_);
     } catch (const Error& failure) {
-        spdlog::warn("metrics: no numbers of the fleet: {}", printable(failure.what()));
+        spdlog::warn("metrics: the fleet's numbers can't be read: {}", printable(failure.what()));
     }
     view.at = clock_.now_mono();
     return view;

@@ -74,12 +74,12 @@ class Metrics::Impl {
     prometheus::Family<prometheus::Histogram>& request_seconds =
         prometheus::BuildHistogram()
             .Name("tapline_request_seconds")
-            .Help("From the whole request to its answer.")
+            .Help("Time from receiving the whole request to answering it.")
             .Register(registry);
     prometheus::Histogram& settle_seconds =
         prometheus::BuildHistogram()
             .Name("tapline_settle_seconds")
-            .Help("From the decoded batch to its outcome, waiting included.")
+            .Help("Time from the decoded batch to its outcome, waiting included.")
             .Register(registry)
             .Add({}, bounds);
 };

@@ -85,9 +85,7 @@ wire::ExportEnd check_digest(const std::filesystem::path& file) {
         throw bad_file("digest_mismatch", file, "its bytes aren't those that were written");
     }
     if (!reader.line().empty() || has_more_than_streams(file)) {
-        throw bad_file(
-            "trailing_data", file, "something that isn't of the export stands behind its end"
-        );
+        throw bad_file("trailing_data", file, "it has extra data behind its end");
     }
     return end;
 }
@@ -200,7 +198,7 @@ Verified verify_export(const std::filesystem::path& file) {
     const bool same = so_far.batches == end.batches && so_far.rows == end.rows &&
                       so_far.last_seq == end.last_seq && so_far.hash == end.hash;
     if (!same) {
-        throw bad_file("contradiction", file, "its end doesn't say what its batches hold");
+        throw bad_file("contradiction", file, "its end record doesn't match its batches");
     }
     return {reader.header(), end};
 }

@@ -72,7 +72,7 @@ Place new_place(pg::Session& session, const ImportOptions& options, const Verifi
         throw refuse(
             "unknown_journal",
             fmt::format("central never heard of journal {}", id),
-            "say whose it is: --controller NAME, as the device is enrolled or will be"
+            "name its controller: --controller NAME, as the device is enrolled or will be"
         );
     }
     if (session.exec(find_controller, options.controller).empty()) {
@@ -80,7 +80,8 @@ Place new_place(pg::Session& session, const ImportOptions& options, const Verifi
             ErrorKind::usage,
             "unknown_controller",
             fmt::format("there is no controller {}", options.controller),
-            "`tapline-central controllers list` names them; `controllers enroll` makes one"
+            "`tapline-central controllers list` lists the controllers; `controllers enroll` adds "
+            "one"
         );
     }
     return {options.controller, false, 0, {}};
@@ -114,7 +115,7 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
             fmt::format(
                 "epoch {} of this journal is closed: another side was chosen", header.epoch
             ),
-            "`tapline-central controllers forks` has it"
+            "`tapline-central controllers forks` shows the details"
         );
     }
     if (row.boolean(4)) {
@@ -153,8 +154,8 @@ Error fork_at(Seq seq) {
         ErrorKind::data,
         "fork",
         fmt::format("the file's pour {} isn't the one that central has under that number", seq),
-        "nothing was settled: the file is of a restored or copied card. Let the device send by "
-        "itself; it gets an epoch of its own (docs/forks.md)"};
+        "nothing was settled: the file comes from a restored or copied card. Let the device send "
+        "by itself; it gets an epoch of its own (docs/forks.md)"};
 }
 
 /// A batch of which central has a part: what it has must be the same. Rows that were duplicates
@@ -189,7 +190,7 @@ void compare(pg::Session& session, const wire::Batch& batch, const Place& place)
         throw refuse(
             "hold",
             fmt::format("central is on hold: {}", problem.detail),
-            "run this again when the hold is over; it goes on where it stopped"
+            "run this again when the hold is over; it resumes where it stopped"
         );
     }
     const bool later = problem.action == "retry";
@@ -197,7 +198,7 @@ void compare(pg::Session& session, const wire::Batch& batch, const Place& place)
         later ? ErrorKind::unreachable : ErrorKind::data,
         problem.code,
         fmt::format("{}: {}", problem.title, problem.detail),
-        "what was settled until now stays; run this again and it goes on behind it"
+        "the pours settled so far are kept; run this again to resume"
     );
 }
 

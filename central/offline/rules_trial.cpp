@@ -127,7 +127,7 @@ void check_empty_keg(
             throw;
         }
         trial.seen.push_back(fmt::format(
-            "note: no keg may hold less than nothing here, so the last pours of each will wait in "
+            "note: a keg's volume can't be negative here, so the last pours of each will wait in "
             "quarantine: {}",
             error.what()
         ));
@@ -315,7 +315,7 @@ std::string_view fault_of_pours(const reconcile::Books& books, const SettleRow& 
         charge.amount_cents
     );
     if (found.empty()) {
-        return "`pours` doesn't give a pour that `book` has written";
+        return "`pours` doesn't return a pour that `book` has written";
     }
     return found[0].boolean(0)
                ? ""

@@ -103,7 +103,9 @@ void EmbeddedServer::prepare_directory() {
                       fs::exists(directory_ / "data.new");
     if (!ours && !fs::is_empty(directory_)) {
         refuse_directory(
-            fmt::format("{} isn't empty, and what is in it isn't ours", directory_.string()),
+            fmt::format(
+                "{} isn't empty, and tapline didn't create its contents", directory_.string()
+            ),
             "give --embedded a new directory"
         );
     }
@@ -237,7 +239,9 @@ void EmbeddedServer::wait_for_orphans() const {
                     left.front(),
                     data_.string()
                 ),
-                fmt::format("see what it does; kill -QUIT {} ends it without loss", left.front())
+                fmt::format(
+                    "check what it is doing; kill -QUIT {} ends it without loss", left.front()
+                )
             );
         }
         if (waited > orphan_patience && !told) {
@@ -356,7 +360,7 @@ void EmbeddedServer::stop() {
     }
     reap();
     if (!processes_in(data_).empty()) {
-        spdlog::warn("PostgreSQL, process {}, still shuts down; leaving it to that", pid);
+        spdlog::warn("PostgreSQL, process {}, is still shutting down and is left to finish", pid);
     }
 }
 

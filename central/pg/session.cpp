@@ -89,8 +89,8 @@ Error unfit(const std::string& message, const std::string& sqlstate) {
         ErrorKind::pg,
         "statement_unfit",
         message,
-        "the database hasn't got what this program needs, or this role's search_path leaves it "
-        "out; `tapline-central current` tells where it is",
+        "the database lacks an object that this program needs, or this role's search_path leaves "
+        "it out; `tapline-central current` shows its revision",
         sqlstate};
 }
 
@@ -157,7 +157,7 @@ Error lost(const std::string& message, const std::string& sqlstate) {
             wanted,
             found.substr(0, 40)
         ),
-        "report this; it is a mistake in tapline"
+        "report this; it is a bug in tapline"
     );
 }
 
@@ -451,8 +451,8 @@ void Session::commit() {
         throw Error(
             ErrorKind::unreachable,
             "in_doubt",
-            fmt::format("nobody here knows whether the COMMIT happened: {}", error.what()),
-            "look at the data when the server is back; only work that may be repeated is repeated"
+            fmt::format("it is unknown whether the COMMIT happened: {}", error.what()),
+            "check the data when the server is back; only work that is safe to repeat is retried"
         );
     }
 }

@@ -351,7 +351,7 @@ std::optional<DatabaseUrl> database_url_from(const Environment& environment) {
                 other.masked,
                 passwords_differ ? " (the passwords differ)" : ""
             ),
-            "unset the POSTGRES_* variables, or make them say what DATABASE_URL says"
+            "unset the POSTGRES_* variables, or make them match DATABASE_URL"
         );
     }
     return url;

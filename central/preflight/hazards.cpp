@@ -111,7 +111,7 @@ void refuse_hazards(
     throw Error(
         ErrorKind::refused,
         "lint",
-        fmt::format("{} hazards to an open bar in what would run", blocking),
+        fmt::format("{} hazards to a live database in the steps to run", blocking),
         "nothing was changed; write them the safe way shown above, or say why one may stay: "
         "`-- tapline: allow <hazard>: <reason>` before the statement"
     );
@@ -176,8 +176,8 @@ void refuse_row_losses(
             ErrorKind::refused,
             "rows_would_go",
             fmt::format("this would drop tables that hold rows: {}", fmt::join(filled, ", ")),
-            "nothing was changed; take a backup, and if the rows may go, run this again with "
-            "--discard-rows"
+            "nothing was changed; take a backup, and if you accept losing the rows, run this again "
+            "with --discard-rows"
         );
     }
 }

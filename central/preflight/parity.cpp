@@ -126,7 +126,7 @@ Parity compare_before_stamp(
             ErrorKind::usage,
             "accept",
             fmt::format("--accept names '{}', which doesn't differ", reasons.begin()->first),
-            "the objects are named as the list of differences names them"
+            "name the object exactly as in the list of differences"
         );
     }
     return parity;
@@ -165,7 +165,7 @@ std::string repair_text(const std::vector<draft::Item>& items) {
     const std::string script = draft::script_of(items);
     return script.empty()
                ? ""
-               : "SQL that would make it what the revisions say; look at it first:\n" + script;
+               : "SQL that would make the schema match the revisions; look at it first:\n" + script;
 }
 
 }  // namespace tapline::preflight

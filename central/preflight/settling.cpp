@@ -84,7 +84,7 @@ void refuse_without_rules(
             ErrorKind::refused,
             "no_rules",
             fmt::format("after this change no pour could be settled: {}", *obstacle),
-            "nothing was planned; docs/settling.md tells how a revision brings its own rules"
+            "nothing was planned; docs/settling.md explains how a revision brings its own rules"
         );
     }
 }

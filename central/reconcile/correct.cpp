@@ -62,7 +62,7 @@ std::vector<WrongPour> find_wrong(
         throw Error(
             ErrorKind::refused,
             "behind_head",
-            "this database keeps no prices of the past yet: schema tapline is behind t0008",
+            "this database keeps no price history yet: schema tapline is behind t0008",
             "run `tapline-central upgrade`, on production in a change (`tapline-central change "
             "plan`)"
         );

@@ -93,7 +93,7 @@ Bounds bounds_of(pg::Session& session, const std::string& day, const std::string
             ErrorKind::usage,
             "bad_zone",
             fmt::format(
-                "'{}' is a zone that PostgreSQL reads the other way round: UTC+1 is west",
+                "'{}' is a zone that PostgreSQL reads with the opposite sign: UTC+1 is west",
                 printable(zone, 40)
             ),
             "name a place of the zone, for instance Europe/Berlin"
@@ -110,7 +110,8 @@ Bounds bounds_of(pg::Session& session, const std::string& day, const std::string
             ErrorKind::usage,
             error.sqlstate() == "22023" ? "bad_zone" : "bad_day",
             fmt::format("{} in {}: {}", day, printable(zone, 40), error.what()),
-            "a day as 2026-11-20; a zone as PostgreSQL names it, for instance Europe/Berlin"
+            "write a day as 2026-11-20, and a zone as PostgreSQL names it, for instance "
+            "Europe/Berlin"
         );
     }
 }

@@ -51,7 +51,8 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
                 step.line,
                 step.table,
                 step.key,
-                found.empty() ? "isn't in the database" : "may be NULL, and such rows have no page"
+                found.empty() ? "isn't in the database"
+                              : "may be NULL, and such rows would be in no page of the batch"
             ),
             "name a NOT NULL column with an index, best the primary key"
         );

@@ -100,7 +100,7 @@ void BlockerWatch::watch() {
         } catch (const Error& error) {
             // A thread of our own: nothing above it would catch. The wait itself is reported
             // anyway.
-            found = fmt::format("unknown, because looking failed: {}", error.what());
+            found = fmt::format("unknown, because the lookup failed: {}", error.what());
             session.reset();
         }
         lock.lock();

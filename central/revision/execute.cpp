@@ -62,8 +62,8 @@ Error half_done_error(const HalfDone& one, const std::string& directory) {
             "this database is half way through the {} of {}, since {}", word, one.id, one.began_at
         ),
         fmt::format(
-            "finish it first: `tapline-central {} --lineage {} {}{}`; where that can't be, put the "
-            "schema right by hand and `stamp --purge` the revision that it is",
+            "finish it first: `tapline-central {} --lineage {} {}{}`; if that is impossible, fix "
+            "the schema by hand and `stamp --purge` the revision that it matches",
             word,
             to_string(one.lineage),
             one.direction == Direction::upgrade ? one.id : std::string("-1"),
@@ -163,7 +163,7 @@ void Runner::take_runner_lock() {
                 ErrorKind::refused,
                 "runner_busy",
                 fmt::format("another upgrade of this database runs: {}", holder),
-                "wait for it to finish, then run this again; it goes on from where that one stopped"
+                "wait for it to finish, then run this again; it resumes where that one stopped"
             );
         }
         stop_if_asked(options_, "waiting for another upgrade");
@@ -236,7 +236,7 @@ void Runner::check_dependents(const IdSet& gone) {
                     ErrorKind::refused,
                     "dependency_missing",
                     fmt::format("{} of the lineage tapline is applied and needs {}", id, needed),
-                    "nothing was changed; without --lineage both go down in the right order"
+                    "nothing was changed; without --lineage both are downgraded in the right order"
                 );
             }
         }
@@ -350,7 +350,7 @@ std::optional<RunReport> Runner::stamp_if(const StampRequest& request) {
 void Runner::forget_half_done(LineageName lineage) {
     HalfDoneLedger ledger(session_);
     for (const HalfDone& one : ledger.all(lineage)) {
-        say(fmt::format("{} was half done; what this stamp says counts now", one.id));
+        say(fmt::format("{} was half done; this stamp overrides that state", one.id));
         ledger.remove(one);
     }
 }
@@ -367,8 +367,8 @@ void Runner::refuse_unknown(const AppliedHeads& heads) const {
                         to_string(set_[i].name),
                         id
                     ),
-                    "`tapline-central recognise` tells which revision the schema is; "
-                    "`tapline-central stamp --purge` with that one forgets the row"
+                    "`tapline-central recognise` identifies the schema's revision; "
+                    "`tapline-central stamp --purge` with that revision replaces the row"
                 );
             }
         }

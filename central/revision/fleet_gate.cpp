@@ -80,7 +80,7 @@ void refuse_gated(LineageName lineage, const Revision& revision, Direction direc
             ErrorKind::usage,
             "not_in_a_script",
             fmt::format(
-                "{} waits until every journal is at {}, which a script can't ask",
+                "{} waits until every journal is at {}, which a script can't check",
                 revision.id,
                 revision.requires_journal
             ),

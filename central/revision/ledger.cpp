@@ -253,7 +253,7 @@ void Ledger::check_heads(
                 fmt::join(before, ", "),
                 fmt::join(found, ", ")
             ),
-            "another migration tool works on this database; let it finish, then run this again"
+            "another migration tool is running on this database; let it finish, then run this again"
         );
     }
 }
@@ -316,9 +316,9 @@ void check_digests(
                 "digest_changed",
                 fmt::format("{} was changed after it was applied to this database", revision.file),
                 fmt::format(
-                    "bring the file back to what was applied (version control has it) and put the "
-                    "change into a new revision; if the database has it already, "
-                    "`tapline-central stamp --lineage {} {}{}` accepts the files as they are now",
+                    "restore the file as it was applied (version control has it) and put the "
+                    "change into a new revision; if the database has it already, `tapline-central "
+                    "stamp --lineage {} {}{}` accepts the files as they are now",
                     to_string(lineage.name),
                     known_heads.empty() ? id : fmt::format("{}", fmt::join(known_heads, " ")),
                     directory_option(lineage.directory)

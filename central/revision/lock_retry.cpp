@@ -32,7 +32,7 @@ void stop_if_asked(const RunOptions& options, const std::string& what) {
             ErrorKind::refused,
             "stopped",
             fmt::format("{} was stopped as asked", what),
-            "what was committed stays, the rest was rolled back; the same command goes on from "
+            "what was committed stays, the rest was rolled back; the same command resumes from "
             "there"
         );
     }

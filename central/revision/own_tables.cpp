@@ -59,7 +59,7 @@ void refuse_what_is_there(pg::Session& session) {
             ErrorKind::refused,
             "started_already",
             "this database has the schema tapline already",
-            "nothing was changed; `tapline-central rules list` tells by which rules it settles"
+            "nothing was changed; `tapline-central rules list` shows the rules in use"
         );
     }
     if (session.run(has_bar_tables_sql)[0].boolean(0)) {
@@ -68,7 +68,7 @@ void refuse_what_is_there(pg::Session& session) {
             "bar_tables",
             "the tables of this database are those of the bar's revisions, for which there are "
             "rules",
-            "nothing was changed; `tapline-central upgrade` makes the schema tapline for them"
+            "nothing was changed; `tapline-central upgrade` creates the schema tapline for them"
         );
     }
 }

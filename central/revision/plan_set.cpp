@@ -96,9 +96,7 @@ std::vector<std::size_t> owners_of(const LineageSet& set, const std::string& tar
         );
     }
     if (owners.size() > 1 && !is_for_all(name)) {
-        fail_ambiguous(
-            fmt::format("'{}' means something in each of the lineages app and tapline", target)
-        );
+        fail_ambiguous(fmt::format("'{}' matches in both lineages app and tapline", target));
     }
     return owners;
 }
@@ -114,9 +112,9 @@ std::vector<PartStep> plan_set(
     refuse_range(target);
     const Name name = parse_name(target);
     if (name.steps && name.symbol.empty() && !name.label && set.size() > 1) {
-        fail_ambiguous(
-            fmt::format("'{}' counts from where the database is, which is two lineages", target)
-        );
+        fail_ambiguous(fmt::format(
+            "'{}' is relative to the current revision, but the database has two lineages", target
+        ));
     }
     std::vector<LineagePart> parts;
     for (std::size_t i = 0; i < set.size(); ++i) {

@@ -53,9 +53,8 @@ RowGuard::RowGuard(
                 fmt::join(filled, ", ")
             ),
             fmt::format(
-                "{} stays, revisions that were taken down before it are down; take a backup, and "
-                "if "
-                "the rows may go, run this again with --discard-rows",
+                "{} stays applied, and revisions reverted before it stay reverted; take a backup, "
+                "and if you accept losing the rows, run this again with --discard-rows",
                 revision
             )
         );

@@ -199,8 +199,8 @@ HalfDone StepRunner::begin_or_resume() {
                     revision_.file,
                     known->began_at
                 ),
-                "bring the file back to what was begun (version control has it), finish it, and "
-                "put the change into a new revision"
+                "restore the file as it was when the run began (version control has it), finish "
+                "it, and put the change into a new revision"
             );
         }
         known->digest = at.digest;
@@ -279,8 +279,8 @@ void StepRunner::run_alone(const Piece& piece, HalfDone& at) {
                     piece.alone.relation,
                     error.what()
                 ),
-                "end the sessions that hold it up, then run the same command again: it finishes "
-                "this",
+                "end the sessions that block it, then run the same command again to finish "
+                "detaching",
                 error.sqlstate()
             );
         }
@@ -377,7 +377,7 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at) {
                 error.kind(),
                 error.code(),
                 fmt::format("{} line {}: {}", revision_.file, one.line, error.what()),
-                error.hint() + "; finished pages stay, the same command goes on from there",
+                error.hint() + "; finished pages are kept, and the same command resumes from there",
                 error.sqlstate()
             );
         }

@@ -206,7 +206,7 @@ void fill_pours(pg::Session& session, const bar::Rules& rules, const Charged& ch
             ErrorKind::pg,
             "authorisation_gone",
             "a row of pours that waited for its pour was changed by another program meanwhile",
-            "nothing has to be done: the pour is sent again",
+            "no action is needed: the pour is sent again",
             "40001"
         );
     }
@@ -224,7 +224,7 @@ void insert_or_compare(pg::Session& session, const bar::Rules& rules, const Char
         left_out = absent.empty() ? absent : insert_pours(session, rules, absent);
     }
     if (!left_out.empty() && !compare_left_out(session, rules, left_out).empty()) {
-        swallowed("an insert into pours left nothing there");
+        swallowed("an insert into pours stored no row");
     }
 }
 

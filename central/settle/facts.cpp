@@ -95,7 +95,7 @@ bool look_up(
         for (const auto row : found) {
             const auto place = static_cast<std::size_t>(row.integer(0) - 1);
             if (place >= wanted.size()) {
-                bar::refuse_text(text, "its first column isn't the place of a pour");
+                bar::refuse_text(text, "its first column isn't the position of a pour");
             }
             if (told[place]) {
                 bar::refuse_text(
@@ -235,7 +235,7 @@ FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows) 
                 ErrorKind::pg,
                 "schema_changes",
                 "the bar's tables are altered again and again while a pour is settled",
-                "nothing has to be done: the pour is sent again",
+                "no action is needed: the pour is sent again",
                 "40001"
             );
         }

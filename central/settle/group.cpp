@@ -92,7 +92,7 @@ void refuse_new_schema(pg::Session& session, const bar::Rules* rules) {
             ErrorKind::pg,
             "schema_changes",
             "the bar's tables were altered while a pour was settled",
-            "nothing has to be done: the pour is sent again",
+            "no action is needed: the pour is sent again",
             "40001"
         );
     }
@@ -176,7 +176,7 @@ Outcome settle_one_by_one(
         move_cursors(session, {{&batch, next - 1}});
         commit_taken(transaction, options, taken);
     }
-    return problems::try_later("unsettled", "the batch didn't come to an end; it is sent again");
+    return problems::try_later("unsettled", "the batch didn't finish; it is sent again");
 }
 
 }  // namespace tapline::settle

@@ -48,7 +48,7 @@ std::vector<const Prepared*> batches_of(const Jobs& jobs) {
 
 wire::Problem database_lost() {
     return problems::try_later(
-        "unavailable", "central lost its database; nothing is known to be done"
+        "unavailable", "central lost its database connection; the outcome is unknown"
     );
 }
 
@@ -60,7 +60,7 @@ wire::Problem no_rules() {
 }
 
 wire::Problem busy() {
-    return problems::try_later("busy", "somebody else holds rows that this batch needs");
+    return problems::try_later("busy", "another session has locked rows that this batch needs");
 }
 
 /// What went wrong, for one attempt; nullopt when the answers have been given.

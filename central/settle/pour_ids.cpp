@@ -17,8 +17,8 @@ std::vector<std::string> new_pour_ids(std::size_t count, std::int64_t utc_ms) {
         throw Error(
             ErrorKind::unreachable,
             "no_randomness",
-            "the system's random generator gives nothing",
-            "check the host; settling goes on by itself when it works again"
+            "the system's random generator returned no data",
+            "check the host; settling resumes automatically when it works again"
         );
     }
     std::vector<std::string> ids;

@@ -147,7 +147,8 @@ Verdict fill_rows(Prepared& prepared, std::int64_t received_us) {
         const RawPour& read = translated(batch.revision, row, scratch);
         if (batch.truncated) {
             hash = batch.hash;
-            made.pour = Rejection{"row_too_large", "the row came cut; only its hash is whole"};
+            made.pour =
+                Rejection{"row_too_large", "the row arrived truncated; only its hash is complete"};
         } else {
             hash = next_hash(hash, row);
             made.pour = check_pour(read);

@@ -117,14 +117,16 @@ struct Item {
                 decided[0].text(12),
                 decided[0].text(10)
             ),
-            fmt::format("nothing was changed; `tapline-central quarantine show {}` has it all", id)
+            fmt::format(
+                "nothing was changed; `tapline-central quarantine show {}` shows the details", id
+            )
         );
     }
     throw Error(
         ErrorKind::usage,
         "not_in_quarantine",
         fmt::format("no pour {} is in quarantine", id),
-        "`tapline-central quarantine list` shows what waits"
+        "`tapline-central quarantine list` shows the waiting pours"
     );
 }
 
@@ -364,7 +366,7 @@ MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const Operat
         check_pour(translated(item.revision, item.raw, scratch));
     if (item.code == "row_too_large") {
         // The row was cut: what is left may look whole and isn't.
-        pour = Rejection{item.code, "the row came cut; resolve it by hand"};
+        pour = Rejection{item.code, "the row arrived truncated; resolve it by hand"};
     }
     DecideOptions options;
     options.price_from_journal = word.price_from_journal;

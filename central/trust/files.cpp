@@ -16,7 +16,8 @@ namespace {
         ErrorKind::usage,
         "tls_files",
         what,
-        "`tapline-central tls show` tells what the files hold; docs/trust.md how to make them"
+        "`tapline-central tls show` shows what the files contain; docs/trust.md explains how to "
+        "create them"
     );
 }
 
