@@ -1,5 +1,5 @@
-// Whether a database is production: a property of the database, so that nobody's flag, variable or
-// file can say otherwise. Asked in this order:
+// Determines whether a database is production. This is stored in the database, so no flag, variable
+// or file can override it. The sources are checked in this order:
 //   1. tapline.setting 'environment', which goes into backups: a copy of production is production
 //   2. ALTER DATABASE … SET tapline.environment, for one that tapline hasn't adopted; and a line of
 //      tapline.revision_log, of an owner who may not do that: the stricter one of the two

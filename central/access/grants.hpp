@@ -1,4 +1,5 @@
-// Takes from the application's role what a revision alone may do (CREATE), and leaves it the rows.
+// Revokes CREATE from the application's role, so that only revisions change the schema. The role
+// keeps its access to rows.
 //
 // An ORM's create_all at the application's start makes tables that no revision made; what keeps it
 // from that is the missing privilege, and nothing else does. Kinds of role are rows of a table in

@@ -1,4 +1,4 @@
-// Who may say what the schema is: the login roles listed in tapline.maintainer (t0002).
+// Maintainers are the login roles that may stamp. They are listed in tapline.maintainer (t0002).
 //
 // The person is session_user, never current_user: SET ROLE makes nobody a maintainer. Membership in
 // a listed role doesn't count either: a superuser is a member of every role, and a GRANT made for

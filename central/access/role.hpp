@@ -1,4 +1,4 @@
-// What every kind of role is asked before rights are given. Private to central/access.
+// Checks made on every kind of role before privileges are granted. Private to central/access.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// What is known of one backup: a file <id>.json beside <id>.dump. It is written last, so a dump
-// without one isn't a backup.
+// A backup's metadata, stored as <id>.json beside <id>.dump. It is written last, so a dump without
+// a manifest isn't a backup.
 #pragma once
 
 #include <cstdint>

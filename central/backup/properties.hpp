@@ -1,5 +1,4 @@
-// What a dump leaves out because it belongs to the server: a database's own settings, privileges,
-// owner, comment and connection limit.
+// Database properties that a dump omits: settings, privileges, owner, comment and connection limit.
 #pragma once
 
 #include <string>

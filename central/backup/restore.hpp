@@ -1,4 +1,4 @@
-// A backup becomes a database again, beside the others, and is found equal to what it was taken of.
+// Restores a backup into a new database and verifies that it equals the original.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// Takes a backup: pg_dump's custom format, and what a restored copy has to be equal to, all of one
-// snapshot.
+// Takes a backup in pg_dump's custom format and, from the same snapshot, records the values that a
+// restored copy must match.
 #pragma once
 
 #include <string>

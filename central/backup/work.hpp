@@ -1,4 +1,4 @@
-// What taking and restoring a backup have in common: how they are watched while they work.
+// Progress monitoring shared by taking and restoring a backup.
 #pragma once
 
 #include <atomic>

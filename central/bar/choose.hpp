@@ -1,5 +1,5 @@
-// The rules for the schema as it is at this moment: the bar's own Alembic may change it beside a
-// running `serve`, and takes no lock of ours.
+// Chooses the settling rules for the current schema. The bar's own Alembic may change the schema
+// while `serve` runs, without taking any of our locks.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Which rules fit a live schema, and what is to be said when none do. Pure.
+// Finds the rules that fit a live schema, and builds the error message if none do. Pure.
 #pragma once
 
 #include <map>

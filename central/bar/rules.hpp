@@ -1,7 +1,6 @@
-// What settling asks of the bar's own tables and writes into them: a small set of SQL texts for
-// each shape that the bar's schema has had. Everything else of central knows these tables by their
-// rules only. The texts are in migrations/postgres/rules; one file's rules may take over those of
-// another.
+// Settling rules are the SQL with which settling reads and writes the bar's tables, one set per
+// version of the bar's schema. The rest of central accesses these tables only through the rules.
+// They are in migrations/postgres/rules, and one file may inherit the rules of another.
 #pragma once
 
 #include <span>

@@ -1,4 +1,4 @@
-// Lists as the headers of rules have them. Private to central/bar.
+// Parses the lists in the headers of rules files. Private to central/bar.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Differences that a maintainer has looked at and lets stand: kept in the database, with who and
-// why, in tapline.accepted_difference.
+// Schema differences that a maintainer has accepted. They are stored in tapline.accepted_difference
+// with the maintainer's name and reason.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// What two catalogs differ in. Pure.
+// Computes the differences between two catalogs. Pure.
 #pragma once
 
 #include <cstddef>

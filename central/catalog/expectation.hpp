@@ -1,4 +1,4 @@
-// What a database has to look like at given heads: from snapshots, or from running the revisions.
+// Builds the expected schema at given heads, from snapshots or by running the revisions.
 #pragma once
 
 #include <filesystem>

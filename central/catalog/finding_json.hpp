@@ -1,4 +1,4 @@
-// Findings as what a person or a program reads.
+// Formats findings as text and as JSON.
 #pragma once
 
 #include <string>

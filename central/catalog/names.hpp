@@ -1,4 +1,4 @@
-// Object words of findings. Pure.
+// Builds the object names used in findings. Pure.
 #pragma once
 
 #include <string>

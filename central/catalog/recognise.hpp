@@ -1,5 +1,5 @@
-// Which revision a live schema is: compared with what every revision of the lineage makes, whatever
-// the version table says.
+// Identifies the revision of a live schema by comparing it with the result of each revision of the
+// lineage. The version table is ignored.
 #pragma once
 
 #include <filesystem>

@@ -1,5 +1,5 @@
-// A database of one's own on somebody's server, for as long as this object lives: revisions are run
-// there to see what they make, backups are restored there to see whether they can be.
+// A temporary database that exists for the lifetime of this object. It is used to run revisions and
+// inspect the result, and to test that backups restore.
 #pragma once
 
 #include <chrono>

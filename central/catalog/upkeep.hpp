@@ -1,4 +1,4 @@
-// What ordinary work does to a sound database: no revision made it, and nothing has drifted. Pure.
+// Recognises differences that come from routine maintenance and don't count as drift. Pure.
 #pragma once
 
 #include "central/catalog/catalog.hpp"

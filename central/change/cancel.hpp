@@ -1,4 +1,4 @@
-// Ctrl-C while a statement works.
+// Cancels the running statement on Ctrl-C.
 #pragma once
 
 #include <atomic>

@@ -1,5 +1,6 @@
-// What came since the backup goes along with a restore: pours as they were charged, and rows that
-// the bar's programs have added. What was changed doesn't: it is a loss (change_losses.hpp).
+// Carries data added since the backup into the restored database: pours as they were charged, and
+// rows that the bar's programs inserted. Modified rows aren't carried over and count as losses
+// (losses.hpp).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// What the bar's own programs have in a database, so that a way back can tell what it would lose.
-// What settling writes doesn't count: agents send those pours again.
+// Tracks the data of the bar's own programs, so that a rollback can report what it would lose. Data
+// written by settling doesn't count, because agents resend those pours.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Where a change stands, by what its record says. Pure.
+// Derives the state of a change from its record. Pure.
 //
 //   planned ─> rehearsed ─> approved ─> running ─> verifying ─> closed
 //                                          └─> failed ─> recovered          abandoned

@@ -1,4 +1,4 @@
-// What has to hold before a change runs, each measured and told, and none skipped.
+// Gates are the preconditions for running a change. Every gate is checked and reported.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// How a database and its gateway do, before a change and after it.
+// Measures the health of a database and its gateway before and after a change.
 #pragma once
 
 #include <cstdint>

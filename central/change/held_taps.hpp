@@ -1,4 +1,4 @@
-// The hold of a change: opened and drained before anything of it runs, released whatever happens.
+// The hold that a change uses. It is opened and drained before any step runs, and always released.
 #pragma once
 
 #include <atomic>

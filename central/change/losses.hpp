@@ -1,4 +1,4 @@
-// What a way back would lose: named, and refused until each is signed off.
+// Lists the data that a rollback would lose, and refuses until the operator accepts each loss.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// What a change does once its word is typed: hold, backup, steps, checks, and the watch afterwards.
+// Runs a confirmed change: hold, backup, steps, checks, and monitoring afterwards.
 #pragma once
 
 #include <chrono>

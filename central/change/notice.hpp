@@ -1,4 +1,4 @@
-// Notices of a change, to whoever [change] names: webhooks that take JSON, and Slack's.
+// Sends notices about a change to the JSON and Slack webhooks configured in [change].
 #pragma once
 
 #include <chrono>

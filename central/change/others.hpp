@@ -1,7 +1,7 @@
-// While a change runs, others may write as well: a till takes a top-up. In tables that a step
-// writes itself, a way back couldn't tell the two apart afterwards, so they are told apart here:
-// such a table is locked against others while its step runs, and what changed outside was theirs.
-// So was whatever came into the tables and columns that the change itself had made.
+// Separates a change's own writes from those of other clients, such as a till that takes a top-up.
+// A rollback couldn't tell them apart later, so a table that a step writes is locked while the step
+// runs, and changes outside that time are attributed to other clients. So is data that arrives in
+// tables and columns that the change created.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// What was planned and approved, and what its rehearsal proved, as the record keeps them. Pure.
+// The approved plan and the results of its rehearsal, as stored in the record. Pure.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,4 @@
-// What a change was planned with: its database, its files and its steps, and whether they are still
-// so.
+// Checks that the database, files and steps of a change still match its plan.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// What would run, on what, and what stands in its way; nothing runs.
+// Builds a plan (steps, target database and obstacles) without running it.
 #pragma once
 
 #include <string>

@@ -1,6 +1,6 @@
-// What happened in a change, as evidence: one directory per change, one line per event, each with
-// the hash of the one before it, the first with where the changes before it ended then: one that is
-// taken back later gets more lines.
+// The audit record of changes: one directory per change and one line per event. Each line has the
+// hash of the previous line. The first line records where earlier changes ended at that time,
+// because a later rollback appends lines to them.
 //
 //   DIR/lock             held while a verb works on any change of the directory
 //   DIR/c0007/events     lines {"hash":"…","prev":"…","n":1,…}; hash = SHA-256 of all bytes of the

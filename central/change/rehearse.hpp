@@ -1,4 +1,4 @@
-// A plan on a restored copy of the database, and its way back.
+// Tests a plan and its rollback on a restored copy of the database.
 #pragma once
 
 #include "central/backup/store.hpp"

@@ -1,5 +1,5 @@
-// What happened in a change, as a page for people: who, which steps, which gates, what then. The
-// events beside it are the evidence; this is read from them. Pure.
+// Renders a readable report of a change: people, steps, gates and outcome. It is derived from the
+// recorded events, which remain the evidence. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The way back by restore: the change's backup takes the database's place, with what came since.
+// Rollback by restore: the change's backup, plus the data added since, replaces the database.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// What people approve: the SQL of a change, what it keeps the bar from meanwhile, and the way back.
+// Formats a change for approval: its SQL, what it blocks while it runs, and its rollback.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Where the engine of changes works, and how: the verbs make it of flags and settings.
+// The environment and options of the change engine. The verbs build them from flags and settings.
 #pragma once
 
 #include <filesystem>

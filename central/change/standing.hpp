@@ -1,4 +1,4 @@
-// Where a change stands, in words.
+// Describes the state of a change as text.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// The parts of a change that rehearsal and run do alike.
+// Code shared by the rehearsal and the real run of a change.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
-// Puts a restored database in the place of the one that failed: both renames in one transaction, so
-// that there is always exactly one of the name.
+// Replaces the failed database with the restored one. Both renames are in one transaction, so
+// exactly one database always has the name.
 #pragma once
 
 #include <string>

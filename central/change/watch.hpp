@@ -1,4 +1,4 @@
-// Looks at a bar before its change and after it, by the policy of [change.watch].
+// Monitors the bar before and after a change, as configured in [change.watch].
 #pragma once
 
 #include <atomic>

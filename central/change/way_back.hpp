@@ -1,4 +1,4 @@
-// How a failed change is taken back: by what its rehearsal proved and what is in the database.
+// Chooses how to roll back a failed change, from its rehearsal and the state of the database.
 #pragma once
 
 #include <string>

@@ -1,4 +1,5 @@
-// Small requests by curl: notices, and the gateway's own figures. Never a reason to stop.
+// Small HTTP requests through curl, for notices and gateway metrics. A failure never stops a
+// change.
 #pragma once
 
 #include <optional>

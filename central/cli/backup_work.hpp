@@ -1,4 +1,4 @@
-// Where backups are and how they are worked on: what `backup` and `change` have in common.
+// Backup location and options, shared by `backup` and `change`.
 #pragma once
 
 #include <chrono>

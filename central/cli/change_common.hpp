@@ -1,4 +1,4 @@
-// What the verbs of `change` have in common: whose record, and what the engine has to know.
+// Code shared by the `change` verbs: it selects the record and configures the engine.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// A time as people type it.
+// Parses durations given on the command line.
 #pragma once
 
 #include <chrono>

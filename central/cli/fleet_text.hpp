@@ -1,4 +1,4 @@
-// What fleet, fleet compat, hold and a refused contract or hold print. Pure.
+// Formats the output of fleet, fleet compat, hold, and a refused contract or hold. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Tells systemd's watchdog that `serve` moves, and not only that it lives. Private to central/cli.
+// Notifies systemd's watchdog only while `serve` makes progress. Private to central/cli.
 #pragma once
 
 #include <boost/asio/io_context.hpp>

@@ -1,4 +1,4 @@
-// What import-alembic tells: in words, and as JSON.
+// Formats the report of import-alembic as text and as JSON.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Ctrl-C, SIGTERM and a closed terminal for verbs that work in steps: the first one asks, a second
-// one ends at once.
+// Handles Ctrl-C, SIGTERM and a closed terminal for verbs that work in steps. The first signal
+// requests a stop, and the second exits immediately.
 #pragma once
 
 #include <atomic>

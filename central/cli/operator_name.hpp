@@ -1,4 +1,4 @@
-// Who gives a command, for the logs.
+// The name of the operator who runs a command, for the logs.
 #pragma once
 
 #include <string>

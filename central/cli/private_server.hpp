@@ -1,5 +1,5 @@
-// A PostgreSQL of our own for a moment: for developers' verbs that have none, and for copies that
-// the bar's server can't take.
+// A temporary private PostgreSQL, for development verbs without a server and for copies that the
+// bar's server can't hold.
 #pragma once
 
 #include <filesystem>

@@ -1,4 +1,4 @@
-// What `reconcile` found, in words and as JSON. Pure.
+// Formats the results of `reconcile` as text and as JSON. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// revision --autogenerate: the difference from what the revisions make to what somebody has made.
+// revision --autogenerate: drafts the difference between the revisions' schema and the desired one.
 #pragma once
 
 #include <filesystem>

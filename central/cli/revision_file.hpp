@@ -1,4 +1,4 @@
-// New files beside existing ones, never over them.
+// Creates new files without overwriting existing ones.
 #pragma once
 
 #include <filesystem>

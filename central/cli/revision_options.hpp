@@ -1,4 +1,4 @@
-// What the revision verbs have in common: which files, which state of the database, how to print.
+// Options shared by the revision verbs: files, database state and output format.
 #pragma once
 
 #include <filesystem>

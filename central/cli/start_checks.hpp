@@ -1,4 +1,4 @@
-// What must hold of a database before `serve` takes in pours.
+// Checks that a database must pass before `serve` accepts pours.
 #pragma once
 
 #include <optional>
@@ -14,8 +14,9 @@ namespace tapline::cli {
 /// be at one: those are the bar's own, and settling finds its rules for them (central/bar).
 void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads& applied);
 
-/// The same while serving, with settling's rules: why pours can't be settled any more, nullopt while they can. A newer
-/// revision of tapline is no obstacle: a newer central has brought it in beside this one.
+/// The same while serving, with settling's rules: why pours can't be settled any more, nullopt
+/// while they can. A newer revision of tapline is no obstacle: a newer central has brought it in
+/// beside this one.
 [[nodiscard]] std::optional<std::string> obstacle_in_schema(
     const revision::LineageSet& set, pg::Session& session
 );

@@ -1,5 +1,5 @@
-// Where backups are restored to be compared, and changes rehearsed: on the bar's own server where
-// it takes one more database, else elsewhere.
+// Chooses the server for verifying backups and rehearsing changes: the bar's own if it can hold
+// another database, otherwise a different one.
 #pragma once
 
 #include <functional>

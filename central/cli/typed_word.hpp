@@ -1,4 +1,4 @@
-// What a person types before something that can't be taken back lightly.
+// Asks for a confirmation word before an action that is hard to undo.
 #pragma once
 
 #include <string>

@@ -1,6 +1,5 @@
-// Which revision the database is, whatever its version table says, and the one command that puts
-// the table right. `recognise` prints it; upgrade, downgrade, stamp and current name it when the
-// table is in their way.
+// Diagnoses a wrong version table and suggests the command that fixes it. `recognise` prints the
+// diagnosis; upgrade, downgrade, stamp and current show it when the table blocks them.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
-// Who still writes, or still keeps, pours of a shape that a contract would break: by the last hello
-// of every controller that may send.
+// Finds controllers that still write or hold pours in a format that a contract would break, from
+// the last hello of every controller that may send.
 //
 // Counted are controllers that are enrolled, and those on the loopback or waiting for approval
 // whose journals hold pours. Revoked and retired ones don't count. One that is enrolled and never

@@ -1,4 +1,5 @@
-// The lock between a contract that moves the journals' minimum and everybody who goes by it.
+// The lock between a contract that raises the minimum journal revision and the code that relies on
+// that minimum.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,4 @@
-// What becomes of a hello or a batch, by the wire and the journal's revision that it comes with.
-// Pure.
+// Decides how to treat a hello or a batch, from its wire version and journal revision. Pure.
 #pragma once
 
 #include <cstdint>

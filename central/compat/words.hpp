@@ -1,5 +1,5 @@
-// What is said to a device that can't be served as it is: `title` is what is wrong, `detail` what
-// to install. Pure.
+// Messages for an incompatible device: `title` names the problem, and `detail` says what to
+// install. Pure.
 #pragma once
 
 #include <cstdint>

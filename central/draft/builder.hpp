@@ -1,4 +1,5 @@
-// What the rooms of the draft share: the two sides, and the items so far. Private to central/draft.
+// State shared while a draft is built: the two catalogs and the items so far. Private to
+// central/draft.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
-// From items to files that lint lets pass and that run: what doesn't becomes a proposal. Pure but
-// for the trial that the caller hands in.
+// Turns items into files that pass lint and run. Items that fail become proposals. Pure except for
+// the trial that the caller supplies.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,4 @@
-// Object words of findings (central/catalog/names.hpp) read back, and names written as SQL. Pure.
+// Parses the object names in findings (central/catalog/names.hpp) and formats names as SQL. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// Lists in attribute texts, taken apart. Pure.
+// Splits the lists in attribute values. Pure.
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The SQL that would make a live schema what its revisions say, for a person to look at. Pure.
+// Generates SQL, for review, that would make a live schema match its revisions. Pure.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// How far a journal may be pruned: through the cursor that a verified backup holds. The cursors are
-// written down before the backup is taken, so that whatever it holds is at least that much.
+// A journal may be pruned up to the cursor of a verified backup. Cursors are recorded before the
+// backup is taken, so the backup contains at least those pours.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// The fleet when a restored database takes the place of one that goes: who may come in is what the
-// bar decided last, and where a journal stands goes with its pours.
+// Carries fleet state into a restored database. The latest access decisions are kept, and each
+// journal's position moves with its pours.
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
-// Whether a journal that says hello can be served: its wire, its revision, what contracts have
-// fixed.
+// Checks a journal's hello for compatibility: wire version, revision, and the minimum set by
+// contracts.
 #pragma once
 
 #include <optional>

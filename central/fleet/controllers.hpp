@@ -1,4 +1,4 @@
-// The operator's side of the fleet's identities: who is let in, what for, and who is shut out.
+// Operator actions on controllers: admit them, assign their taps and revoke them.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,5 @@
-// A device gets its certificate: with a code the first time, with the one it has from then on.
+// Issues device certificates. A device authenticates with a code the first time, and with its
+// current certificate afterwards.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// The operator's side of forks: which journals are shown by two devices, who may go on, and which
-// controller a journal belongs to.
+// Operator actions on forks: list journals that two devices report, choose which may continue, and
+// assign a journal to a controller.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What central answers to an agent that says who it is and where its journal stands.
+// Answers an agent's hello, which reports its identity and its journal's position.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Who else shows a journal, and whether two do so at once. Pure.
+// Detects whether two devices report the same journal at the same time. Pure.
 //
 // A side is a device and a boot, as hello tells it: fingerprint of the hardware and boot id. One
 // that wasn't heard for the window is gone. Two are alive at once when one was heard after the

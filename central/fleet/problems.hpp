@@ -1,4 +1,4 @@
-// Refusals about who somebody is, each in one place with its stable code (docs/wire.md).
+// Identity errors, each defined once with its stable code (docs/wire.md).
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// Writing a controller off: no contract waits for it any more, and what it still sends is kept.
+// Retires a controller. Contracts no longer wait for it, and pours that it still sends are kept.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// What hello does about the device that shows a journal: writes it down, and stops it when an
-// operator decided for another one or when two are alive at once.
+// Records which device reports a journal in a hello. The device is refused if an operator chose
+// another one, or if two are active at once.
 #pragma once
 
 #include <optional>

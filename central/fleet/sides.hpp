@@ -1,4 +1,4 @@
-// The devices that show a journal, as the database remembers them (t0007).
+// The stored list of the devices that report a journal (t0007).
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// How many wrong codes one address may try. In memory of one instance: the code's own limit, which
-// the database keeps, is what counts; this only keeps a guesser from filling the log.
+// Limits wrong enrolment codes per address, in the memory of one instance. This only keeps guesses
+// from filling the log; the real limit is per code and is stored in the database.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
-// The bounds of a listening socket, with their defaults; `[gateway]` of central.toml sets them.
-// What each is for stands in docs/wire.md, Limits.
+// The limits of a listening socket and their defaults. `[gateway]` in central.toml sets them, and
+// docs/wire.md explains them under Limits.
 #pragma once
 
 #include <chrono>

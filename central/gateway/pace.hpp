@@ -1,4 +1,4 @@
-// How fast a fleet that was cut off may come back. Pure: time is given.
+// Limits the rate at which a disconnected fleet reconnects. Pure: the caller supplies the time.
 //
 // A journal that has not been heard of for a while takes a turn; a second has `per_second` of them.
 // When the turns of this moment are taken, the next free one is promised to it and it is told when

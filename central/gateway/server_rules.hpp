@@ -1,4 +1,4 @@
-// Where the gateway may listen, and what it answers to what isn't a request.
+// Checks listen addresses and builds the responses to malformed requests.
 #pragma once
 
 #include <optional>

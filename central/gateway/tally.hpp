@@ -1,4 +1,5 @@
-// What a listening socket has met since it began. Plain numbers: they belong to the I/O thread.
+// Counters of a listening socket since it started. They aren't atomic: only the I/O thread uses
+// them.
 #pragma once
 
 #include <array>

@@ -1,5 +1,4 @@
-// So many may be inside at one time; the others wait in the order in which they came. For one
-// thread (or strand). How long the queue gets is for those to bound who enter.
+// A first-in, first-out semaphore for one thread or strand. Callers must bound the queue's length.
 #pragma once
 
 #include <chrono>

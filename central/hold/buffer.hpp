@@ -1,4 +1,4 @@
-// How long a controller can keep pours while nobody takes them. Pure.
+// Estimates how long a controller can store pours while central accepts none. Pure.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
-// A hold: central takes no pours for a while, and no tap loses one. The row in tapline.hold is the
-// hold; every settling transaction of every instance asks for it after taking the shared side of
-// the hold's advisory lock, so that the exclusive side, once had, means that nothing is under way.
+// During a hold central accepts no pours, and taps keep them. A hold is a row in tapline.hold.
+// Every settling transaction checks for it after taking the hold's advisory lock in shared mode, so
+// acquiring that lock exclusively proves that no instance is settling.
 //
 // Errors besides pg::Session's:
 //   refused/"hold_open"       there is one already

@@ -1,4 +1,4 @@
-// A project of Alembic, asked through its own `alembic`; nothing else of it is ever run.
+// Queries an Alembic project through its own `alembic` command, and runs nothing else from it.
 //
 // Its env.py gets the database that we name and no other: the URL stands in the variable that the
 // project reads (DATABASE_URL) and in a copy of its ini file, and PG* and POSTGRES_* of our own

@@ -1,4 +1,4 @@
-// Whether imported files do what Alembic does: step by step, in two databases of a private server.
+// Verifies step by step that imported files match Alembic, in two databases on a private server.
 #pragma once
 
 #include <functional>

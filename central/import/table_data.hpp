@@ -1,4 +1,4 @@
-// What stands in the tables of two databases that should be alike, as counts and sums of hashes.
+// Compares the table contents of two databases by row counts and sums of hashes.
 #pragma once
 
 #include <map>

@@ -1,5 +1,4 @@
-// How many rows of a table a statement can touch: a handful that its text names, or as many as
-// there are.
+// Determines whether a statement touches a few rows that it names, or an unbounded number.
 #pragma once
 
 #include <string>

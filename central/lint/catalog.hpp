@@ -1,5 +1,5 @@
-// What lint knows of a database: what stands before a statement, and what the statements before it
-// have made. Pure; a value that can be copied. It models what the hazards depend on and no more.
+// Lint's model of the schema before a statement, including the effects of earlier statements. It is
+// a pure, copyable value and covers only what hazards depend on.
 #pragma once
 
 #include <map>

@@ -1,4 +1,4 @@
-// Texts cut to a number of bytes, between characters.
+// Truncates text to a number of bytes at a character boundary.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// What an expression of the parse tree says without being evaluated.
+// Static analysis of expressions in the parse tree.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// The closed vocabulary of hazards, and how grave each one is. The only place that decides it.
+// The fixed list of hazards. Their severity is defined only here.
 #pragma once
 
 #include <cstdint>

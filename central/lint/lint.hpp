@@ -1,5 +1,5 @@
-// Lint of PostgreSQL revisions: what a statement would do to a bar that is open, before it runs.
-// Pure: no database, no files. docs/lint.md is the page for people.
+// Lint finds statements in PostgreSQL revisions that are unsafe on a live database. Pure: it uses
+// no database and no files. See docs/lint.md.
 //
 //     lint::Catalog catalog;                        // nothing known: every table exists, with rows
 //     lint::apply(catalog, schema_section, "schema.sql");

@@ -1,4 +1,4 @@
-// What a statement makes, by the name under which a statement before it may have taken it away.
+// Names the object that a statement creates, to match it with an earlier statement that dropped it.
 #pragma once
 
 #include <string>

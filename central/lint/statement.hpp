@@ -1,5 +1,4 @@
-// One statement under judgement: what a rule reads, what it writes down, and the state of the
-// transaction that the statements share.
+// The statement being checked: the inputs and findings of rules, and the shared transaction state.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
-// What the database knows of the fleet, for /metrics: asked off the I/O thread, and at most once in
-// `lifetime`, however often somebody looks.
+// Reads fleet figures from the database for /metrics, off the I/O thread and at most once per
+// `lifetime`.
 #pragma once
 
 #include <chrono>

@@ -1,6 +1,6 @@
-// `GET /metrics` on a socket of its own. Not on the fleet's: the numbers tell a stranger how a bar
-// does business, and Prometheus has no device's certificate. The loopback only, without TLS: what
-// collects them runs beside central, or reaches it through a proxy that knows who may ask.
+// Serves `GET /metrics` on a separate socket, because the figures reveal the bar's business and
+// Prometheus has no device certificate. It listens on loopback only, without TLS. The collector
+// runs on the same machine or connects through a proxy that controls access.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,4 @@
-// What this process has done since it began, counted where it happens. The only room that knows the
-// Prometheus library.
+// Counters of this process since it started. Only this module uses the Prometheus library.
 #pragma once
 
 #include <chrono>

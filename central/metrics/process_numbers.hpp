@@ -1,4 +1,4 @@
-// This process, as /proc tells it.
+// Reads this process's statistics from /proc.
 #pragma once
 
 #include <cstdint>

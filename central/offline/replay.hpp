@@ -1,5 +1,5 @@
-// Real pours of every shape in the fleet, settled once more in a copy of the database: what a
-// schema step breaks is seen there, and not by the taps.
+// Replays real pours of every format in the fleet on a copy of the database, to find what a
+// migration breaks before taps are affected.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Settling rules on trial: pours that nobody poured, settled into the live tables and compared with
-// what the tables say afterwards. Nothing of it is kept.
+// Tests settling rules: settles synthetic pours into the live tables, checks the result and rolls
+// it back.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The libpq connection of a session: one connect, never again by itself. Private to central/pg.
+// The libpq connection of a session. It never reconnects automatically. Private to central/pg.
 #pragma once
 
 #include <memory>

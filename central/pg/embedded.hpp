@@ -4,14 +4,12 @@
 //
 //   DIR/data           the cluster (made with initdb in data.new, then renamed)
 //   DIR/socket         its Unix socket, mode 0700; it listens on nothing else. Where the path is
-//   too
-//                      long for a socket (107 bytes), a short directory under /run or TMPDIR
-//                      instead
+//                      too long for a socket (107 bytes), a short directory under /run or TMPDIR
 //   DIR/postgres.log   the server's own log
 //   DIR/database_url   for other programs, mode 0600
 //   DIR/lock           held by the central that serves with it
 //   DIR/setup_pending  there until setup_done(): a first start that was killed is finished by the
-//   next
+//                      next
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// A pooler between us and PostgreSQL that gives each transaction another session: prepared
-// statements, advisory locks and settings are gone with every COMMIT then.
+// Detects a pooler in transaction mode, which loses prepared statements, advisory locks and
+// settings at every COMMIT.
 #pragma once
 
 #include "central/pg/session.hpp"

@@ -12,10 +12,10 @@
 //     ANY($1)"};
 //
 //     pg::Session session(pg::ConnectOptions{.url = url, .application_name = "tapline settle"});
-//     pg::Transaction transaction(session);             // BEGIN; rolled back unless commit()
-//     returned const pg::Result kegs = session.exec(find_keg, ids.literal()); for (const pg::Row
-//     row : kegs) use(row.text(0), row.text(1)); transaction.commit(); // may throw Error code
-//     "in_doubt"
+//     pg::Transaction transaction(session);             // BEGIN; rolled back unless committed
+//     const pg::Result kegs = session.exec(find_keg, ids.literal());
+//     for (const pg::Row row : kegs) use(row.text(0), row.text(1));
+//     transaction.commit();                             // may throw Error code "in_doubt"
 //
 // Errors of every call here (kind, code):
 //   unreachable  connect_failed   no connection came about (server away, wrong password, …)
@@ -25,8 +25,8 @@
 //                                 The session must not be used again; only repeat what is
 //                                 idempotent
 //   unreachable  stale_plan       a table was altered beside a prepared statement. Make a new
-//   Session pg           lock_timeout | canceled | deadlock | serialization | disk_full | read_only
-//   |
+//                                 Session
+//   pg           lock_timeout | canceled | deadlock | serialization | disk_full | read_only |
 //                insufficient_privilege | statement_unfit | statement_failed
 //                                 (the two before the last: the statement itself names what this
 //                                 role may not or the database hasn't got; no row's fault)

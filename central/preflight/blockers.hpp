@@ -1,4 +1,4 @@
-// Journals that stand in the way of a contract, for programs.
+// Machine-readable output of the journals that block a contract.
 #pragma once
 
 #include <vector>

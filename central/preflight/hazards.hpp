@@ -1,5 +1,5 @@
-// The gate that lint keeps before an upgrade: what would stop the bar doesn't run unless its author
-// said why it may.
+// The lint gate before an upgrade. A statement that would block the bar runs only if its author
+// gave a reason to allow it.
 #pragma once
 
 #include <vector>

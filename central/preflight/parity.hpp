@@ -1,4 +1,4 @@
-// Parity before stamp: a version row is a claim about the schema, so the schema is looked at first.
+// Checks that the schema matches a revision before that revision is stamped.
 #pragma once
 
 #include <set>

@@ -1,5 +1,4 @@
-// Whether pours can still be settled after some revisions: told when a change is planned, not at
-// night.
+// Checks at planning time whether pours can still be settled after the given revisions.
 #pragma once
 
 #include <vector>

@@ -1,5 +1,4 @@
-// Whether a directory of revisions is what its git repository has: which commit ran must be known
-// afterwards.
+// Checks a revision directory for uncommitted changes, so that a run can be traced to a git commit.
 #pragma once
 
 #include <string>

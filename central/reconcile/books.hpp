@@ -4,7 +4,8 @@
 //     bar_accounts (subject, id, name, value)     guests and kegs; whole cents and ml
 //     bar_pours    (pour_id, tap_id, guest_id, keg_id, volume_ml, amount, poured_at, created_at)
 //     bar_changes  (subject, account, id, kind, changed_at, effect)    without a pour; cents and ml
-//     with their sign bar_beers    (keg_id, beverage_id, name, price_per_liter)
+//                                                                      with their sign
+//     bar_beers    (keg_id, beverage_id, name, price_per_liter)
 //
 // and writes the type of the bar's keys as `key`: $1::key.
 #pragma once

@@ -1,6 +1,6 @@
-// Pours that were charged at another price than their beer had when it was poured, and the
-// difference booked once: as a row of `transactions` that the guest sees, and one of `audit_logs`
-// that tells the owner why.
+// Finds pours that weren't charged at the price in effect when they were poured, and books the
+// difference once: in `transactions` for the guest, and in `audit_logs` with the reason for the
+// owner.
 #pragma once
 
 #include <cstdint>

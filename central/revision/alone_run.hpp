@@ -1,4 +1,5 @@
-// What the catalog says of a statement that runs alone: before it, after it, and after a crash.
+// Checks the catalog for the effect of a non-transactional statement: before it, after it and after
+// a crash.
 #pragma once
 
 #include <functional>

@@ -1,4 +1,5 @@
-// Who keeps us from a lock, seen from a second connection: the waiting one can't ask.
+// Finds the sessions that block our lock. It uses a second connection, because the first is
+// waiting.
 #pragma once
 
 #include <chrono>

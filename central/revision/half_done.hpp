@@ -1,5 +1,5 @@
-// Where a revision stands that commits in several pieces: one row per revision in
-// tapline.revision_progress, written in the transaction of what it tells of.
+// Tracks the progress of a revision that commits in several pieces. Its row in
+// tapline.revision_progress is written in the same transaction as the work that it records.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Short waits for locks, again and again, with a report of who holds them: a long wait would make
-// every client queue behind us.
+// Retries locks with short timeouts and reports who holds them. A long wait would make every client
+// queue behind us.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// What a step makes belongs to the role that owns the rest of its lineage, whoever ran it: objects
-// of one person's own couldn't be changed by the next one, and `check` would report them.
+// Assigns new objects to the role that owns the rest of the lineage, whoever ran the step.
+// Otherwise other maintainers couldn't alter them, and `check` would report them.
 #pragma once
 
 #include <cstdint>

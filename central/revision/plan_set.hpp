@@ -1,4 +1,4 @@
-// What a verb's argument means to all lineages of the database together. Pure.
+// Resolves a verb's target across all lineages of the database. Pure.
 #pragma once
 
 #include <string>

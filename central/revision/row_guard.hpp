@@ -1,4 +1,4 @@
-// A downgrade that drops tables with rows in them loses what no upgrade brings back.
+// Guards against downgrades that drop non-empty tables, whose rows no upgrade can recover.
 #pragma once
 
 #include <cstdint>

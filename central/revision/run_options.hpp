@@ -1,4 +1,4 @@
-// How the runner is to work, and what it tells while it does.
+// The runner's options and progress reporting.
 #pragma once
 
 #include <atomic>

@@ -1,4 +1,4 @@
-// What a version table says, against which revisions the schema is equal to. Pure.
+// Compares a version table with the revisions that the schema matches. Pure.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Pours when a restored database takes the place of one that goes: what was settled since the
-// backup comes along as it was charged then, whatever the backup knows of prices, kegs and cards.
+// Carries pours settled since the backup into a restored database. They keep their original
+// charges, regardless of the prices, kegs and cards in the backup.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// What is remarkable about a settled pour: bits of tapline.receipt.flags.
+// The flags of a settled pour: bits of tapline.receipt.flags.
 #pragma once
 
 #include <cstdint>

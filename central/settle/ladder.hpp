@@ -1,4 +1,4 @@
-// What a failure means for the batches that met it. Pure.
+// Decides how to handle the batches affected by a failure. Pure.
 #pragma once
 
 #include <chrono>

@@ -1,5 +1,5 @@
-// Rows that come again in another epoch of their journal: an older image of a card, a clone, or a
-// common point that was found lower than it is. Settled or kept once, they stay what they are.
+// Handles rows that are resent in another epoch of their journal, because of an older card image, a
+// clone or an underestimated common point. They keep their first outcome.
 #pragma once
 
 #include <optional>

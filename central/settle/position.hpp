@@ -1,4 +1,4 @@
-// Where a batch stands against central's cursor. Pure.
+// Compares a batch's position with central's cursor. Pure.
 #pragma once
 
 #include <cstddef>

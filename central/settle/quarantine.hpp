@@ -1,5 +1,5 @@
-// What operators do with pours that wait: look, try again, decide, dismiss. Each move is one
-// transaction with its line in quarantine_decision and its release for the journal.
+// Operator actions on quarantined pours: show, retry, resolve and dismiss. Each decision is one
+// transaction that includes its row in quarantine_decision and its release for the journal.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// What a batch's revision and its controller mean for it: settled, refused, or kept whole. Private
-// to central/settle.
+// Decides from a batch's revision and controller whether it is settled, refused or kept whole.
+// Private to central/settle.
 #pragma once
 
 #include <vector>

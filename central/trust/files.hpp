@@ -1,4 +1,4 @@
-// Where the authority's and the server's keys and certificates stand. All files have mode 0600.
+// The key and certificate files of the CA and the server. All have mode 0600.
 //
 //   ca.key      the authority's key: whoever has it can make a device
 //   ca.pem      the roots that are believed; ca.key belongs to one of them
