@@ -80,7 +80,7 @@ void add_change_plan(CLI::App& family, Context& context) {
         family.add_subcommand("plan", "record the steps of a change without running them");
     add_common_options(*verb, context);
     options->common.add_to(*verb, false);
-    verb->add_option("--title", options->title, "for people")->required();
+    verb->add_option("--title", options->title, "a short description of the change")->required();
     verb->add_option("--to", options->target, "id, branch label, heads");
     verb->add_option("--dir", options->files, "directory of the revision files")->type_name("DIR");
     verb->add_option("--stamp", options->stamp, "first stamp the database with this revision");
