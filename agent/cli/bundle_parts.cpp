@@ -133,7 +133,7 @@ Part PartMaker::child(
     const auto begin = std::chrono::steady_clock::now();
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(end_ - begin);
     if (left <= 0ms) {
-        part.note = "not made: the time was over";
+        part.note = "skipped: the time limit was reached";
         return finished(std::move(part));
     }
     auto ran = run_tool(argv, std::min(limit, left), max_part_bytes);

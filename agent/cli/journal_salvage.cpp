@@ -103,9 +103,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
         fmt::print("  not taken along: {}\n", printable(extra));
     }
     if (report.changed) {
-        fmt::print(
-            "A new journal stands in its place. The damaged one: {}\n", report.kept->string()
-        );
+        fmt::print("The journal was rebuilt. The damaged file: {}\n", report.kept->string());
     } else {
         fmt::print("Nothing was changed (--dry-run).\n");
     }

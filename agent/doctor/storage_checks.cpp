@@ -23,7 +23,7 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
     struct statvfs system {};
 
     if (::statvfs(journal.parent_path().c_str(), &system) != 0) {
-        tell({"disk_space", Verdict::unknown, "can't be asked", "", ""});
+        tell({"disk_space", Verdict::unknown, "can't be queried", "", ""});
         return;
     }
     const std::uint64_t free = std::uint64_t{system.f_bavail} * system.f_frsize;

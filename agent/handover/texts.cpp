@@ -127,7 +127,8 @@ NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old
     }
     if (!ours || !same_owner) {
         return refuse(
-            ours ? "it names another group" : "a person wrote it, and these lines aren't in it",
+            ours ? "it names another group"
+                 : "it was written by hand, and these lines aren't in it",
             body
         );
     }

@@ -141,7 +141,7 @@ Check judge(const Evidence& evidence) {
     const auto quiet = fmt::format("nobody marked the test pour in {}", seconds(evidence.watched));
     if (evidence.programs.empty()) {
         return unknown(
-            quiet + ", but no program of a tap is seen here",
+            quiet + ", but no tap program is running here",
             "Start the tap's program and try again. Run it as root: others see only their own "
             "processes. If this tap never had an old server, use --unproven to enable the agent."
         );

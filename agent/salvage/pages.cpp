@@ -64,7 +64,8 @@ void Pages::choose_page_size(const fs::path& main, const fs::path& wal) {
     page_size_ = static_cast<std::size_t>(wal_.page_size != 0 ? wal_.page_size : believed);
     if (wal_.broken_frames > 0) {
         findings_.push_back(fmt::format(
-            "{} frames of the -wal don't add up; SQLite would drop every commit from the first on",
+            "{} frames of the -wal have wrong checksums; SQLite would drop every commit from the "
+            "first on",
             wal_.broken_frames
         ));
     }

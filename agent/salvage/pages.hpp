@@ -35,7 +35,7 @@ class Pages {
     [[nodiscard]] std::size_t page_size() const noexcept { return page_size_; }
 
     /// Without the bytes that the header reserves at the end of each page; those are 0 in every
-    /// journal, and a header that says otherwise isn't believed.
+    /// journal, and a header that says otherwise isn't trusted.
     [[nodiscard]] std::size_t usable() const noexcept { return page_size_; }
 
     /// False when there is no such page. What the file doesn't reach reads as zeros. Throws

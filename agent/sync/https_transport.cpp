@@ -81,9 +81,7 @@ Error no_handshake(
     return Error(
         ErrorKind::unreachable,
         check.code,
-        fmt::format(
-            "the server at {}:{} isn't believed: {}", address.host, address.port, check.why
-        ),
+        fmt::format("the server at {}:{} isn't trusted: {}", address.host, address.port, check.why),
         hint
     );
 }

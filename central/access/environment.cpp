@@ -182,7 +182,7 @@ void refuse_in_production(pg::Session& session, std::string_view doing) {
         ErrorKind::refused,
         "production",
         fmt::format(
-            "the database {} is production{}: {} happens there inside a change only",
+            "the database {} is production{}: {} is allowed there only inside a change",
             database,
             found.source.empty() ? ", because nothing says otherwise" : "",
             doing
@@ -211,8 +211,8 @@ std::string production_guard() {
         "        END IF;\n"
         "    END IF;\n"
         "    IF coalesce(word, 'production') NOT IN ('dev', 'staging') THEN\n"
-        "        RAISE EXCEPTION 'the database % is production: its schema changes inside a change "
-        "only', "
+        "        RAISE EXCEPTION 'the database % is production: its schema changes only inside a "
+        "change', "
         "current_database()\n"
         "            USING HINT = 'Nothing was changed. See tapline-central change --help.';\n"
         "    END IF;\n"

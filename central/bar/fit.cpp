@@ -81,9 +81,9 @@ std::variant<const Rules*, std::string> fitting(
                 return each;
             }
             return fmt::format(
-                "no settling rules fill {}, which take{} no row without a value",
+                "no settling rules fill {}, which {} NOT NULL without a default",
                 fmt::join(open, ", "),
-                open.size() == 1 ? "s" : ""
+                open.size() == 1 ? "is" : "are"
             );
         }
         if (!missing.empty() && (nearest.empty() || missing.size() < nearest.size())) {

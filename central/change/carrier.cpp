@@ -155,7 +155,7 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
             const pg::Result found = session.query(fit_sql, table);
             if (found.empty() || !found[0].boolean(0)) {
                 refuse(
-                    found.empty() ? "isn't there" : "is no table with a primary key",
+                    found.empty() ? "isn't there" : "isn't a table with a primary key",
                     "a restore couldn't carry its new rows over; remove it from `carry`"
                 );
             }
@@ -164,7 +164,8 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
                 throw;
             }
             refuse(
-                "is no name", "quote names that contain capitals or spaces: 'public.\"Odd Name\"'"
+                "isn't a valid name",
+                "quote names that contain capitals or spaces: 'public.\"Odd Name\"'"
             );
         }
     }
@@ -188,7 +189,8 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
             continue;
         }
         if (has_other_numbers(failed, copy, table, is_written(writes_, name))) {
-            reasons_[name] = "new rows can't come along: the change has altered its numbers";
+            reasons_[name] =
+                "new rows can't be carried over: the change altered the type of a numeric column";
             continue;
         }
         const auto [added, left, why] = pg::add_new_rows(failed, copy, table, since_);
@@ -196,7 +198,7 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
             reasons_.try_emplace(
                 name,
                 fmt::format(
-                    "{} of {} new rows can't come along, the first: {}",
+                    "{} of {} new rows can't be carried over, the first: {}",
                     left,
                     left + static_cast<std::int64_t>(added.size()),
                     why

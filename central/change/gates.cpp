@@ -439,7 +439,7 @@ class Measuring {
                 "sessions",
                 false,
                 fmt::format(
-                    "{} can't end a superuser's sessions for a way back: {}",
+                    "{} can't end a superuser's sessions for a rollback: {}",
                     role[0].text(0),
                     staying
                 ),

@@ -188,7 +188,7 @@ void Losses::refuse(const std::vector<std::string>& lost) {
         ErrorKind::refused,
         "would_be_lost",
         fmt::format(
-            "data written since then, other than by taps, would be lost on this way back: {}",
+            "data written since then, other than by taps, would be lost by this rollback: {}",
             fmt::join(refused, "; ")
         ),
         fmt::format(

@@ -122,13 +122,13 @@ std::map<std::string, std::int64_t> rehearsed_ms(const Change& found) {
 
 std::string way_back_text(const Change& found) {
     if (!found.rehearsal) {
-        return "way back: known once a rehearsal has passed\n";
+        return "rollback: known once a rehearsal has passed\n";
     }
     if (found.rehearsal->way_back_proven) {
-        return "way back: a downgrade, proven on restored rows\n";
+        return "rollback: a downgrade, proven on restored rows\n";
     }
     return fmt::format(
-        "way back: a restore, {} s in the rehearsal ({})\n",
+        "rollback: a restore, {} s in the rehearsal ({})\n",
         (found.rehearsal->restore_ms + 999) / 1'000,
         printable(found.rehearsal->why_no_way_back)
     );

@@ -75,7 +75,7 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
             if (error.kind() != ErrorKind::unreachable) {
                 throw;
             }
-            now = {Advice::warn, {std::string("can't be asked: ") + error.what()}};
+            now = {Advice::warn, {std::string("can't be queried: ") + error.what()}};
         }
         if (now.reasons != last.reasons) {
             record_.add("watched", {{"advice", name_of(now.advice)}, {"reasons", now.reasons}});

@@ -201,7 +201,7 @@ void run_check(Context& context, const CatalogOptions& options) {
     tell_about_owners(findings, owners);
     if (stand > 0) {
         std::cerr << fmt::format(
-            "{} accepted difference{} let stand; `tapline-central accepted` lists them\n",
+            "{} accepted difference{} ignored; `tapline-central accepted` lists them\n",
             stand,
             stand == 1 ? "" : "s"
         );

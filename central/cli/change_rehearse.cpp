@@ -45,8 +45,8 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
         );
     }
     text += result.way_back_proven
-                ? "  the way back is a downgrade: proven on these rows\n"
-                : fmt::format("  the way back is a restore ({})\n", result.why_no_way_back);
+                ? "  the rollback is a downgrade: proven on these rows\n"
+                : fmt::format("  the rollback is a restore ({})\n", result.why_no_way_back);
     return text + (result.passed
                        ? fmt::format(
                              "{}: the rehearsal passed, {} ms\nnext: tapline-central change "

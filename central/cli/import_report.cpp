@@ -202,7 +202,7 @@ std::string summary_text(const std::vector<StepProof>& proofs) {
         ++counts[each.outcome];
     }
     std::string text = fmt::format(
-        "{} of {} steps make the same as Alembic", counts[Outcome::equal], proofs.size()
+        "{} of {} steps give the same result as Alembic", counts[Outcome::equal], proofs.size()
     );
     for (const auto& [outcome, count] : counts) {
         if (outcome != Outcome::equal && count > 0) {

@@ -146,7 +146,7 @@ std::string lint_text(const lint::Report& report) {
             lint::to_string(each.hazard),
             each.object,
             each.lock == lint::Lock::none ? "" : fmt::format(" ({})", lint::to_string(each.lock)),
-            back ? ", on the way back" : "",
+            back ? ", in the downgrade" : "",
             each.message,
             each.safe_way
         );

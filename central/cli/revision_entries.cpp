@@ -58,7 +58,7 @@ std::string block(const Entry& entry, bool mark_current) {
         text += fmt::format("        Create date: {}\n", revision.create_date);
     }
     if (revision.irreversible) {
-        text += fmt::format("        No way back: {}\n", *revision.irreversible);
+        text += fmt::format("        Irreversible: {}\n", *revision.irreversible);
     }
     return text + fmt::format("        File: {}\n", revision.file);
 }

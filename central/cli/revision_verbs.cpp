@@ -66,7 +66,7 @@ std::vector<std::vector<std::string>> script_guards(
     return tables;
 }
 
-/// Refuses what happens inside a change only. True: an empty database that nobody has said anything
+/// Refuses what happens only inside a change. True: an empty database that nobody has said anything
 /// of, which becomes what a developer works on.
 bool allow(const Context& context, Direction direction) {
     pg::Session session(context.connect_options());

@@ -103,7 +103,7 @@ nlohmann::ordered_json findings_of(const Findings& findings) {
 
 std::string verdict_text(const Verdict& verdict) {
     if (!verdict.reversible) {
-        return fmt::format("{} ({}): up; it has no way back\n", verdict.id, verdict.lineage);
+        return fmt::format("{} ({}): up; it is irreversible\n", verdict.id, verdict.lineage);
     }
     if (verdict.after_down.empty() && verdict.after_again.empty()) {
         return fmt::format("{} ({}): up, down, up: the same\n", verdict.id, verdict.lineage);

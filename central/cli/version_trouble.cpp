@@ -103,7 +103,7 @@ std::string claim_words(const Recognition& one) {
     const std::string rows = fmt::format("{}", fmt::join(one.rows, ", "));
     switch (one.state) {
         case VersionState::fits:
-            return fmt::format("the version table says {}, and the schema is that", rows);
+            return fmt::format("the version table says {}, and the schema matches", rows);
         case VersionState::fresh:
             return "nothing is applied and nothing of it is there";
         case VersionState::missing:

@@ -120,7 +120,7 @@ bool propose_hazards(
             const bool back = each.direction == revision::Direction::downgrade;
             items[item].decide = fmt::format(
                 "{}{} ({}). The safe way: {}",
-                back ? "on the way back " : "",
+                back ? "in the downgrade " : "",
                 each.message,
                 lint::to_string(each.hazard),
                 each.safe_way
@@ -178,7 +178,7 @@ bool propose_left(std::vector<Item>& items, const std::vector<catalog::Finding>&
             }
         }
         item.decide = fmt::format(
-            "the draft doesn't bring about that it is {} ({}): write what is missing by hand",
+            "the draft doesn't cover this difference: {} ({}): write what is missing by hand",
             finding.change == catalog::Change::removed ? "away" : "as wanted",
             fmt::join(names, ", ")
         );

@@ -130,7 +130,7 @@ void check_book(
                             target.columns.end();
         if (column.not_null && !column.has_default && !filled) {
             problems.push_back(fmt::format(
-                "`book` leaves out {}.{}, which takes no row without a value",
+                "`book` leaves out {}.{}, which is NOT NULL without a default",
                 target.table,
                 column.name
             ));

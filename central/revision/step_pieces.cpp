@@ -313,8 +313,8 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
             error.kind(),
             error.code(),
             fmt::format("{} line {}: {}", revision_.file, one.line, error.what()),
-            "what came before this statement stays done; put the cause right and run the same "
-            "command again: it goes on here",
+            "the earlier statements stay applied; fix the cause and run the same command again to "
+            "continue here",
             error.sqlstate()
         );
     }

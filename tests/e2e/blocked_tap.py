@@ -132,7 +132,7 @@ class BlockedTap(unittest.TestCase):
         alone = self.neighbour(
             f"file.execute('PRAGMA locking_mode=EXCLUSIVE'); file.execute({INSERT!r}, {self.row()!r})")
         agent = self.stage.add_agent(self.journal).start()
-        line = self.told(agent, "keeps the file for itself")
+        line = self.told(agent, "holds an exclusive lock on the file")
         self.assertIn(f"process {alone.pid} ", line["trouble"])
         self.assertIn("locking_mode=EXCLUSIVE", line["what_to_do"])
         self.assertIn(f"process {alone.pid} ", self.doctor(agent)["tap_can_pour"]["measured"])

@@ -126,7 +126,7 @@ class Bundle(unittest.TestCase):
             parts, notes = self.made("--time-limit", "1", "--central", f"http://127.0.0.1:{silent.getsockname()[1]}")
         self.assertLess(time.monotonic() - started, 30)
         self.assertIn("ended after", notes["doctor.json"])
-        self.assertIn("the time was over", notes["journal-1/tail.json"])
+        self.assertIn("time limit", notes["journal-1/tail.json"])
         self.assertEqual(parts["journal-1/tail.json"], "")
 
     def test_it_goes_to_stdout_as_it_goes_to_a_file(self):

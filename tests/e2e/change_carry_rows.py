@@ -132,7 +132,7 @@ class CarriedRows(CarryCase):
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", "SELECT 1;"))
         self.stage.cluster.rows("CREATE TABLE plain (id int)")
         self.good("environment", "production")
-        for table, why in (("public.missing", "isn't there"), ("public.plain", "is no table with a primary key"), ("public.Odd Name", "is no name")):
+        for table, why in (("public.missing", "isn't there"), ("public.plain", "isn't a table with a primary key"), ("public.Odd Name", "isn't a valid name")):
             self.settings(self.SETTINGS + f'carry = ["{table}"]\n')
             code, said, _ = self.verb("change", "plan", "--title", "x", "--dir", self.files)
             self.assertEqual((code, said["error"]["kind"]), (2, "bad_carry"))
@@ -198,8 +198,8 @@ class CarriedRows(CarryCase):
         self.stage.cluster.rows("UPDATE guests SET phone_number = '+2' WHERE guest_id = %s", (guest,))
         self.new_guest("feedbeef", phone="")
         message = self.refused("would_be_lost", *BACK)["message"]
-        self.assertIn("public.guests (1 of 1 new rows can't come along, the first: duplicate key value violates unique constraint ", message)
-        self.assertIn("public.cards (1 of 1 new rows can't come along, the first: insert or update on table \"cards\" violates foreign key", message)
+        self.assertIn("public.guests (1 of 1 new rows can't be carried over, the first: duplicate key value violates unique constraint ", message)
+        self.assertIn("public.cards (1 of 1 new rows can't be carried over, the first: insert or update on table \"cards\" violates foreign key", message)
 
 
 if __name__ == "__main__":

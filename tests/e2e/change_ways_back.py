@@ -60,7 +60,7 @@ class WaysBack(ChangeCase):
         shown = run_command("tapline-central", ["change", "status", "--config", self.config],
                             env={"DATABASE_URL": self.stage.database_url}).stdout
         for words in ("ALTER TABLE kegs ADD COLUMN note text", "meanwhile nobody can use kegs", "lint was silenced: whole_table_write: two rows",
-                      "way back: ", " is author, "):
+                      "rollback: ", " is author, "):
             self.assertIn(words, shown)
         self.assertIn("## SQL", run_command("tapline-central", ["change", "report", "--config", self.config],
                                             env={"DATABASE_URL": self.stage.database_url}).stdout)
@@ -183,7 +183,7 @@ class WaysBack(ChangeCase):
         subprocess.run(["psql", "-Xq", other], input=dump.stdout, text=True, check=True, capture_output=True)
         self.refused("other_database", *BACK, env={"DATABASE_URL": other})
         self.refused("other_database", *BACK, "--restore", env={"DATABASE_URL": other})
-        self.assertIn("can't be asked", self.verb("change", "status", env={"DATABASE_URL": other})[1]["database_is"])
+        self.assertIn("can't be queried", self.verb("change", "status", env={"DATABASE_URL": other})[1]["database_is"])
         self.assertEqual(self.stage.cluster.rows("SELECT version_num FROM alembic_version", database="second"), [("bbbb",)])
         self.stage.cluster.rows("DELETE FROM system_states")
         self.assertEqual(self.run_it()[0], 0)

@@ -86,7 +86,7 @@ class DoctorAndCentral(unittest.TestCase):
             file.write(end.join(parts))
         checks = self.doctor(state=state)
         self.assertEqual(self.named(checks), {"central_reachable"})
-        self.assertIn("isn't believed", checks["central_reachable"]["measured"])
+        self.assertIn("isn't trusted", checks["central_reachable"]["measured"])
 
     def test_a_name_without_an_address_is_named(self):
         checks = self.doctor(central="https://central.tapline.invalid:8443")

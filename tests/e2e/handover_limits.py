@@ -42,7 +42,7 @@ class HandoverLimits(HandoverCase):
 
     def test_where_nothing_can_be_told_it_says_unknown_and_switches_nothing_on(self):
         checks, _ = self.handover("--wait", "1", expect=("old_loop_unknown", 1))
-        self.assertIn("no program of a tap", checks["old_loop"]["measured"])
+        self.assertIn("no tap program", checks["old_loop"]["measured"])
         self.assertEqual(checks["tap_program"]["verdict"], "skip")
         silent = f"http://operator:{SECRET}@127.0.0.1:{free_port()}"
         self.tap_program(SYNC_INTERVAL_SECONDS="1", SERVER_URL=silent)

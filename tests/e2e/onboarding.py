@@ -272,7 +272,7 @@ class Onboarding(PilotCase):
         self.assertEqual((listed["object"], listed["reason"]), ("table notes", "a report"))
         code, out, err = self.verb("check")
         self.assertEqual((code, out["findings"], out["accepted"]), (0, [], 1), err)
-        self.assertIn("1 accepted difference let stand", err)
+        self.assertIn("1 accepted difference ignored", err)
         self.sql("DO $$ BEGIN CREATE ROLE boris LOGIN; EXCEPTION WHEN duplicate_object THEN NULL; END $$")
         for stranger in (["accepted"], ["accepted", "withdraw", "table notes", "--reason", "x"]):
             self.refused("not_a_maintainer", *stranger, role="boris", files=False)

@@ -133,7 +133,7 @@ class OwnTables(unittest.TestCase):
         self.cluster.rows("UPDATE sales SET paid = 0 WHERE sale_no = (SELECT min(sale_no) FROM sales)")
         self.assertIn("DIFFERS", self.shell("tapline-central reconcile --journal all", 1))
         self.assertIn("tables of its own", self.shell("tapline-central reconcile --guest all", 3))
-        self.assertIn("the schema is that", self.shell("tapline-central recognise"))
+        self.assertIn("the schema matches", self.shell("tapline-central recognise"))
         self.assertIn("no differences", self.shell("tapline-central check"))
 
     def test_each_mistake_in_the_rules_is_named_and_nothing_is_kept(self):
@@ -202,7 +202,7 @@ class OwnTables(unittest.TestCase):
         self.pour(agent, ["8c5efc0c"], 1)
         wait_until(lambda: self.cluster.rows(SOLD)[0][0] == POURS, 30, "all pours are in sales")
         add = "tapline-central rules add card_bar.sql --card 8c5efc0c --tap 1"
-        self.assertIn("inside a change only", self.shell(add, 3))
+        self.assertIn("only inside a change", self.shell(add, 3))
         with open(os.path.join(self.directory, "card_bar.sql"), encoding="utf-8") as file:
             book = re.search(r"^-- tapline: book\n.*?(?=^-- tapline: )", file.read(), re.S | re.M).group(0)
         book = book.replace("sold_at)", "sold_at, till)").replace("i.poured_at\n", "i.poured_at, 'tap'\n")

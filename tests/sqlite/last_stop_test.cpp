@@ -50,7 +50,7 @@ TEST_CASE("after a kill a journal whose -wal is broken isn't opened over its los
             }) == -SIGKILL);
     flip_bit(file.string() + "-wal", 32 + 10 * 4120 + 24 + 3000, 3);
     for (int i = 0; i < 2; ++i) {
-        CHECK_THROWS_WITH(journal::Journal::open(file), Catch::Contains("don't add up"));
+        CHECK_THROWS_WITH(journal::Journal::open(file), Catch::Contains("wrong checksums"));
     }
     CHECK(salvage::salvage(file).whole == 60);
     CHECK(journal::Journal::open(file)->counts().max_seq == 61);
@@ -63,7 +63,7 @@ TEST_CASE("what a tap wrote behind a clean stop of the agent is looked at, too")
     static_cast<void>(journal::Journal::open(file));
     REQUIRE(in_child([&] { pour_and_die(file); }) == -SIGKILL);
     flip_bit(file.string() + "-wal", 32 + 10 * 4120 + 24 + 3000, 3);
-    CHECK_THROWS_WITH(journal::Journal::open(file), Catch::Contains("don't add up"));
+    CHECK_THROWS_WITH(journal::Journal::open(file), Catch::Contains("wrong checksums"));
     CHECK(salvage::salvage(file).whole == 60);
 }
 
@@ -84,7 +84,7 @@ TEST_CASE("a power cut that tears commits of the agent's own is no damage") {
     const auto wal = file.string() + "-wal";
     const auto frames = (static_cast<std::int64_t>(fs::file_size(wal)) - 32) / 4120;
     flip_bit(wal, 32 + (frames - 3) * 4120 + 24 + 3000, 3);
-    CHECK_THROWS_WITH(journal::Journal::open(file), Catch::Contains("don't add up"));
+    CHECK_THROWS_WITH(journal::Journal::open(file), Catch::Contains("wrong checksums"));
     const auto report = salvage::salvage(file);
     CHECK_FALSE(report.damaged);
     CHECK_FALSE(report.changed);

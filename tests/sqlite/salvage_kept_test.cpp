@@ -139,7 +139,7 @@ TEST_CASE("broken frames that can't be copied keep the next start from opening t
                     ::_exit(7);
                 }
             }) == 7);
-    CHECK_THROWS_WITH(journal::Journal::open(torn.file), Catch::Contains("don't add up"));
+    CHECK_THROWS_WITH(journal::Journal::open(torn.file), Catch::Contains("wrong checksums"));
     CHECK(salvage::salvage(torn.file).changed);
     CHECK(torn.fresh() == fresh_pours);
 }

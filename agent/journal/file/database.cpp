@@ -138,7 +138,9 @@ Error busy_error(const std::filesystem::path& file, const std::string& what) {
         return {
             ErrorKind::storage_busy,
             "busy",
-            fmt::format("{}: {} keeps the file for itself", what, describe_process(*alone)),
+            fmt::format(
+                "{}: {} holds an exclusive lock on the file", what, describe_process(*alone)
+            ),
             std::string(sole_user_advice)};
     }
     const auto writer = writer_of(file);

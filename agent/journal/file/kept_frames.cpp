@@ -239,7 +239,7 @@ const std::filesystem::path& after_last_stop(const std::filesystem::path& file, 
             throw Error(
                 ErrorKind::storage_corrupt,
                 "damaged",
-                fmt::format("{}: frames of its -wal don't add up", file.string()),
+                fmt::format("{}: frames of its -wal have wrong checksums", file.string()),
                 fmt::format(
                     "Run `tapline-agent journal salvage {}`.", in_shell_quotes(file.string())
                 )

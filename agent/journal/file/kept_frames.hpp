@@ -18,7 +18,7 @@ namespace tapline::journal {
     const std::filesystem::path& journal
 );
 
-/// Where frames of the -wal don't add up: copies it to such a directory, marked and synced.
+/// Where frames of the -wal have wrong checksums: copies it to such a directory, marked and synced.
 /// SQLite's next commit goes over what stands behind the first of them. nullopt: they add up, or
 /// such a directory has this -wal and the file beside it already. The caller has the journal's
 /// lock. Throws storage_full, storage.

@@ -21,7 +21,7 @@ TEST_CASE("Draft.OfOneOfEverythingProposesOnlyWhatItCannotWrite") {
     std::sort(proposed.begin(), proposed.end());
     proposed.erase(std::unique(proposed.begin(), proposed.end()), proposed.end());
     for (const std::string& each : drafted.decide) {
-        CHECK_FALSE(each.starts_with("the draft doesn't bring about"));
+        CHECK_FALSE(each.starts_with("the draft doesn't cover"));
         CHECK_FALSE(each.starts_with("PostgreSQL can't read"));
     }
     const std::vector<std::string> by_hand{

@@ -291,7 +291,7 @@ void check_sound(const Drafted& drafted, bool by_hand) {
         // But for a name that only a proposal frees: an index keeps its name when its table gets
         // another.
         CHECK((!each.starts_with("it didn't run") || each.ends_with("already exists")));
-        CHECK_FALSE(each.starts_with("the draft doesn't bring about"));
+        CHECK_FALSE(each.starts_with("the draft doesn't cover"));
         CHECK_FALSE(each.starts_with("PostgreSQL can't read"));
     }
     for (const catalog::Finding& each : drafted.left) {

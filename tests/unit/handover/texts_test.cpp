@@ -68,7 +68,7 @@ TEST_CASE("A drop-in for another owner, or by a person, is left alone and what t
     CHECK(by_hand.to_write.empty());
     const auto persons = drop_in_text(cellar, "[Service]\nUser=cybeer\n# mine\n");
     CHECK_FALSE(persons.changed);
-    CHECK(persons.refusal.find("a person wrote it") != std::string::npos);
+    CHECK(persons.refusal.find("it was written by hand") != std::string::npos);
     CHECK(
         persons.to_write.find("ReadWritePaths=-/home/cybeer/rpi-controller\n") != std::string::npos
     );

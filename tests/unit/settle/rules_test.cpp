@@ -76,7 +76,7 @@ TEST_CASE("the newest rules that fit are taken, and a column that nobody fills i
     CHECK(chosen(schema) == "small");
     schema.columns["pours.till"] = true;
     CHECK(
-        chosen(schema) == "no settling rules fill pours.till, which takes no row without a value"
+        chosen(schema) == "no settling rules fill pours.till, which is NOT NULL without a default"
     );
     schema.columns.erase("cards.id");
     CHECK(
