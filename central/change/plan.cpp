@@ -60,6 +60,10 @@ std::string digest_of(const Plan& plan) {
     return to_hex(sha256(what.dump()));
 }
 
+bool brings_tapline(const Plan& plan) {
+    return plan.begins_at.size() > 1 && plan.begins_at.back().empty();
+}
+
 bool is_written(const Writes& writes, const std::string& name) {
     return std::any_of(writes.begin(), writes.end(), [&name](const auto& step) {
         return std::any_of(step.second.begin(), step.second.end(), [&name](const auto& table) {

@@ -71,6 +71,10 @@ struct Plan {
 /// "public.guests".
 [[nodiscard]] bool is_written(const Writes& writes, const std::string& name);
 
+/// Whether the change creates the schema tapline. A downgrade would drop the receipts, so such a
+/// change is always rolled back by a restore.
+[[nodiscard]] bool brings_tapline(const Plan& plan);
+
 struct TimedStep {
     std::string id;
     std::int64_t ms = 0;

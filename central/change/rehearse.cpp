@@ -121,7 +121,8 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     must_settle(copy.run.connect);
     result.drift = drift_of(copy.set, copy.plan, copy.maker);
     result.smoke = smoke_failures(copy.plan.settings.smoke, copy.run.connect);
-    result.why_no_way_back = try_way_back(copy, before);
+    result.why_no_way_back = brings_tapline(copy.plan) ? "the change installs tapline itself"
+                                                       : try_way_back(copy, before);
     result.way_back_proven = result.why_no_way_back.empty();
     // Last, because it leaves pours.
     result.replayed = replay(copy.run.connect);

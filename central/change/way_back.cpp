@@ -28,10 +28,6 @@ bool is_swapped(pg::Session& session, const Record& record) {
                .integer(0) == restored;
 }
 
-bool brings_tapline(const Plan& plan) {
-    return plan.begins_at.size() > 1 && plan.begins_at.back().empty();
-}
-
 void require_files(const Change& found) {
     std::string why = "they differ from the planned files";
     try {

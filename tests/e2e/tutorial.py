@@ -146,6 +146,7 @@ class Tutorial(unittest.TestCase):
                 self.assertNotIn("systemctl", command, "the test must not touch this machine's services")
                 shown += self.shell(command)
 
+        self.assertIn("the rollback is a restore", shown)
         [pour] = tap.lines()
         [balance], [keg_ml] = self.bar.balances.values(), self.bar.volumes.values()
         ml = pour["volume_ml"]
