@@ -172,7 +172,7 @@ bool is_empty(pg::Session& session) {
     return session.run(empty_sql)[0].boolean(0);
 }
 
-void refuse_in_production(pg::Session& session, std::string_view doing) {
+void refuse_in_production(pg::Session& session, std::string_view doing, std::string_view instead) {
     const FoundEnvironment found = environment_of(session);
     if (found.environment != Environment::production) {
         return;
@@ -187,8 +187,10 @@ void refuse_in_production(pg::Session& session, std::string_view doing) {
             found.source.empty() ? ", because nothing says otherwise" : "",
             doing
         ),
-        "nothing was changed. `tapline-central change plan` (--stamp too) starts a change; for a "
-        "test database, run `tapline-central environment dev`"
+        fmt::format(
+            "nothing was changed. {}; for a test database, run `tapline-central environment dev`",
+            instead
+        )
     );
 }
 

@@ -33,8 +33,13 @@ struct FoundEnvironment {
 /// Nothing of anybody's is in it: no table, view or function but an extension's.
 [[nodiscard]] bool is_empty(pg::Session& session);
 
-/// Throws Error{refused, "production"}. doing: "upgrade", for the message.
-void refuse_in_production(pg::Session& session, std::string_view doing);
+/// Throws Error{refused, "production"}. doing: "upgrade", for the message. instead: how a change
+/// does the same.
+void refuse_in_production(
+    pg::Session& session,
+    std::string_view doing,
+    std::string_view instead = "`tapline-central change plan` (--stamp too) starts a change"
+);
 
 /// SQL that raises where refuse_in_production would throw and the database isn't empty: a script
 /// can't ask for itself who runs it where.

@@ -127,7 +127,13 @@ void grant_roles(const Context& context, const AccessOptions& options) {
     }
     if (!options.dry_run) {
         if (!revision::is_being_connected(session)) {
-            access::refuse_in_production(session, "grants");
+            access::refuse_in_production(
+                session,
+                "grants",
+                "Set app_role or gateway_role under [change] in central.toml, and every change "
+                "grants the privileges. Without a pending migration: `tapline-central change plan "
+                "--title grants --stamp CURRENT_REVISION`"
+            );
         }
         access::run_grants(session, plan, options.revoke);
         const char* given = gateway ? "can serve, and nothing else"

@@ -91,6 +91,7 @@ class Environment(unittest.TestCase):
                     code, said, errors = self.verb(*verb, *files_too, *flags, **environment)
                     self.assertEqual((code, said.get("error", {}).get("kind")), (3, "production"), errors)
                     self.assertIn("change plan", said["error"]["hint"])
+                    self.assertEqual("gateway_role" in said["error"]["hint"], verb[0] == "grants")
                     tried += 1
         self.assertEqual(self.catalog(), before)
         print(f"{tried} ways refused")
