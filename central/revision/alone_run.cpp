@@ -42,6 +42,10 @@ constexpr std::string_view validated_sql =
     "SELECT EXISTS (SELECT FROM pg_constraint c WHERE c.conrelid = to_regclass($1) "
     "AND c.conname = $2 AND c.convalidated)";
 
+/// The catalog looked like a success before the statement ran: the name is taken or mistyped. Only
+/// the server's answer counts then.
+constexpr const char* looked_done = "looked done";
+
 }  // namespace
 
 bool AloneProbe::yes(std::string_view sql, const std::string& a, const std::string& b) {
@@ -55,16 +59,19 @@ bool AloneProbe::builds_index() const noexcept {
 }
 
 std::string AloneProbe::before() {
+    std::string state;
     if (statement_.kind == AloneKind::reindex_index) {
-        return std::string(session_.query(index_oid_sql, statement_.relation)[0].text(0));
+        state = session_.query(index_oid_sql, statement_.relation)[0].text(0);
+    } else if (statement_.kind == AloneKind::reindex_table) {
+        state = session_.query(table_index_oids_sql, statement_.relation)[0].text(0);
     }
-    if (statement_.kind == AloneKind::reindex_table) {
-        return std::string(session_.query(table_index_oids_sql, statement_.relation)[0].text(0));
-    }
-    return {};
+    return happened(state) ? looked_done : state;
 }
 
 bool AloneProbe::happened(const std::string& before) {
+    if (before == looked_done) {
+        return false;
+    }
     switch (statement_.kind) {
         case AloneKind::create_index:
             return yes(index_valid_sql, statement_.relation, statement_.name);

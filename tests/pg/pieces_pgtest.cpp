@@ -308,6 +308,26 @@ TEST_CASE("Pieces.OfAHalfDoneFileOnlyWhatIsNotDoneMayBeChanged") {
     CHECK(room.text("SELECT count(*) FROM pg_indexes WHERE indexname IN ('a_x', 'a_y')") == "2");
 }
 
+TEST_CASE("Pieces.AStatementThatFailedOnItsNameDoesNotCountAsDoneNextTime") {
+    PiecesRoom room;
+    const std::string first = "CREATE INDEX CONCURRENTLY a_x ON a (x);";
+    for (const char* wrong :
+         {"CREATE UNIQUE INDEX CONCURRENTLY a_x ON a (x);",
+          "DROP INDEX CONCURRENTLY a_typo;",
+          "REINDEX TABLE CONCURRENTLY typo;",
+          "ALTER TABLE typo DETACH PARTITION a CONCURRENTLY;"}) {
+        INFO(wrong);
+        room.files.write("bbbb", "aaaa", first + wrong, "", alone);
+        CHECK(room.up_error().sqlstate().starts_with("42"));
+        CHECK(room.up_error().sqlstate().starts_with("42"));
+    }
+    room.files.write(
+        "bbbb", "aaaa", first + "DROP INDEX CONCURRENTLY IF EXISTS a_typo;", "", alone
+    );
+    room.up();
+    CHECK(room.head() == "bbbb");
+}
+
 TEST_CASE("Pieces.ABatchStepFindsNamesOfMixedCase") {
     PiecesRoom room;
     room.session.run(
