@@ -22,6 +22,9 @@ using std::chrono::steady_clock;
 constexpr std::string_view session_path_sql = "SET search_path = public";
 constexpr std::string_view reset_sql =
     "RESET search_path; RESET lock_timeout; RESET statement_timeout";
+/// In HalfDone::before: the batch step has failed after some pages. One that was only interrupted
+/// has to finish with the statement that it began with.
+constexpr const char* batch_failed = "batch failed";
 constexpr milliseconds report_pause{1'000};
 
 /// Settings for a statement that runs outside a transaction; back to the session's own at the end.
@@ -105,8 +108,8 @@ bool may_be_corrected(const HalfDone& begun, const std::string& now) {
     const std::size_t old_pieces = begun.digest.find(':');
     const std::size_t new_pieces = now.find(':');
     const std::size_t size = static_cast<std::size_t>(begun.pieces) * piece_size;
-    if (old_pieces == std::string::npos || begun.started || begun.rows > 0 ||
-        now.size() - new_pieces - 1 < size) {
+    if (old_pieces == std::string::npos || begun.started ||
+        (begun.rows > 0 && begun.before != batch_failed) || now.size() - new_pieces - 1 < size) {
         return false;
     }
     return begun.digest.compare(old_pieces + 1, size, now, new_pieces + 1, size) == 0;
@@ -154,8 +157,7 @@ void StepRunner::run_piece(const Piece& piece, HalfDone& at) {
 /// A piece that failed and left nothing may be corrected in the file. Where it was the first one,
 /// nothing is half done.
 void StepRunner::forget_if_untouched(HalfDone& at) {
-    if (at.rows > 0 || !session_.is_open() ||
-        at.pieces >= static_cast<std::int64_t>(pieces_.size())) {
+    if (!session_.is_open() || at.pieces >= static_cast<std::int64_t>(pieces_.size())) {
         return;
     }
     try {
@@ -167,9 +169,9 @@ void StepRunner::forget_if_untouched(HalfDone& at) {
             }
         }
         pg::Transaction transaction(session_, settings());
-        if (at.pieces > 0) {
+        if (at.pieces > 0 || at.rows > 0) {
             at.started = false;
-            at.before.clear();
+            at.before = at.rows > 0 ? batch_failed : "";
             half_done_.write(at);
         } else {
             half_done_.remove(at);
@@ -202,6 +204,16 @@ HalfDone StepRunner::begin_or_resume() {
                 "restore the file as it was when the run began (version control has it), finish "
                 "it, and put the change into a new revision"
             );
+        }
+        if (known->before == batch_failed) {
+            known->before.clear();
+            if (known->digest != at.digest) {
+                known->last_key.clear();
+                say(fmt::format(
+                    "  the file was corrected; {} rows keep what the batch step wrote before",
+                    known->rows
+                ));
+            }
         }
         known->digest = at.digest;
         say(fmt::format("  goes on after piece {} of {}", known->pieces, pieces_.size()));

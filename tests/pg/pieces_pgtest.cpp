@@ -328,6 +328,28 @@ TEST_CASE("Pieces.AStatementThatFailedOnItsNameDoesNotCountAsDoneNextTime") {
     CHECK(room.head() == "bbbb");
 }
 
+TEST_CASE("Pieces.ABatchStepThatFailedOnALaterPageMayBeCorrected") {
+    PiecesRoom room;
+    room.session.run(
+        "CREATE TABLE b (id int PRIMARY KEY, y int); INSERT INTO b SELECT generate_series(1, 25)"
+    );
+    const auto write = [&room](const std::string& value) {
+        room.files.write(
+            "bbbb",
+            "aaaa",
+            "-- tapline: batch table=b key=id rows=10 until=\"y IS NULL\"\nUPDATE b SET y = " +
+                value + " WHERE id = ANY (:keys);",
+            "",
+            alone
+        );
+    };
+    write("0 / (id - 15)");
+    CHECK(room.up_error().sqlstate() == "22012");
+    write("1");
+    room.up();
+    CHECK(room.text("SELECT count(y) || ' ' || sum(y) FROM b") == "25 15");
+}
+
 TEST_CASE("Pieces.ABatchStepFindsNamesOfMixedCase") {
     PiecesRoom room;
     room.session.run(
