@@ -102,12 +102,14 @@ BatchPages::Page BatchPages::run(const std::string& after) {
             ErrorKind::usage,
             "batch_stuck",
             fmt::format(
-                "the statement leaves {} of {} rows as they were: until={} stays true for them",
+                "the statement leaves {} of {} rows as they were: the condition {} stays true for "
+                "them",
                 left,
                 page.rows,
                 where_.substr(2, where_.size() - 4)
             ),
-            "the page was rolled back; the statement must make `until` false for every key it gets"
+            "the page was rolled back; the statement must make the condition false for every key "
+            "it gets"
         );
     }
     return page;

@@ -16,7 +16,8 @@ namespace {
 
 constexpr std::array<std::string_view, 3> section_keys = {
     "transaction", "lock_timeout", "statement_timeout"};
-constexpr std::array<std::string_view, 5> batch_keys = {"table", "key", "rows", "pause", "until"};
+constexpr std::array<std::string_view, 6> batch_keys = {
+    "table", "key", "rows", "pause", "while", "until"};
 constexpr std::array<std::string_view, 6> control_words = {
     "BEGIN", "COMMIT", "END", "ROLLBACK", "SAVEPOINT", "RELEASE"};
 
@@ -187,7 +188,12 @@ int read_rows(const Source& source, int line, std::string_view text) {
 
 BatchStep read_batch(const Source& source, const Directive& directive) {
     const Arguments arguments = parse_arguments(source, directive, batch_keys);
-    for (const std::string_view key : {"table", "key", "rows", "until"}) {
+    // until= is the older name of while=. It means the same, although it reads like the opposite.
+    const char* condition = arguments.contains("until") ? "until" : "while";
+    if (arguments.contains("until") && arguments.contains("while")) {
+        syntax_error(source, directive.line, "while= or until= in 'batch'", "found both");
+    }
+    for (const std::string_view key : {"table", "key", "rows", condition}) {
         if (!arguments.contains(key)) {
             syntax_error(
                 source, directive.line, fmt::format("{}= in 'batch'", key), "it isn't there"
@@ -198,7 +204,7 @@ BatchStep read_batch(const Source& source, const Directive& directive) {
     step.line = directive.line;
     step.table = arguments.find("table")->second;
     step.key = arguments.find("key")->second;
-    step.until = arguments.find("until")->second;
+    step.until = arguments.find(condition)->second;
     step.rows = read_rows(source, directive.line, arguments.find("rows")->second);
     if (const auto pause = arguments.find("pause"); pause != arguments.end()) {
         step.pause = required_duration(source, directive.line, *pause, 0);

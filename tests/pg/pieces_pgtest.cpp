@@ -337,7 +337,7 @@ TEST_CASE("Pieces.ABatchStepThatFailedOnALaterPageMayBeCorrected") {
         room.files.write(
             "bbbb",
             "aaaa",
-            "-- tapline: batch table=b key=id rows=10 until=\"y IS NULL\"\nUPDATE b SET y = " +
+            "-- tapline: batch table=b key=id rows=10 while=\"y IS NULL\"\nUPDATE b SET y = " +
                 value + " WHERE id = ANY (:keys);",
             "",
             alone

@@ -79,11 +79,13 @@ TEST_CASE("A batch step that can't be run right is refused") {
     const std::string_view good = "table=t key=k rows=10 until=\"x IS NULL\"";
     const std::string_view update = "UPDATE t SET x = 1 WHERE k = ANY(:keys);";
     CHECK(batch(good, update) == "no error");
+    CHECK(batch("table=t key=k rows=10 while=open", update) == "no error");
     CHECK(batch("table=t key=k rows=10 until=done", update) == "no error");
     CHECK(batch(good, "INSERT INTO u SELECT k FROM t WHERE k = ANY(:keys);") == "no error");
     for (const char* bad :
          {"key=k rows=10 until=x",
           "table=t rows=10 until=x",
+          "table=t key=k rows=10 until=x while=x",
           "table=t key=k until=x",
           "table=t key=k rows=10",
           "table=t key=k rows=0 until=x",
