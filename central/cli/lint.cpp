@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/context.hpp"
+#include "central/cli/revision_options.hpp"
 #include "central/lint/files.hpp"
 #include "central/preflight/hazards.hpp"
 #include "central/revision/lineage_set.hpp"
@@ -62,6 +63,7 @@ const revision::LineageSet& Linting::lineages() {
         revision::LineageOptions options;
         if (!options_.directory.empty()) {
             options.directory = options_.directory;
+            tell_passed_over(options_.directory);
         }
         if (!options_.lineage.empty()) {
             options.only = revision::parse_lineage_name(options_.lineage);

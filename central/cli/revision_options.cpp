@@ -50,6 +50,8 @@ std::vector<std::string> passed_over(const fs::path& root) {
     return files;
 }
 
+}  // namespace
+
 void tell_passed_over(const std::string& directory) {
     static std::set<std::string> told;
     if (!told.insert(directory).second) {
@@ -65,8 +67,6 @@ void tell_passed_over(const std::string& directory) {
         );
     }
 }
-
-}  // namespace
 
 revision::LineageSet RevisionOptions::load() const {
     revision::LineageOptions options;

@@ -33,6 +33,9 @@ struct RevisionOptions {
     [[nodiscard]] revision::LineageSet load_for(const Context& context) const;
 };
 
+/// Prints, once per directory, the files that look like revisions and aren't read.
+void tell_passed_over(const std::string& directory);
+
 /// A sub-command with --lineage, --dir and --json.
 CLI::App* add_revision_verb(
     CLI::App& app, Context& context, const char* name, const char* help, RevisionOptions& options

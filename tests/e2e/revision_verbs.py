@@ -114,7 +114,8 @@ class RevisionVerbs(unittest.TestCase):
         for name in ("memo.SQL", "2026/list.sql"):
             with open(os.path.join(self.directory, name), "w", encoding="utf-8"):
                 pass
-        self.assertIn("not read: 2026/list.sql, memo.SQL (2 files)", self.ours("heads").stderr)
+        for verb in (["heads"], ["lint", "root"]):
+            self.assertIn("not read: 2026/list.sql, memo.SQL (2 files)", self.ours(*verb).stderr)
 
     def test_beside_a_directory_of_the_bar_the_lineage_tapline_is_the_built_in_one(self):
         self.graph()
