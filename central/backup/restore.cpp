@@ -107,14 +107,18 @@ std::chrono::milliseconds restore_into(
         );
     }
     int server_major = 0;
+    bool pooled = false;
     {
         const pg::Session session(work.connect);
+        pooled = session.is_pooled();
         server_major = session.server_version() / 10'000;
     }
     const auto programs = pg::client_programs(server_major, true);
     Child child = pg::client_child(programs / "pg_restore", work.connect);
-    // A copy that a power cut takes is made anew.
-    child.environment.emplace("PGOPTIONS", "-c synchronous_commit=off");
+    // A copy that a power cut takes is made anew. PgBouncer refuses connections with options.
+    if (!pooled) {
+        child.environment.emplace("PGOPTIONS", "-c synchronous_commit=off");
+    }
     child.arguments.insert(
         child.arguments.end(),
         {"--exit-on-error",

@@ -98,8 +98,8 @@ std::string_view advice_for(const std::string& line) {
         return "policies hide rows from this role: connect as a superuser or a role with BYPASSRLS";
     }
     if (says("permission denied to create extension")) {
-        return "only a superuser may create that extension: connect as one, or have it created in "
-               "template1";
+        return "only a superuser may create that extension: connect as one, or use --scratch-url "
+               "with a server where you are one";
     }
     if (says("role \"")) {
         return "create that role on the server first";

@@ -10,6 +10,7 @@
 #include "central/change/held_taps.hpp"
 #include "central/change/swap.hpp"
 #include "central/hold/hold.hpp"
+#include "central/pg/pool.hpp"
 #include "central/preflight/hazards.hpp"
 #include "central/preflight/uncommitted.hpp"
 #include "central/revision/fleet_gate.hpp"
@@ -21,6 +22,10 @@ namespace tapline::change {
 
 namespace {
 
+constexpr std::string_view superuser_extensions_sql = R"sql(
+SELECT string_agg(name, ', ' ORDER BY name) FROM pg_available_extension_versions
+WHERE installed AND superuser AND NOT trusted AND current_setting('is_superuser') = 'off'
+)sql";
 using std::chrono::hours;
 
 constexpr std::size_t shown_tables = 3;
@@ -454,11 +459,35 @@ class Measuring {
                 ),
                 fmt::format("as a superuser: ALTER ROLE \"{}\" CREATEDB", role[0].text(0))};
         }
-        return frozen_role().value_or(Gate{
-            "sessions",
-            true,
-            fmt::format("{} may end other roles' sessions for a rollback", role[0].text(0)),
-            ""});
+        if (auto shut = route_of_restore()) {
+            return *shut;
+        }
+        std::string measured =
+            fmt::format("{} may end other roles' sessions for a rollback", role[0].text(0));
+        // A warning only: managed servers let their administrator's role create these.
+        if (const auto names = session_.run(superuser_extensions_sql)[0].optional_text(0)) {
+            measured += "; a restore needs a role that may create these extensions: " + *names;
+        }
+        return frozen_role().value_or(Gate{"sessions", true, measured, ""});
+    }
+
+    /// A restore renames databases from a session in the database `postgres`.
+    std::optional<Gate> route_of_restore() const {
+        if (session_.is_pooled()) {
+            return Gate{
+                "sessions",
+                false,
+                "DATABASE_URL leads through a pooler, whose idle sessions would block a restore",
+                "connect directly to PostgreSQL for changes"};
+        }
+        if (const auto refusal = pg::why_no_other_database(input_.site.connect); !refusal.empty()) {
+            return Gate{
+                "sessions",
+                false,
+                "a restore needs a session in the database postgres: " + printable(refusal),
+                "GRANT CONNECT ON DATABASE postgres to this role, and allow it in pg_hba.conf"};
+        }
+        return std::nullopt;
     }
 
     /// Closed where the role of the other writers can't be frozen: that comes after the typed word.

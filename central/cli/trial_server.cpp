@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/pg/pool.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -106,7 +107,11 @@ TrialServer::TrialServer(
     sweep_private_directories(roomy_directory());
     pg::Session session(home);
     const pg::Result found = session.run(home_sql);
-    if (url.empty() && found[0].is_null(1)) {
+    std::string why(found[0].text(1));
+    if (why.empty() && session.is_pooled() && !pg::why_no_other_database(home).empty()) {
+        why = "its pooler offers no other database";
+    }
+    if (url.empty() && why.empty()) {
         return;
     }
     place_.owner = found[0].text(0);
@@ -117,7 +122,6 @@ TrialServer::TrialServer(
     place_.purpose = backup::Purpose::elsewhere;
     place_.server.url = url;
     if (url.empty()) {
-        const std::string why(found[0].text(1));
         const std::filesystem::path directory = roomy_directory();
         if (say) {
             say(fmt::format(
@@ -135,7 +139,7 @@ TrialServer::TrialServer(
     // Between versions only rows could be counted, and a step may use what the other doesn't know.
     if (const int there = server.server_version() / 10'000; there != major) {
         no_server(
-            url.empty() ? std::string(found[0].text(1)) : "another one was named",
+            url.empty() ? why : "another one was named",
             fmt::format("it has version {}, and the database {}", there, major)
         );
     }

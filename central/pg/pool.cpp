@@ -1,5 +1,6 @@
 #include "central/pg/pool.hpp"
 
+#include "central/pg/url.hpp"
 #include "common/error.hpp"
 
 namespace tapline::pg {
@@ -12,16 +13,25 @@ constexpr int tries = 5;
 
 }  // namespace
 
+std::string why_no_other_database(ConnectOptions options) {
+    options.url = with_database(options.url, "postgres");
+    try {
+        const Session other(options);
+        return {};
+    } catch (const Error& refusal) {
+        return refusal.what();
+    }
+}
+
 void refuse_transaction_pool(Session& session, const ConnectOptions& options) {
-    // A pooler tells a process of its own making when it connects.
-    if (session.run(pid_sql)[0].integer(0) == session.backend_pid()) {
+    if (!session.is_pooled()) {
         return;
     }
     Session other(options);
     for (int i = 0; i < tries; ++i) {
         const auto ours = session.run(pid_sql)[0].integer(0);
         Transaction transaction(other);
-        if (other.run(pid_sql)[0].integer(0) == ours) {
+        if (ours != session.backend_pid() || other.run(pid_sql)[0].integer(0) == ours) {
             throw Error(
                 ErrorKind::refused,
                 "transaction_pool",

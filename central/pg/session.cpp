@@ -21,7 +21,7 @@ constexpr std::string_view session_defaults_sql =
     "SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; SET bytea_output = 'hex'; "
     "SET standard_conforming_strings = on; SET default_transaction_isolation = 'read committed'; "
     // By a warning alone PostgreSQL tells that a COMMIT didn't wait for its standby.
-    "SET client_min_messages = 'notice'";
+    "SET client_min_messages = 'notice'; SELECT pg_backend_pid()";
 // Some of them are younger than PostgreSQL 13.
 constexpr std::string_view unlimited_sql =
     "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('statement_timeout', "
@@ -273,7 +273,7 @@ class Session::Impl {
   public:
     explicit Impl(const ConnectOptions& options)
         : connection_(options), options_(options), application_name_(options.application_name) {
-        run(session_defaults_sql);
+        pid_ = static_cast<int>(run(session_defaults_sql)[0].integer(0));
         if (options.unlimited) {
             run(unlimited_sql);
         }
@@ -339,6 +339,8 @@ class Session::Impl {
 
     [[nodiscard]] const std::string& application_name() const noexcept { return application_name_; }
 
+    [[nodiscard]] int pid() const noexcept { return pid_; }
+
   private:
     static constexpr int text_format = 0;
 
@@ -355,7 +357,7 @@ class Session::Impl {
                         .query(
                             "SELECT 1 FROM pg_stat_activity WHERE pid = $1 AND wait_event = "
                             "'SyncRep'",
-                            PQbackendPID(handle())
+                            pid_
                         )
                         .empty();
         } catch (const Error&) {
@@ -400,6 +402,7 @@ class Session::Impl {
     ConnectOptions options_;
     std::map<std::string, std::string_view, std::less<>> prepared_;
     std::string application_name_;
+    int pid_ = 0;
 };
 
 Session::Session(const ConnectOptions& options) : impl_(std::make_unique<Impl>(options)) {}
@@ -483,7 +486,12 @@ bool Session::in_transaction() const noexcept {
 }
 
 int Session::backend_pid() const noexcept {
-    return PQbackendPID(impl_->handle());
+    return impl_->pid();
+}
+
+bool Session::is_pooled() const noexcept {
+    // A pooler reports a made-up process id when a client connects.
+    return PQbackendPID(impl_->handle()) != impl_->pid();
 }
 
 int Session::server_version() const noexcept {

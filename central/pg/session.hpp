@@ -250,7 +250,9 @@ class Session {
     [[nodiscard]] bool is_alive() noexcept;
     /// True between BEGIN and COMMIT or ROLLBACK, also when the transaction has failed.
     [[nodiscard]] bool in_transaction() const noexcept;
+    /// As pg_stat_activity has it, also behind a pooler.
     [[nodiscard]] int backend_pid() const noexcept;
+    [[nodiscard]] bool is_pooled() const noexcept;
     /// 150004 for 15.4.
     [[nodiscard]] int server_version() const noexcept;
     [[nodiscard]] const std::string& application_name() const noexcept;

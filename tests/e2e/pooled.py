@@ -1,23 +1,27 @@
 """Central behind PgBouncer: it works where a session stays one, and says so where it doesn't."""
 
+import json
 import os
 import shutil
 import subprocess
 import unittest
+
+import psycopg2
 
 from lab import Stage, run_command, wait_until
 from lab.cluster import as_postgres
 from lab.waiting import free_port
 
 SETTINGS = """[databases]
-bar = host={host} port={port} dbname=bar user={user} pool_mode={mode}
+{databases} = host={host} port={port} user={user} pool_mode={mode}
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = {listen}
 unix_socket_dir =
 auth_type = any
 logfile = {directory}/log
-ignore_startup_parameters = extra_float_digits,options
+ignore_startup_parameters = extra_float_digits
+server_round_robin = {round_robin}
 """
 
 
@@ -27,18 +31,19 @@ class Pooled(unittest.TestCase):
         self.stage.__enter__()
         self.addCleanup(self.stage.close, failed=False)
 
-    def pooler(self, mode):
+    def pooler(self, mode, databases="bar", round_robin=0):
         """The database's URL by way of a pooler that ends with the test."""
-        directory = os.path.join(self.stage.cluster.directory, mode)
+        listen = free_port()
+        directory = os.path.join(self.stage.cluster.directory, f"pooler{listen}")
         os.makedirs(directory)
         if os.geteuid() == 0:
             shutil.chown(directory, "postgres")
-        listen = free_port()
         settings = os.path.join(directory, "ini")
         with open(settings, "w", encoding="utf-8") as file:
             server = self.stage.cluster
             file.write(SETTINGS.format(host=server.directory, port=server.PORT, user=server.USER, mode=mode,
-                                       listen=listen, directory=directory))
+                                       listen=listen, directory=directory, databases=databases,
+                                       round_robin=round_robin))
         pooler = subprocess.Popen(as_postgres(["/usr/sbin/pgbouncer", "-q", settings]))
         self.addCleanup(pooler.wait)
         self.addCleanup(pooler.terminate)
@@ -56,6 +61,39 @@ class Pooled(unittest.TestCase):
         self.stage.add_agent(journal).start()
         self.stage.add_tap(journal, count=50, rate=200).run()
         wait_until(lambda: self.stage.settled() == 50, 30, "all are settled")
+
+    def test_a_commit_that_waits_for_a_standby_has_its_limit_behind_a_pooler_too(self):
+        self.stage.central.stop()
+        self.stage.central.env["DATABASE_URL"] = self.pooler("session")
+        self.stage.central.start(TAPLINE_TEST_STANDBY_LIMIT_MS="100").wait_ready()
+        journal = self.stage.new_journal()
+        self.stage.add_agent(journal).start()
+        self.stage.add_tap(journal, count=1).run()
+        wait_until(self.stage.settled, 30, "the first one is settled")
+        self.stage.cluster.rows("ALTER SYSTEM SET synchronous_standby_names = 'none'")
+        self.stage.cluster.rows("SELECT pg_reload_conf()")
+        self.stage.add_tap(journal, count=20, rate=20).run()
+        wait_until(lambda: "no standby has confirmed" in self.stage.central.log_text(), 30, "it gives the wait up")
+
+    def test_a_backup_is_verified_whether_or_not_the_pooler_offers_other_databases(self):
+        for databases in ("bar", "*"):
+            env = {"DATABASE_URL": self.pooler("session", databases)}
+            settings = self.stage.path("backup.toml")
+            with open(settings, "w", encoding="utf-8") as file:
+                file.write(f'[backup]\ndir = "{self.stage.path("backups")}"\n')
+            done = run_command("tapline-central", ["backup", "take", "--json", "--config", settings], env=env)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertTrue(json.loads(done.stdout)["verified_at"])
+
+    def test_a_pool_of_transactions_that_takes_turns_is_refused(self):
+        url = self.pooler("transaction", round_robin=1)
+        clients = [psycopg2.connect(url) for _ in range(3)]
+        for client in clients:
+            client.cursor().execute("SELECT 1")
+        for client in clients:
+            client.commit()
+            client.close()
+        self.assertEqual(run_command("tapline-central", ["upgrade"], env={"DATABASE_URL": url}).returncode, 3)
 
     def test_a_pool_of_transactions_is_refused_before_anything_is_done(self):
         env = {"DATABASE_URL": self.pooler("transaction")}
