@@ -18,7 +18,8 @@ SELECT format('ALTER %s SET %I = ', CASE WHEN s.setrole = 0 THEN format('DATABAS
         ELSE format('ROLE %I IN DATABASE %I', r.rolname, $2::text) END, split_part(setting, '=', 1))
     || CASE WHEN split_part(setting, '=', 1) IN ('search_path', 'temp_tablespaces',
             'session_preload_libraries', 'local_preload_libraries')
-        THEN substr(setting, strpos(setting, '=') + 1)
+        -- An empty list is stored as "", which SQL doesn't accept as a name.
+        THEN coalesce(nullif(substr(setting, strpos(setting, '=') + 1), '""'), quote_literal(''))
         ELSE format('%L', substr(setting, strpos(setting, '=') + 1)) END
 FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase AND d.datname = $1
 LEFT JOIN pg_roles r ON r.oid = s.setrole, unnest(s.setconfig) AS setting

@@ -68,12 +68,13 @@ ScratchDatabase::ScratchDatabase(
     pg::Session session(server_);
     sweep_left_databases(session, kind);
     const std::string name(session.query(name_sql, kind.prefix)[0].text(0));
+    std::string wanted = locale.empty() ? read_locale(session) : locale;
+    // Without a provider the database would get that of template0, which may be ICU.
+    if (session.server_version() >= 150'000 && wanted.find("LOCALE_PROVIDER") == wanted.npos) {
+        wanted += " LOCALE_PROVIDER libc";
+    }
     try {
-        session.run(fmt::format(
-            "CREATE DATABASE {} TEMPLATE template0 {}",
-            name,
-            locale.empty() ? read_locale(session) : locale
-        ));
+        session.run(fmt::format("CREATE DATABASE {} TEMPLATE template0 {}", name, wanted));
     } catch (const Error& error) {
         if (error.sqlstate() != no_privilege) {
             throw;

@@ -238,6 +238,7 @@ class WaysBack(ChangeCase):
         self.owned_by_keeper()
         sql("GRANT pg_signal_backend, pg_read_all_stats TO keeper")
         sql("ALTER DATABASE bar SET log_min_duration_statement = '5s'")
+        sql("ALTER DATABASE bar SET temp_tablespaces = ''")
         self.prepared()
         sql("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC")
         self.assertEqual([gate["gate"] for gate in self.run_it()[1]["gates"] if not gate["open"]], ["sessions"])
