@@ -20,6 +20,7 @@ struct Column {
     bool has_default = false;  ///< also identity, serial and generated ones
     bool fresh = false;        ///< added by the file at hand
     bool blank = false;        ///< fresh, and NULL in every row so far
+    bool collated = false;     ///< has a COLLATE clause, which a change of type without one resets
 };
 
 enum class ConstraintKind { check, primary_key, unique, foreign_key, exclusion };
@@ -33,6 +34,7 @@ struct Constraint {
     std::set<std::string> never_null;  ///< columns that a CHECK proves not null
     bool valid = true;
     bool fresh = false;
+    std::set<std::string> computed_from{};  ///< columns in the expressions of an EXCLUDE
 };
 
 enum class RelationKind { table, view, materialized_view, foreign_table, sequence };
@@ -66,6 +68,7 @@ struct Index {
     bool fresh = false;
     /// An expression or a WHERE is in it: PostgreSQL builds it again whatever the change of type.
     bool computed = false;
+    std::set<std::string> also_reads{};  ///< in INCLUDE, or in the expressions of an EXCLUDE
 };
 
 struct Domain {

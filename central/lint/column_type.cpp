@@ -68,7 +68,8 @@ bool builds_again(
     const auto indexes = catalog.indexes_of(table);
     return std::any_of(indexes.begin(), indexes.end(), [&](const Index* each) {
         return (rebuilds || each->computed) &&
-               std::count(each->columns.begin(), each->columns.end(), column) > 0;
+               (std::count(each->columns.begin(), each->columns.end(), column) > 0 ||
+                each->also_reads.contains(column));
     });
 }
 
@@ -107,7 +108,9 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
     Relation* const relation = s.catalog.relation(table);
     Column* const column = relation == nullptr ? nullptr : relation->column(name);
     const Conversion change = conversion_of(s.catalog, column, to, definition["raw_default"]);
-    const bool same = column != nullptr && column->type == to && !definition["collClause"];
+    const bool collates = definition["collClause"] || (column != nullptr && column->collated);
+    const bool partitioned = relation != nullptr && !relation->partition_key.empty();
+    const bool same = column != nullptr && column->type == to && !collates;
     const std::string from = column == nullptr ? "" : to_string(column->type);
     if (s.catalog.existing(table)) {
         const std::string object = fmt::format("table {} column {}", table, name);
@@ -125,12 +128,7 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
             );
             s.grows_with("table " + table);
         } else if (!same) {
-            judge_dependents(
-                s,
-                table,
-                name,
-                change.rebuilds_indexes || static_cast<bool>(definition["collClause"])
-            );
+            judge_dependents(s, table, name, change.rebuilds_indexes || collates || partitioned);
         }
         if (change.may_fail) {
             s.find(Hazard::fails_on_existing_rows, object, "a value may not fit " + to_string(to));
@@ -148,6 +146,7 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
     }
     if (column != nullptr) {
         column->type = to;
+        column->collated = static_cast<bool>(definition["collClause"]);
     }
 }
 

@@ -106,7 +106,8 @@ void judge_new_constraint(
         s.grows_with("table " + table);
     } else if (kind == "CONSTR_FOREIGN") {
         s.lock(relation_name(constraint["pktable"]), Lock::share_row_exclusive, true);
-        if (!added.filled()) {
+        // Any DEFAULT, even NULL, makes PostgreSQL validate the key.
+        if (!added.filled() && !added.default_value) {
             return;
         }
         s.find(
@@ -114,11 +115,13 @@ void judge_new_constraint(
             object,
             "with a default every row is looked up in the other table"
         );
-        s.find(
-            Hazard::fails_on_existing_rows,
-            object,
-            "the default must exist as a key in the referenced table"
-        );
+        if (added.filled()) {
+            s.find(
+                Hazard::fails_on_existing_rows,
+                object,
+                "the default must exist as a key in the referenced table"
+            );
+        }
         s.grows_with("table " + table);
     }
 }

@@ -140,10 +140,12 @@ Constraint read_constraint(Node node, const std::string& table, const std::strin
         result.constants = constants_in(node["raw_expr"]);
         result.never_null = never_null_in(node["raw_expr"]);
     } else if (result.kind == ConstraintKind::exclusion) {
+        result.computed_from = columns_in(node["where_clause"]);
         for (const Node pair : node["exclusions"].items()) {
             for (const Node each : pair["items"].items()) {
                 if (each.is("IndexElem")) {
                     result.columns.push_back(each["name"].text());
+                    result.computed_from.merge(columns_in(each["expr"]));
                 }
             }
         }
@@ -167,7 +169,12 @@ void add_index_of(Catalog& catalog, const std::string& table, const Constraint& 
         constraint.kind == ConstraintKind::primary_key || constraint.kind == ConstraintKind::unique;
     if (unique || constraint.kind == ConstraintKind::exclusion) {
         catalog.indexes[in_schema_of(table, constraint.name)] = {
-            table, constraint.columns, unique, constraint.fresh};
+            table,
+            constraint.columns,
+            unique,
+            constraint.fresh,
+            !constraint.computed_from.empty(),
+            constraint.computed_from};
     }
 }
 

@@ -54,6 +54,11 @@ Index read_index(Node node, const std::string& table) {
             index.columns.push_back(mentioned);
         }
     }
+    if (index.computed) {
+        for (const Node each : node["indexIncludingParams"].items()) {
+            index.also_reads.insert(each["name"].text());
+        }
+    }
     return index;
 }
 

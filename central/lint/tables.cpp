@@ -75,6 +75,7 @@ Column read_column(Node definition) {
     Column column;
     column.name = definition["colname"].text();
     column.type = type_of(definition["typeName"]);
+    column.collated = static_cast<bool>(definition["collClause"]);
     if (is_serial(column.type)) {
         const std::string& name = column.type.name;
         const bool big = name == "bigserial" || name == "serial8";

@@ -75,6 +75,24 @@ Conversion convert_numeric(const Type& from, const Type& to) {
     return result;
 }
 
+/// Larger is finer. The modifiers are a mask of fields (PostgreSQL's datetime.h) and the digits of
+/// a second.
+std::int64_t interval_resolution(const Type& type) {
+    constexpr std::int64_t second_bit = 12;
+    const auto has = [&type](std::int64_t bit) {
+        return type.modifiers.empty() || ((type.modifiers[0] >> bit) & 1) != 0;
+    };
+    if (has(second_bit)) {
+        return second_bit + (type.modifiers.size() > 1 ? type.modifiers[1] : 6);
+    }
+    for (const std::int64_t bit : {11, 10, 3, 1}) {  // minute, hour, day, month
+        if (has(bit)) {
+            return bit;
+        }
+    }
+    return 0;  // year
+}
+
 /// The same type with another length, precision or scale.
 Conversion convert_modifiers(const Type& from, const Type& to) {
     if (from.modifiers == to.modifiers) {
@@ -86,7 +104,8 @@ Conversion convert_modifiers(const Type& from, const Type& to) {
     if (from.name == "numeric") {
         return convert_numeric(from, to);
     }
-    const bool cuts = narrower(limit(from), limit(to));
+    const bool cuts = from.name == "interval" ? interval_resolution(to) < interval_resolution(from)
+                                              : narrower(limit(from), limit(to));
     if (from.name == "varchar" || from.name == "varbit") {
         return {.rewrites = cuts, .may_fail = cuts};
     }
@@ -139,15 +158,13 @@ Type type_of(Node node) {
         type.modifiers.push_back(each["ival"]["ival"].number());
     }
     type.array = !node["arrayBounds"].items().empty();
-    if (type.name == "interval") {
-        type.modifiers.clear();  // fields and precision in PostgreSQL's own coding
-    }
     return type;
 }
 
 std::string to_string(const Type& type) {
-    const std::string modifiers =
-        type.modifiers.empty() ? "" : fmt::format("({})", fmt::join(type.modifiers, ","));
+    const std::string modifiers = type.modifiers.empty() || type.name == "interval"
+                                      ? ""
+                                      : fmt::format("({})", fmt::join(type.modifiers, ","));
     return type.name + modifiers + (type.array ? "[]" : "");
 }
 

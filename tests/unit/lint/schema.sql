@@ -80,3 +80,9 @@ CREATE TRIGGER pours_note BEFORE UPDATE ON pours FOR EACH ROW EXECUTE FUNCTION n
 CREATE TYPE money_pair AS (amount numeric, currency text);
 CREATE SEQUENCE receipt_number;
 CREATE ROLE reporting;
+CREATE TABLE cleanings (id integer, took interval, kind varchar(5) COLLATE "C" UNIQUE, who varchar(5), line varchar(5),
+    EXCLUDE (lower(line) WITH =));
+CREATE INDEX cleanings_next ON cleanings ((id + 1)) INCLUDE (who);
+CREATE TABLE deliveries (id integer, carrier varchar(5)) PARTITION BY LIST (id);
+CREATE TABLE deliveries_rest PARTITION OF deliveries DEFAULT;
+CREATE INDEX deliveries_carrier ON deliveries (carrier);
