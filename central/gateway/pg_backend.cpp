@@ -15,6 +15,13 @@ namespace tapline::gateway {
 
 namespace {
 
+// Why no pour can be committed although the server answers; NULL: it can.
+constexpr std::string_view no_commit_sql = R"sql(
+SELECT CASE WHEN current_setting('transaction_read_only') = 'on' THEN 'the database is read-only'
+    WHEN current_setting('synchronous_standby_names') <> '' AND NOT EXISTS (
+        SELECT FROM pg_stat_replication WHERE sync_state IS DISTINCT FROM 'async')
+    THEN 'every COMMIT waits for a synchronous standby, and none is connected' END
+)sql";
 // planned_window is written by `change plan` and taken away when the change is over.
 constexpr pg::Statement find_status{
     "gateway_status",
@@ -205,6 +212,12 @@ std::optional<wire::Problem> PgBackend::look_at_schema() {
     try {
         auto session = take_session();
         const auto why = options_.schema_check(*session);
+        if (const auto stuck = session->run(no_commit_sql)[0].optional_text(0)) {
+            // The session is dropped: a setting of the database reaches only new ones.
+            wire::Problem problem = not_ready();
+            problem.detail = *stuck;
+            return problem;
+        }
         give_back(std::move(session));
         return why ? std::optional(wrong_schema(*why)) : std::nullopt;
     } catch (const Error& failure) {

@@ -111,5 +111,19 @@ class Failover(unittest.TestCase):
         print(f"{stage.oracle.written} pours over {ROUNDS} failovers", flush=True)
 
 
+class Readiness(unittest.TestCase):
+    def test_central_is_not_ready_while_the_server_can_commit_no_pour(self):
+        with Stage(taps=1) as stage:
+            for setting, value, word in (("default_transaction_read_only", "on", "read-only"),
+                                         ("synchronous_standby_names", "gone", "standby")):
+                stage.cluster.rows(f"ALTER SYSTEM SET {setting} = {value}")
+                stage.cluster.rows("SELECT pg_reload_conf()")
+                wait_until(lambda: word in stage.central.get("/readyz")[1], 20, f"/readyz says {word}")
+                self.assertFalse(stage.central.ready())
+                stage.cluster.rows(f"ALTER SYSTEM RESET {setting}")
+                stage.cluster.rows("SELECT pg_reload_conf()")
+                stage.central.wait_ready()
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)
