@@ -23,6 +23,7 @@
 #include "agent/journal/file/kept_frames.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/mount.hpp"
+#include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/service/living.hpp"
@@ -244,6 +245,7 @@ void take_copies(Line& line) {
 void take_facts(Line& line) {
     try {
         take_holder(line);
+        journal::refuse_removed_companions(line.file);
         const journal::AsOwner as_owner(journal::real_journal_path(line.file));
         line.facts = service::read_facts(line.file);
         take_silence(line);

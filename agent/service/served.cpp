@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/opened_files.hpp"
 #include "common/error.hpp"
 
 namespace tapline::service {
@@ -12,7 +13,13 @@ namespace tapline::service {
 Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions options)
     : file(named),
       transport(wiring.central, {}, std::move(wiring.trust)),
-      store(std::move(wiring.storage), [named] { return journal::Journal::open(named); }),
+      store(
+          std::move(wiring.storage),
+          [named] {
+              journal::refuse_removed_companions(named);
+              return journal::Journal::open(named);
+          }
+      ),
       syncer(std::move(options), sync::Syncer::Seams{wiring.clock, transport, store}) {}
 
 Trust::Trust(

@@ -4,13 +4,14 @@ central is away. Whatever a tap has poured arrives once, and no tap is left refu
 import glob
 import json
 import os
+import shutil
 import signal
 import sqlite3
 import time
 import unittest
 
 from lab import Stage, sql
-from lab.programs import TapSim, must
+from lab.programs import TapSim, must, run_command
 from lab.waiting import wait_until
 
 
@@ -102,6 +103,32 @@ class Replaced(unittest.TestCase):
                     wait_until(self.opens, 20, "the agent has opened it anew, and so can others")
         verdict = self.stage.compare()
         self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
+
+    def trouble(self, journal=None, **env):
+        done = run_command("tapline-agent", ["status", "--json", "--journal", journal or self.journal,
+                                             "--status-file", self.agent.status_file], env=env)
+        self.assertEqual(done.returncode, 5, done.stdout + done.stderr)
+        return json.loads(done.stdout)["journals"][0]["trouble"]
+
+    def keep_pouring(self):
+        before = self.stage.settled()
+        tap = self.stage.add_tap(self.journal, seconds=600, rate=50, connection="persistent").start()
+        wait_until(lambda: self.stage.settled() > before + 20, 20, "it pours")
+        return tap
+
+    def test_a_restarted_agent_stays_out_while_the_tap_has_removed_companions(self):
+        for suffixes in (["-shm"], ["-wal", "-shm"]):
+            tap = self.keep_pouring()
+            for suffix in suffixes:
+                os.remove(self.journal + suffix)
+            self.agent.stop()
+            self.agent.start()
+            said = f"its {suffixes[0]} was removed while process {tap.pid} "
+            wait_until(lambda: said in self.agent.log_text(), 20, "the agent names the tap's program")
+            self.assertIn(said, self.trouble())
+            os.kill(tap.pid, signal.SIGTERM)
+            self.stage.finish_taps()
+            self.all_arrives()
 
     def test_settled_pours_that_a_person_sets_to_new_do_not_close_the_tap(self):
         for seqs in ((3, 4, 20), (7,)):

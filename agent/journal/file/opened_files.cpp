@@ -1,8 +1,14 @@
 #include "agent/journal/file/opened_files.hpp"
 
+#include <cstdlib>
+#include <thread>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "agent/journal/file/lock_holder.hpp"
+#include "common/error.hpp"
+#include "common/shell.hpp"
 #include "common/spdlog.hpp"
 
 namespace tapline::journal {
@@ -16,7 +22,80 @@ std::optional<FileKey> companion_of(const Database& database, const char* suffix
     return key_of(database.file().string() + suffix);
 }
 
+constexpr std::size_t most_proc_entries = 4'096;
+/// SQLite removes both files a moment before it closes them.
+constexpr std::chrono::milliseconds time_to_close{500};
+
+std::vector<std::filesystem::path> proc_entries(const std::filesystem::path& directory) {
+    std::vector<std::filesystem::path> found;
+    std::error_code gone;
+    for (std::filesystem::directory_iterator at(directory, gone), end;
+         !gone && at != end && found.size() < most_proc_entries;
+         at.increment(gone)) {
+        found.push_back(at->path());
+    }
+    return found;
+}
+
+/// The process's descriptor of the removed -wal, or else of the removed -shm; empty: it has
+/// neither, or not this journal.
+std::filesystem::path removed_companion(
+    const std::filesystem::path& process, const std::string& journal
+) {
+    std::filesystem::path found;
+    bool has_journal = false;
+    for (const auto& descriptor : proc_entries(process / "fd")) {
+        std::error_code gone;
+        const std::string target = std::filesystem::read_symlink(descriptor, gone).string();
+        has_journal = has_journal || target == journal;
+        if (target == journal + "-wal (deleted)" ||
+            (found.empty() && target == journal + "-shm (deleted)")) {
+            found = descriptor;
+        }
+        if (target == journal + ".tapline.lock") {
+            return {};  // an agent saves its pours and reopens the journal by itself
+        }
+    }
+    return has_journal ? found : std::filesystem::path();
+}
+
 }  // namespace
+
+void refuse_removed_companions(const std::filesystem::path& journal) {
+    std::error_code gone;
+    const std::string real = std::filesystem::weakly_canonical(journal, gone).string();
+    for (const auto& process : proc_entries("/proc")) {
+        const Pid pid = std::atoll(process.filename().c_str());
+        if (pid == 0 || removed_companion(process, real).empty()) {
+            continue;
+        }
+        std::this_thread::sleep_for(time_to_close);
+        const auto descriptor = removed_companion(process, real);
+        if (descriptor.empty()) {
+            continue;
+        }
+        const bool wal = std::filesystem::read_symlink(descriptor, gone) == real + "-wal (deleted)";
+        throw Error(
+            ErrorKind::refused,
+            "companion_removed",
+            fmt::format(
+                "{}: its {} was removed while {} has it open",
+                real,
+                wal ? "-wal" : "-shm",
+                describe_process(pid)
+            ),
+            wal ? fmt::format(
+                      "Save its newest pours while nobody pours: sudo cp {} {} && sudo cp {} {}. "
+                      "Then restart that program, and export and import the copy (docs/forks.md).",
+                      in_shell_quotes(real),
+                      in_shell_quotes(real + ".saved"),
+                      descriptor.string(),
+                      in_shell_quotes(real + ".saved-wal")
+                  )
+                : "Restart that program."
+        );
+    }
+}
 
 OpenedFiles::OpenedFiles(Database& database, std::optional<FileKey> main)
     : database_(database),

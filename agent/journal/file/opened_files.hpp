@@ -39,4 +39,9 @@ class OpenedFiles {
     bool had_header_;  ///< the page may be in the -wal, and others open the file all the same
 };
 
+/// Throws Error{refused, "companion_removed"} while another program has the journal open with a
+/// -wal or -shm that somebody removed. A second connection would get new ones and overwrite that
+/// program's pours. It sees the processes of this user (root: all) that use the same path.
+void refuse_removed_companions(const std::filesystem::path& journal);
+
 }  // namespace tapline::journal
