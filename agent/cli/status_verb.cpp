@@ -20,6 +20,7 @@
 #include "agent/cli/journal_output.hpp"
 #include "agent/doctor/look.hpp"
 #include "agent/doctor/removed.hpp"
+#include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/kept_frames.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/mount.hpp"
@@ -240,6 +241,25 @@ void take_copies(Line& line) {
             (more ? line.what_to_do + "; then " : "") + journal::unsent_copy_advice(copy->file);
         line.exit_code = attention;
     }
+}
+
+/// The agent saves pours there when the journal's directory has been removed.
+void take_spare_copy(Line& line, const std::filesystem::path& state_dir) {
+    const auto copies =
+        journal::whole_backups(state_dir / std::filesystem::path(line.file).filename());
+    std::error_code missing;
+    if (copies.empty() || std::filesystem::equivalent(
+                              state_dir, std::filesystem::absolute(line.file).parent_path(), missing
+                          )) {
+        return;
+    }
+    line.trouble += fmt::format(
+        "{}unsent pours of a removed journal are in {}",
+        line.trouble.empty() ? "" : "; ",
+        copies.front().string()
+    );
+    line.what_to_do = journal::unsent_copy_advice(copies.front()) + " " + line.what_to_do;
+    line.exit_code = attention;
 }
 
 void take_facts(Line& line) {
@@ -473,6 +493,7 @@ int status(const StatusArguments& arguments) {
         line.what_to_do = how_to_start(file);
         take_running(line, agents);
         take_facts(line);
+        take_spare_copy(line, settings.state_dir);
         worst = std::max(worst, line.exit_code);
         if (arguments.json) {
             lines.push_back(line_json(line));

@@ -159,8 +159,21 @@ class SqliteJournal final : public Journal {
 
     std::string keep_unsent(Seq acked) override {
         const bool still_there = key_of(database_.file()) == main_ && !files_.lost_wal();
-        return still_there || rows_.max_seq() <= acked ? std::string()
-                                                       : make_backup(database_).string();
+        if (still_there || rows_.max_seq() <= acked) {
+            return {};
+        }
+        try {
+            return make_backup(database_).string();
+        } catch (const Error&) {
+            if (spare_directory_.empty() || !key_of(spare_directory_)) {
+                throw;
+            }
+        }
+        return make_backup(database_, spare_directory_ / database_.file().filename()).string();
+    }
+
+    void set_spare_directory(const std::filesystem::path& directory) override {
+        spare_directory_ = directory;
     }
 
     std::optional<wire::Batch> next_batch(Seq after, const RowHash& previous, BatchLimits limits)
@@ -254,6 +267,7 @@ class SqliteJournal final : public Journal {
 
     std::unique_ptr<FileLock> lock_;  ///< nullptr: for looking only
     std::optional<FileKey> main_;
+    std::filesystem::path spare_directory_;
     Database database_;
     bool left_wal_mode_;
     std::vector<std::pair<Seq, std::string>> revisions_;

@@ -83,6 +83,9 @@ class Journal : public JournalReader {
     /// "" when there was nothing to keep. Throws storage*: keep it open and try again.
     [[nodiscard]] virtual std::string keep_unsent(Seq) { return {}; }
 
+    /// Where keep_unsent puts its copy when the journal's own directory is gone or takes none.
+    virtual void set_spare_directory(const std::filesystem::path&) {}
+
     /// The kernel has given up writing to the file's card (mount.hpp): nothing tells an agent that
     /// has nothing to write.
     [[nodiscard]] virtual bool read_only() const { return false; }

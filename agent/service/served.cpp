@@ -15,9 +15,11 @@ Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions option
       transport(wiring.central, {}, std::move(wiring.trust)),
       store(
           std::move(wiring.storage),
-          [named] {
+          [named, spare = wiring.state_dir] {
               journal::refuse_removed_companions(named);
-              return journal::Journal::open(named);
+              auto opened = journal::Journal::open(named);
+              opened->set_spare_directory(spare);
+              return opened;
           }
       ),
       syncer(std::move(options), sync::Syncer::Seams{wiring.clock, transport, store}) {}

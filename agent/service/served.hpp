@@ -20,6 +20,7 @@ struct Served {
         sync::TransportTrust trust;
         boost::asio::any_io_executor storage;
         Clock& clock;
+        std::string state_dir{};
     };
 
     Served(const std::string& file, Wiring wiring, sync::SyncOptions options);

@@ -180,6 +180,7 @@ void Service::serve(const std::string& file) {
     if (trust_) {
         wiring.trust = trust_->for_transport();
     }
+    wiring.state_dir = settings_.state_dir;
     auto& served = served_.emplace_back(file, std::move(wiring), sync_options(file));
     served.generation = generation_;
     served.syncer.on_change([this, &served] { changed(served); });

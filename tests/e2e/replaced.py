@@ -130,6 +130,22 @@ class Replaced(unittest.TestCase):
             self.stage.finish_taps()
             self.all_arrives()
 
+    def test_pours_are_kept_when_the_journals_whole_directory_is_removed(self):
+        state = self.stage.path("state")
+        for directory in (state, self.stage.path("app")):
+            os.mkdir(directory)
+        self.journal = self.stage.new_journal("app/pours.db")
+        self.stage.central.sigkill()
+        self.agent = self.stage.add_agent(self.journal, state_dir=state).start()
+        self.pour(5)
+        wait_until(lambda: self.new_rows() == 0, 30, "the agent has them")
+        os.kill(self.agent.pid, signal.SIGSTOP)
+        shutil.rmtree(self.stage.path("app"))
+        os.kill(self.agent.pid, signal.SIGCONT)
+        kept, = wait_until(lambda: glob.glob(f"{state}/pours.db.tapline-backup-*Z"), 30, "it keeps them")
+        self.assertEqual(sql(kept, "SELECT count(*) FROM pours"), [(5,)])
+        self.assertIn(kept, self.trouble(STATE_DIRECTORY=state))
+
     def test_settled_pours_that_a_person_sets_to_new_do_not_close_the_tap(self):
         for seqs in ((3, 4, 20), (7,)):
             sql(self.journal, f"UPDATE pours SET status = 'new' WHERE seq IN ({','.join(map(str, seqs))})")

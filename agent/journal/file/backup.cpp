@@ -162,7 +162,10 @@ void sync_file(const fs::path& file) {
 }
 
 fs::path make_backup(Database& database) {
-    const auto& journal = database.file();
+    return make_backup(database, database.file());
+}
+
+fs::path make_backup(Database& database, const fs::path& journal) {
     const auto final_name = free_name(journal);
     const fs::path partial = final_name.string() + partial_suffix;
     std::error_code error;

@@ -15,6 +15,11 @@ namespace tapline::journal {
 /// changed: storage_full/"disk_full", storage/"backup_failed".
 [[nodiscard]] std::filesystem::path make_backup(Database& database);
 
+/// The same, named and placed as if the journal were at another path.
+[[nodiscard]] std::filesystem::path make_backup(
+    Database& database, const std::filesystem::path& journal
+);
+
 /// All whole ones of this journal, those with the latest names first.
 [[nodiscard]] std::vector<std::filesystem::path> whole_backups(const std::filesystem::path& journal
 );
