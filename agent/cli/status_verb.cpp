@@ -33,6 +33,7 @@
 #include "agent/service/systemd_unit.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 
 namespace tapline::cli {
 
@@ -183,7 +184,7 @@ void take_quarantine(Line& line) {
 void take_removed(Line& line) {
     std::error_code unreadable;
     const auto file = std::filesystem::weakly_canonical(line.file, unreadable);
-    if (unreadable || std::filesystem::exists(file, unreadable)) {
+    if (unreadable) {
         return;
     }
     const doctor::Look look;
@@ -197,6 +198,7 @@ void take_removed(Line& line) {
             "don't restart that program yet. Save its pours first, while nobody "
             "pours: " +
             removed->save;
+        line.exit_code = attention;
     }
 }
 
@@ -214,6 +216,23 @@ void take_lock(Line& line) {
     } else if (line.running->left_wal_mode) {
         line.trouble = std::string(sync::left_wal_text);
         line.what_to_do = std::string(sync::left_wal_advice);
+        line.exit_code = attention;
+    }
+}
+
+/// What adoption refuses can also be set up after it.
+void take_later_mistakes(Line& line) {
+    if (const auto mounted = journal::find_mounted_alone(journal::real_journal_path(line.file))) {
+        line.trouble = fmt::format("{}: {}", line.file, journal::describe(*mounted));
+        line.what_to_do = journal::mount_directory_advice;
+        line.exit_code = attention;
+    } else if (!line.facts->trigger_against_pours.empty()) {
+        line.trouble = fmt::format(
+            "the trigger {} deletes or changes pours; the journal refuses that, so the tap's pours "
+            "fail",
+            printable(line.facts->trigger_against_pours)
+        );
+        line.what_to_do = "drop that trigger; the agent prunes old pours by itself (docs/room.md)";
         line.exit_code = attention;
     }
 }
@@ -274,6 +293,7 @@ void take_facts(Line& line) {
         take_quarantine(line);
         take_card(line);
         take_lock(line);
+        take_later_mistakes(line);
         take_copies(line);
     } catch (const Error& failure) {
         line.trouble = failure.what();
@@ -287,8 +307,8 @@ void take_facts(Line& line) {
         if (!line.running) {
             line.state = failure.code();
         }
-        take_removed(line);
     }
+    take_removed(line);
 }
 
 json text_or_null(const std::optional<std::string>& text) {

@@ -9,6 +9,7 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/schema/extras.hpp"
 
 namespace tapline::service {
 
@@ -41,6 +42,9 @@ JournalFacts read_facts(const std::filesystem::path& file) {
             static_cast<std::int64_t>(system.f_bavail) * static_cast<std::int64_t>(system.f_frsize);
     }
     facts.read_only = journal::is_read_only(database.file().parent_path());
+    if (const auto found = journal::triggers_against_pours(database, "pours"); !found.empty()) {
+        facts.trigger_against_pours = found.begin()->first;
+    }
     return facts;
 }
 

@@ -85,6 +85,8 @@ class JournalAccess(unittest.TestCase):
         self.assertIn("mount the journal's directory", error["hint"])
         subprocess.run(["umount", place], check=True)
         self.verb("journal", "adopt", journal, code=0)
+        subprocess.run(["mount", "--bind", journal, place], check=True)
+        self.assertIn("mount the journal's directory", self.verb("status", "--journal", journal, code=5)["journals"][0]["what_to_do"])
 
     @unittest.skipUnless(IS_ROOT, "only root looks at journals of others")
     def test_a_directory_that_the_journals_owner_cannot_enter_is_named(self):

@@ -104,8 +104,8 @@ class Replaced(unittest.TestCase):
         verdict = self.stage.compare()
         self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
 
-    def trouble(self, journal=None, **env):
-        done = run_command("tapline-agent", ["status", "--json", "--journal", journal or self.journal,
+    def trouble(self, **env):
+        done = run_command("tapline-agent", ["status", "--json", "--journal", self.journal,
                                              "--status-file", self.agent.status_file], env=env)
         self.assertEqual(done.returncode, 5, done.stdout + done.stderr)
         return json.loads(done.stdout)["journals"][0]["trouble"]
@@ -145,6 +145,17 @@ class Replaced(unittest.TestCase):
         kept, = wait_until(lambda: glob.glob(f"{state}/pours.db.tapline-backup-*Z"), 30, "it keeps them")
         self.assertEqual(sql(kept, "SELECT count(*) FROM pours"), [(5,)])
         self.assertIn(kept, self.trouble(STATE_DIRECTORY=state))
+
+    def test_status_names_a_tap_that_pours_into_the_old_file_after_a_copy_was_put_back(self):
+        copy, tap = self.copy(), self.keep_pouring()
+        for suffix in ("", "-wal", "-shm"):
+            os.remove(self.journal + suffix)
+        os.rename(copy, self.journal)
+        self.assertRegex(self.trouble(), f"{tap.pid}.*still pours into the old file")
+
+    def test_status_names_a_trigger_that_trims_pours_and_came_after_the_adoption(self):
+        sql(self.journal, "CREATE TRIGGER trim_old AFTER INSERT ON pours BEGIN DELETE FROM pours WHERE seq < new.seq - 99; END")
+        self.assertIn("trim_old", self.trouble())
 
     def test_settled_pours_that_a_person_sets_to_new_do_not_close_the_tap(self):
         for seqs in ((3, 4, 20), (7,)):
