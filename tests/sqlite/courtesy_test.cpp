@@ -102,15 +102,25 @@ TEST_CASE("a write waits for a reader to end, and for one that stays only once")
     Courtesy courtesy;
     const Courtesy::Time start{1h};
     using Answer = Courtesy::Answer;
-    CHECK(courtesy.ask(false, start) == Answer::go);
-    CHECK(courtesy.ask(true, start) == Answer::wait);
-    CHECK(courtesy.ask(true, start + Courtesy::patience - 1ms) == Answer::wait);
-    CHECK(courtesy.ask(false, start + 9s) == Answer::go);
-    CHECK(courtesy.ask(true, start + 11s) == Answer::wait);
-    CHECK(courtesy.ask(true, start + 21s) == Answer::give_up);
-    CHECK(courtesy.ask(true, start + 22s) == Answer::go);
-    CHECK(courtesy.ask(false, start + 23s) == Answer::go);
-    CHECK(courtesy.ask(true, start + 24s) == Answer::wait);
+    CHECK(courtesy.ask(0, start) == Answer::go);
+    CHECK(courtesy.ask(1, start) == Answer::wait);
+    CHECK(courtesy.ask(1, start + Courtesy::patience - 1ms) == Answer::wait);
+    CHECK(courtesy.ask(0, start + 9s) == Answer::go);
+    CHECK(courtesy.ask(1, start + 11s) == Answer::wait);
+    CHECK(courtesy.ask(1, start + 21s) == Answer::give_up);
+    CHECK(courtesy.ask(1, start + 22s) == Answer::go);
+    CHECK(courtesy.ask(0, start + 23s) == Answer::go);
+    CHECK(courtesy.ask(1, start + 24s) == Answer::wait);
+}
+
+TEST_CASE("a forgotten reader doesn't end the waiting for a tap that reads before it writes") {
+    Courtesy courtesy;
+    const Courtesy::Time start{1h};
+    using Answer = Courtesy::Answer;
+    CHECK(courtesy.ask(0b01, start) == Answer::wait);
+    CHECK(courtesy.ask(0b01, start + 10s) == Answer::give_up);
+    CHECK(courtesy.ask(0b11, start + 30s) == Answer::wait);
+    CHECK(courtesy.ask(0b01, start + 31s) == Answer::go);
 }
 
 TEST_CASE("nothing of ours is committed while another program has a read transaction open") {

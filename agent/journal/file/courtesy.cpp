@@ -2,13 +2,10 @@
 
 namespace tapline::journal {
 
-Courtesy::Answer Courtesy::ask(bool reading, Time now) noexcept {
-    if (!reading) {
+Courtesy::Answer Courtesy::ask(unsigned marks, Time now) noexcept {
+    given_up_ &= marks;
+    if (marks == given_up_) {
         waiting_ = false;
-        gave_up_ = false;
-        return Answer::go;
-    }
-    if (gave_up_) {
         return Answer::go;
     }
     if (!waiting_) {
@@ -18,7 +15,8 @@ Courtesy::Answer Courtesy::ask(bool reading, Time now) noexcept {
     if (now - since_ < patience) {
         return Answer::wait;
     }
-    gave_up_ = true;
+    given_up_ = marks;
+    waiting_ = false;
     return Answer::give_up;
 }
 

@@ -21,13 +21,14 @@ class Courtesy {
         give_up,  ///< go; told once for each reader that stays
     };
 
-    /// `reading`: somebody has a read transaction open now.
-    [[nodiscard]] Answer ask(bool reading, Time now) noexcept;
+    /// `marks`: a bit for each of the -shm's read marks that somebody holds now. A reader that
+    /// stays keeps its mark, so later ones are still waited for.
+    [[nodiscard]] Answer ask(unsigned marks, Time now) noexcept;
 
   private:
     Time since_;
     bool waiting_ = false;
-    bool gave_up_ = false;  ///< until nobody reads
+    unsigned given_up_ = 0;  ///< marks, until they are released
 };
 
 }  // namespace tapline::journal

@@ -479,9 +479,9 @@ void Database::check_wal_index() {
 void Database::let_readers_end() {
     // Who writes already isn't refused any more; BEGIN IMMEDIATE waits for him.
     const auto found = reader_of(file());
-    const bool reading = found && found != writer_of(file());
+    const unsigned marks = found ? read_marks_of(file()) : 0;
     const Pid reader = found.value_or(0);
-    switch (connection_->courtesy.ask(reading, std::chrono::steady_clock::now())) {
+    switch (connection_->courtesy.ask(marks, std::chrono::steady_clock::now())) {
         case Courtesy::Answer::go:
             return;
         case Courtesy::Answer::give_up:

@@ -86,6 +86,18 @@ std::optional<Pid> reader_of(const std::filesystem::path& journal) {
     return lock_holder(shm_of(journal), F_WRLCK, read_mark_bytes);
 }
 
+unsigned read_marks_of(const std::filesystem::path& journal) {
+    const auto shm = key_of(shm_of(journal));
+    const int descriptor = shm ? own_descriptor(*shm) : -1;
+    const auto writer = lock_holder(descriptor, F_WRLCK, write_lock_bytes);
+    unsigned marks = 0;
+    for (auto byte = read_mark_bytes.first; byte <= read_mark_bytes.last; ++byte) {
+        const auto holder = lock_holder(descriptor, F_WRLCK, {byte, byte});
+        marks = (marks << 1U) | (holder && holder != writer ? 1U : 0U);
+    }
+    return marks;
+}
+
 bool others_have(const FileKey& shm) {
     return lock_holder(own_descriptor(shm), F_WRLCK, shm_lock_bytes).has_value();
 }

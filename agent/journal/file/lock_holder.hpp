@@ -49,6 +49,9 @@ using Pid = std::int64_t;
 /// Who has a read transaction open; of several the kernel names one.
 [[nodiscard]] std::optional<Pid> reader_of(const std::filesystem::path& journal);
 
+/// A bit for each read mark that another process holds, unless that process is writing.
+[[nodiscard]] unsigned read_marks_of(const std::filesystem::path& journal);
+
 /// Whether another process has this -shm open.
 [[nodiscard]] bool others_have(const FileKey& shm);
 
