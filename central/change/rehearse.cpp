@@ -94,6 +94,8 @@ std::vector<ReplayedPours> replay(const pg::ConnectOptions& connect) {
     if (!settles_here(session)) {
         return list;
     }
+    // The rules of the downgraded copy are still cached, and only DDL would replace them.
+    bar::forget_rules();
     for (const offline::Replayed& each : offline::replay_samples(session)) {
         list.push_back(
             {each.revision,

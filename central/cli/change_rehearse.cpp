@@ -40,7 +40,11 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
             each.settled,
             each.rows,
             each.revision,
-            each.broken ? fmt::format(": BROKEN, {}{}", each.refused, Json(each.quarantined).dump())
+            each.broken ? fmt::format(
+                              ": BROKEN, {}{}",
+                              each.refused,
+                              each.quarantined.empty() ? "" : Json(each.quarantined).dump()
+                          )
                         : ""
         );
     }

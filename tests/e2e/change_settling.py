@@ -85,6 +85,21 @@ class Settling(ChangeCase):
                 self.assertIn("without their visit", said["replayed"][0]["refused"])
                 self.good("change", "abandon", "--reason", "its rules")
 
+    def test_such_rules_fail_also_without_ddl_and_when_all_visits_are_closed(self):
+        tables, rows = VISITS.split("INSERT")
+        self.commit(**{"0002_visits": revision("0002_visits", "0001_m1_baseline", tables, NO_VISITS)})
+        self.good("upgrade", "--dir", self.files, "--lineage", "app")
+        self.stage.cluster.rows("INSERT" + rows)
+        self.pour()
+        self.stage.cluster.rows("UPDATE visits SET status = 'closed', closed_at = now()")
+        brought = rules("old", "-- Rules: old\n-- Based On: bar_0002\n-- tapline: book\n" + book())
+        gone = "DELETE FROM tapline.settling_rules WHERE name = 'old';"
+        self.commit(rules=revision("rules", "0002_visits", brought, gone))
+        self.planned()
+        code, said, _ = self.verb("change", "rehearse")
+        self.assertEqual(code, 1, said)
+        self.assertIn("without their visit", said["replayed"][0]["refused"])
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -91,6 +91,6 @@ SELECT NULL::uuid, NULL::int WHERE false
 SELECT format('%s pours are settled without their visit', count(*))
 FROM tapline.receipt r JOIN pours p ON p.pour_id = r.pour_id
 WHERE r.journal_id = $1::uuid AND p.visit_id IS NULL AND EXISTS (
-    SELECT FROM visits v WHERE v.card_uid = p.card_uid AND v.opened_at <= coalesce(r.corrected_at, now())
-    AND (v.closed_at IS NULL OR v.closed_at >= coalesce(r.corrected_at, now())))
+    SELECT FROM visits v WHERE v.card_uid = p.card_uid AND (r.corrected_at IS NULL
+        OR v.opened_at <= r.corrected_at AND (v.closed_at IS NULL OR v.closed_at >= r.corrected_at)))
 HAVING count(*) > 0
