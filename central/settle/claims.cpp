@@ -64,7 +64,11 @@ OpenPours open_pours(
         return {};
     }
     std::vector<OpenPour> pours;
-    for (const auto row : bar::ask(session, rules.open_pours, 7, visits)) {
+    const pg::Result found = session.exec(rules.open_pours, visits);
+    if (found.columns() != 7 && found.columns() != 8) {
+        bar::refuse_text(rules.open_pours, "it has to give 7 or 8 columns");
+    }
+    for (const auto row : found) {
         OpenPour& pour = pours.emplace_back();
         pour.pour_id = row.text(0);
         pour.visit_id = row.text(1);
@@ -73,6 +77,7 @@ OpenPours open_pours(
         pour.short_id = row.text(4);
         pour.price_cents_per_liter = row.integer(5);
         pour.authorised_us = row.integer(6);
+        pour.priced_us = row.integer(found.columns() - 1);
     }
     return OpenPours(std::move(pours));
 }

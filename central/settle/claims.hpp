@@ -22,6 +22,7 @@ struct OpenPour {
     std::string short_id;
     std::int64_t price_cents_per_liter = 0;  ///< as authorised; 0: of no price
     std::int64_t authorised_us = 0;
+    std::int64_t priced_us = 0;  ///< later than authorised_us when the guest was authorised again
     bool taken = false;
 };
 

@@ -96,9 +96,11 @@ void decide_clean(
         // Without a known time it is an old one, and no guest of now is to lose his authorisation.
         const auto until_us = ended_us(pour, *row.time).value_or(ten_minutes_ago_us());
         waiting = open.waiting(*facts.visit_id, pour.tap_id, until_us);
-    }
-    if (waiting != nullptr && waiting->price_cents_per_liter > 0 && facts.keg) {
-        facts.keg->price_cents_per_liter = waiting->price_cents_per_liter;
+        const bool priced = waiting != nullptr && waiting->price_cents_per_liter > 0 &&
+                            waiting->priced_us <= until_us + clocks_differ_us;
+        if (priced && facts.keg) {
+            facts.keg->price_cents_per_liter = waiting->price_cents_per_liter;
+        }
     }
     row.decision = decide(pour, *row.time, facts, running, options);
     if (waiting != nullptr && std::holds_alternative<Charge>(*row.decision)) {

@@ -10,14 +10,16 @@
 
 -- tapline: open pours
 -- $1 visit_id, locked -> pour_id, visit_id, tap_id, whether an operator has booked it by hand, short_id, cents per litre
--- as authorised, when it was authorised (microseconds); the newest first. What was booked by hand is looked for in all visits
--- of the card: where a pour's time isn't known, its visit may be an earlier one.
+-- as authorised, when it was authorised (microseconds) and, optionally, when that price was set: authorising again
+-- overwrites it. The newest come first. What was booked by hand is looked for in all visits of the card:
+-- where a pour's time isn't known, its visit may be an earlier one.
 SELECT p.pour_id, p.visit_id, p.tap_id, p.is_manual_reconcile, coalesce(p.short_id, ''),
-    (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at) * 1000000)::bigint
-FROM pours p
+    (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at) * 1000000)::bigint,
+    (extract(epoch FROM greatest(p.created_at, v.lock_set_at)) * 1000000)::bigint
+FROM pours p JOIN visits v ON v.visit_id = p.visit_id
 WHERE p.visit_id = ANY($1::uuid[]) AND p.sync_status = 'pending_sync' AND NOT p.is_manual_reconcile
 UNION ALL
-SELECT p.pour_id, v.visit_id, p.tap_id, true, coalesce(p.short_id, ''), 0, 0
+SELECT p.pour_id, v.visit_id, p.tap_id, true, coalesce(p.short_id, ''), 0, 0, 0
 FROM pours p JOIN visits o ON o.visit_id = p.visit_id JOIN visits v ON v.card_uid = o.card_uid
 WHERE v.visit_id = ANY($1::uuid[]) AND p.sync_status = 'reconciled' AND p.is_manual_reconcile
 ORDER BY 7 DESC, 1

@@ -121,6 +121,18 @@ TEST_CASE("an authorised price is the one that is charged") {
     CHECK(room.bar.balance_cents(1) == 10'000 - 300);
 }
 
+TEST_CASE("a waiting pour doesn't pay the price of a later authorisation") {
+    RulesRoom room("0012");
+    room.later.visit(1, 1, "8c5efc0c", an_hour_before);
+    room.later.authorise(1, 1, just_before, "0.0045");
+    // Authorising again keeps the pending row and overwrites its price.
+    room.session.query("UPDATE visits SET lock_set_at = $1::timestamptz", a_minute_after);
+    room.session.run("UPDATE pours SET price_per_ml_at_pour = 0.09");
+    room.add(1, "pour-1");
+    CHECK(room.settle_all().quarantined.empty());
+    CHECK(room.bar.balance_cents(1) == 10'000 - 450);
+}
+
 TEST_CASE("a pour that an operator has booked by hand stays paid") {
     RulesRoom room("0012");
     room.later.visit(1, 1, "8c5efc0c", an_hour_before);
