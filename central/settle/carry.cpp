@@ -29,6 +29,21 @@ UNION
 SELECT r.pour_id, r.journal_id FROM tapline.quarantine_decision d JOIN tapline.receipt r ON r.pour_id = d.pour_id
 )sql";
 
+// The same parameters -> journals with pours since the backup that were neither charged nor
+// quarantined: the bar had booked them itself.
+constexpr std::string_view booked_by_bar_sql = R"sql(
+SELECT DISTINCT c.journal_id FROM tapline.cursor c
+LEFT JOIN unnest($1::uuid[], $2::bigint[], $3::bigint[]) AS k(journal_id, epoch, cursor)
+    ON k.journal_id = c.journal_id AND k.epoch = c.epoch
+WHERE c.cursor - coalesce(k.cursor, 0) > (SELECT count(*) FROM (
+    SELECT r.seq FROM tapline.receipt r WHERE r.journal_id = c.journal_id AND r.epoch = c.epoch AND r.seq > coalesce(k.cursor, 0)
+    UNION
+    SELECT q.seq FROM tapline.quarantine q WHERE q.journal_id = c.journal_id AND q.epoch = c.epoch AND q.seq > coalesce(k.cursor, 0)) s)
+)sql";
+constexpr std::string_view rows_of_bar_sql =
+    " FROM public.pours p WHERE p.volume_ml > 0 AND p.amount_charged > 0"
+    " AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id::text = p.pour_id::text)";
+
 // Keys have whatever type the bar gives them.
 constexpr std::string_view missing_sql =
     "SELECT i FROM unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id])) AS i "
@@ -141,8 +156,44 @@ class Carrying {
                 behind.text(row.text(0));
             }
         }
-        if (!behind.empty()) {
-            give_back(behind);
+        if (!behind.empty() && !(before_.guests.empty() && before_.kegs.empty())) {
+            give_back(from_.query(behind_sql, behind));
+        }
+    }
+
+    /// Rows that the bar has booked since the backup, by hand say, stay behind. Their pours have to
+    /// be sent again, or nobody would pay for them. cursors: of the backup.
+    void leave_rows_of_bar(const pg::Params& cursors) {
+        const pg::SharedTable pours = pg::shared_table(from_, to_, "public.pours");
+        bool comparable = true;
+        for (const char* column :
+             {"pour_id", "guest_id", "keg_id", "volume_ml", "amount_charged"}) {
+            comparable = comparable && has(pours.columns, column) && !has(pours.retyped, column);
+        }
+        const pg::Result journals = from_.exec_params(booked_by_bar_sql, cursors);
+        const auto count = [](pg::Session& session) {
+            return session.run(fmt::format("SELECT count(*){}", rows_of_bar_sql))[0].integer(0);
+        };
+        if (!journals.empty() && (!comparable || count(from_) > count(to_))) {
+            for (const pg::Row row : journals) {
+                again_.emplace(row.text(0));
+            }
+        }
+        pg::ArrayBuilder whole;
+        for (const auto* ids : {&before_.guests, &before_.kegs}) {
+            for (const std::string& id : *ids) {
+                whole.text(id);
+            }
+        }
+        if (comparable && !whole.empty()) {
+            give_back(from_.query(
+                fmt::format(
+                    "SELECT p.guest_id, p.keg_id, p.volume_ml, (p.amount_charged * 100)::bigint{} "
+                    "AND (p.guest_id = ANY($1::uuid[]) OR p.keg_id = ANY($1::uuid[]))",
+                    rows_of_bar_sql
+                ),
+                whole
+            ));
         }
     }
 
@@ -177,11 +228,8 @@ class Carrying {
     }
 
     /// Their devices send them again, and they are charged then.
-    void give_back(pg::ArrayBuilder& behind) {
-        if (before_.guests.empty() && before_.kegs.empty()) {
-            return;
-        }
-        for (const pg::Row row : from_.query(behind_sql, behind)) {
+    void give_back(const pg::Result& behind) {
+        for (const pg::Row row : behind) {
             const std::string guest_id(row.text(0));
             const std::string keg_id(row.text(1));
             if (before_.guests.contains(guest_id)) {
@@ -227,6 +275,7 @@ Carried carry_pours(pg::Session& from, pg::Session& to, const TakenOver& before,
     pg::read_pages(from, settled_since_sql, params, [&](const pg::Result& page) {
         carrying.take(page);
     });
+    carrying.leave_rows_of_bar(params);
     pg::pass_sequences(to, "public.pours");
     return carrying.finish();
 }

@@ -2,7 +2,7 @@
 
 import unittest
 
-from lab import wait_until
+from lab import sql as journal_sql, wait_until
 from lab.carry_case import BACK, CarryCase
 from lab.change_case import revision
 
@@ -55,7 +55,7 @@ class Visits(CarryCase):
         ((card,),) = self.stage.cluster.rows(AUTHORISE)
         return card
 
-    def test_a_restore_loses_no_visit_and_charges_each_pour_once(self):
+    def open_the_bar(self):
         sql = self.stage.cluster.rows
         self.commit(**{"0012_visits": revision("0012_visits", "0001_m1_baseline", UP, DOWN)})
         self.good("upgrade", "--dir", self.files, "--lineage", "app")
@@ -63,6 +63,34 @@ class Visits(CarryCase):
         self.stage.add_agent(self.stage.new_journal(), "bar-1").start()
         # It knows the clock of those pours only that are written after its start.
         wait_until(lambda: sql("SELECT 1 FROM tapline.journal"), 30, "the agent has said hello")
+
+    def change_by(self, up, down):
+        self.commit(more=revision("more", "0012_visits", up, down))
+        self.prepared()
+        code, said, errors = self.run_it()
+        self.assertEqual(code, 0, f"{said}\n{errors}")
+
+    def test_a_pour_whose_booking_by_hand_stays_behind_is_charged_after_the_restore(self):
+        sql = self.stage.cluster.rows
+        self.open_the_bar()
+        self.change_by("CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;")
+        self.agent.stop()
+        self.stage.add_tap(self.journal, 1, count=1, cards=[self.authorise()]).run()
+        ((short_id,),) = journal_sql(self.journal, "SELECT short_id FROM pours")
+        sql("UPDATE pours SET sync_status = 'reconciled', is_manual_reconcile = true, volume_ml = 1,"
+            " amount_charged = 1, short_id = %s", (short_id,))
+        self.agent.start()
+        wait_until(lambda: sql("SELECT cursor FROM tapline.cursor") == [(1,)], 90, "central has it")
+        self.assertEqual(sql("SELECT count(*) FROM tapline.receipt"), [(0,)])
+        self.good(*BACK, "--lose", "public.pours")
+        self.agent.stop()
+        self.agent.start()
+        wait_until(lambda: sql("SELECT count(*) FROM tapline.receipt") == [(1,)], 90, "it is charged")
+        self.balanced()
+
+    def test_a_restore_loses_no_visit_and_charges_each_pour_once(self):
+        sql = self.stage.cluster.rows
+        self.open_the_bar()
         self.pour(10, cards=[self.authorise()])
         self.assertEqual(sql(LEFT_OPEN), [(0, 0, 0)])
         self.commit(more=revision("more", "0012_visits", "CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;"))
