@@ -89,6 +89,23 @@ bool has_other_numbers(
     return differing * 2 > static_cast<std::int64_t>(keys.size());
 }
 
+/// Settling has released locks since the backup, whatever else the change wrote into the visits.
+void carry_locks(pg::Session& failed, pg::Session& copy, const std::optional<std::string>& since) {
+    const pg::SharedTable table = pg::shared_table(failed, copy, visits);
+    for (const std::string& column : table.columns) {
+        if (is_settled(visits, column)) {
+            pg::update_rows(
+                failed,
+                copy,
+                table,
+                fmt::format("{0} = r.{0}", column),
+                fmt::format("t.{0} IS DISTINCT FROM r.{0}", column),
+                since
+            );
+        }
+    }
+}
+
 /// ["x"] -> x, of a key of one uuid
 std::string only_part(const std::string& key) {
     return Json::parse(key).at(0).get<std::string>();
@@ -178,9 +195,13 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
     std::string snapshot = pg::snapshot_of(failed);
     settle::TakenOver before;
     settle::drop_open_pours(copy);
-    if (has_table(failed, visits) && has_table(copy, visits) && !is_written(writes_, visits)) {
-        // A guest has one open visit: the old one has to end before the next comes along.
-        static_cast<void>(settle::carry_states(failed, copy, visits, since_));
+    if (has_table(failed, visits) && has_table(copy, visits)) {
+        if (is_written(writes_, visits)) {
+            carry_locks(failed, copy, since_);
+        } else {
+            // A guest has one open visit: the old one has to end before the next comes along.
+            static_cast<void>(settle::carry_states(failed, copy, visits, since_));
+        }
     }
     for (const std::string& name : in_order(copy, tables_)) {
         const pg::SharedTable table = pg::shared_table(failed, copy, name);
@@ -190,7 +211,7 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
         }
         if (has_other_numbers(failed, copy, table, is_written(writes_, name))) {
             reasons_[name] =
-                "new rows can't be carried over: the change altered the type of a numeric column";
+                "new rows can't be carried over: the change converted its numeric values";
             continue;
         }
         const auto [added, left, why] = pg::add_new_rows(failed, copy, table, since_);

@@ -80,6 +80,20 @@ bool has(const std::vector<std::string>& columns, std::string_view column) {
     return std::find(columns.begin(), columns.end(), column) != columns.end();
 }
 
+/// Columns of `pours` that the bar's later revisions add and that settling fills.
+bool is_booked(std::string_view column) {
+    return has(
+        {"visit_id",
+         "sync_status",
+         "short_id",
+         "is_manual_reconcile",
+         "duration_ms",
+         "authorized_at",
+         "synced_at"},
+        column
+    );
+}
+
 bool has_account(const Columns& columns, const Account& account) {
     const auto table = columns.find(std::string(account.table));
     return table != columns.end() && has(table->second, account.key) &&
@@ -160,10 +174,8 @@ Split split(
     Split parts;
     for (const std::string& column : columns) {
         const bool known = std::find(base.begin(), base.end(), column) != base.end();
-        if (!known) {
-            parts.added.push_back(column);
-        } else if (!is_settled(table, column)) {
-            parts.old.push_back(column);
+        if (!is_settled(table, column)) {
+            (known ? parts.old : parts.added).push_back(column);
         }
     }
     // In one order, whatever order a restored table has them in.
@@ -210,8 +222,11 @@ Fingerprint fingerprint(pg::Session& session, const Columns& base, const Wanted&
         }
         for (const std::string& column : parts.added) {
             if (const std::string name = table + "." + column; is_wanted(name)) {
+                const bool settled =
+                    !where.empty() && now.contains("public.visits") && is_booked(column);
+                const std::string rows = settled ? where + " AND" : " WHERE";
                 found[name] = sum_of(
-                    session, table, {column}, fmt::format(" WHERE t.{} IS NOT NULL", column)
+                    session, table, {column}, fmt::format("{} t.{} IS NOT NULL", rows, column)
                 );
             }
         }

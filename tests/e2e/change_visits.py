@@ -55,9 +55,9 @@ class Visits(CarryCase):
         ((card,),) = self.stage.cluster.rows(AUTHORISE)
         return card
 
-    def open_the_bar(self):
+    def open_the_bar(self, up=UP):
         sql = self.stage.cluster.rows
-        self.commit(**{"0012_visits": revision("0012_visits", "0001_m1_baseline", UP, DOWN)})
+        self.commit(**{"0012_visits": revision("0012_visits", "0001_m1_baseline", up, DOWN)})
         self.good("upgrade", "--dir", self.files, "--lineage", "app")
         sql(OPEN)
         self.stage.add_agent(self.stage.new_journal(), "bar-1").start()
@@ -113,6 +113,18 @@ class Visits(CarryCase):
         whole = "SELECT count(*) FROM pours WHERE sync_status = 'synced' AND visit_id IS NOT NULL"
         self.assertEqual(sql(whole), [(25,)])
         self.balanced()
+
+    def test_a_restore_names_no_column_that_settling_filled_and_brings_no_lock_back(self):
+        sql = self.stage.cluster.rows
+        self.open_the_bar(UP.replace(", ADD duration_ms integer", ""))
+        card = self.authorise()
+        self.change_by("ALTER TABLE pours ADD duration_ms integer;\n"
+                       "UPDATE visits SET closed_at = NULL WHERE visit_id = '00000000-0000-4000-8000-000000000000';",
+                       "ALTER TABLE pours DROP duration_ms;")
+        self.pour(3, cards=[card])
+        self.assertEqual(sql("SELECT count(duration_ms) FROM pours"), [(3,)])
+        self.good(*BACK)
+        self.assertEqual(sql(LEFT_OPEN), [(0, 0, 0)])
 
 
 if __name__ == "__main__":
