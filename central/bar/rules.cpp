@@ -99,7 +99,10 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
             // What the base fits is told by its own question.
             rules.fits = {};
         } else if (const auto needs = value_of(line, "-- Needs:"); !needs.empty()) {
-            const auto names = listed(needs);
+            // Names are compared with the catalog's, which have no quotes.
+            std::string unquoted(needs);
+            std::erase(unquoted, '"');
+            const auto names = listed(unquoted);
             rules.needs.insert(rules.needs.end(), names.begin(), names.end());
         } else if (const auto right = value_of(line, "-- Right:"); !right.empty()) {
             const auto space = std::min(right.find(' '), right.size());

@@ -160,17 +160,17 @@ Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charge
     throw Error(
         ErrorKind::pg,
         "swallowed",
-        what + ": a trigger, a rule or a policy of the bar stands in the way",
+        what + ": its SQL is wrong, or a trigger, rule or policy of the bar interferes",
         "look at the triggers, rules and policies of that table, then retry the pour",
         "P0002"  // no_data_found
     );
 }
 
 /// PostgreSQL calls it a success when a BEFORE trigger returns NULL or a policy hides the row.
-void must_have_changed(const pg::Result& result, std::size_t expected, std::string_view table) {
+void must_have_changed(const pg::Result& result, std::size_t expected, std::string_view what) {
     if (result.affected() != static_cast<std::int64_t>(expected)) {
         swallowed(fmt::format(
-            "the update of {} changed {} rows instead of {}", table, result.affected(), expected
+            "the update of {} changed {} rows instead of {}", what, result.affected(), expected
         ));
     }
 }
@@ -331,7 +331,7 @@ void draw_kegs(
         }
     }
     const auto drawn = session.exec(rules.draw, kegs, volumes, times);
-    must_have_changed(drawn, draws.size(), "kegs");
+    must_have_changed(drawn, draws.size(), "kegs (section `draw` of the settling rules)");
     if (!emptied.empty() && !rules.empty_taps.empty()) {
         session.exec(rules.empty_taps, emptied);
     }
@@ -352,7 +352,7 @@ void charge_guests(
         session.exec(rules.lock_payers, guests);
     }
     const auto updated = session.exec(rules.charge, guests, amounts);
-    must_have_changed(updated, cents.size(), "guests");
+    must_have_changed(updated, cents.size(), "guests (section `charge` of the settling rules)");
 }
 
 void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow>& rows) {

@@ -180,6 +180,8 @@ class OwnTables(unittest.TestCase):
         add = "tapline-central rules add card_bar.sql --card 8c5efc0c --tap 1"
         self.assertIn("till.sales.pour_id", self.shell(add, 1))
         self.shell(rf"sed -E -i 's/\b({tables})\b/till.\1/g' card_bar.sql")
+        self.cluster.rows('ALTER TABLE till.barrels RENAME TO "Barrels"')
+        self.shell("""sed -i 's/till.barrels/till."Barrels"/g' card_bar.sql""")
         self.shell(add)
         self.shell("tapline-central grants --gateway-role gateway")
         central = Central(self.directory, self.url.replace("//beer_user@", "//gateway@")).start().wait_ready()
