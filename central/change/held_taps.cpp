@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/hold/hold.hpp"
+#include "central/revision/ledger.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 

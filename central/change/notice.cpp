@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/change/web.hpp"
+#include "central/revision/ledger.hpp"
 
 namespace tapline::change {
 

@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "central/change/health.hpp"
+#include "central/change/record.hpp"
 #include "central/change/site.hpp"
 
 namespace tapline::change {
