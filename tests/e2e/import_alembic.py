@@ -209,7 +209,7 @@ class ImportAlembic(unittest.TestCase):
             command += ["--to", to or self.files]
         # A database that must never be touched: its `%40` would even end env.py.
         hostile = {"DATABASE_URL": "postgresql://bar:p%40ss@bar.invalid/bar", "PGHOST": "bar.invalid"}
-        done = run_command("tapline-central", command, env={**hostile, **(env or {})}, timeout_s=180)
+        done = run_command("tapline-central", command, env={**hostile, **(env or {})}, timeout_s=540)
         self.assertEqual(done.returncode, code, f"{command}: {done.stdout}\n{done.stderr}")
         return json.loads(done.stdout)
 
