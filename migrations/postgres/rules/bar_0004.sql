@@ -15,7 +15,7 @@
 -- where a pour's time isn't known, its visit may be an earlier one.
 SELECT p.pour_id, p.visit_id, p.tap_id, p.is_manual_reconcile, coalesce(p.short_id, ''),
     (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at) * 1000000)::bigint,
-    (extract(epoch FROM greatest(p.created_at, v.lock_set_at)) * 1000000)::bigint
+    (extract(epoch FROM greatest(p.created_at, coalesce(v.lock_set_at, now()))) * 1000000)::bigint
 FROM pours p JOIN visits v ON v.visit_id = p.visit_id
 WHERE p.visit_id = ANY($1::uuid[]) AND p.sync_status = 'pending_sync' AND NOT p.is_manual_reconcile
 UNION ALL

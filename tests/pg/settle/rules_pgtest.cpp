@@ -128,6 +128,9 @@ TEST_CASE("a waiting pour doesn't pay the price of a later authorisation") {
     // Authorising again keeps the pending row and overwrites its price.
     room.session.query("UPDATE visits SET lock_set_at = $1::timestamptz", a_minute_after);
     room.session.run("UPDATE pours SET price_per_ml_at_pour = 0.09");
+    if (GENERATE(false, true)) {  // staff have forced the lock open since
+        room.session.run("UPDATE visits SET active_tap_id = NULL, lock_set_at = NULL");
+    }
     room.add(1, "pour-1");
     CHECK(room.settle_all().quarantined.empty());
     CHECK(room.bar.balance_cents(1) == 10'000 - 450);
