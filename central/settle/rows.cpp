@@ -96,9 +96,12 @@ void decide_clean(
         // Without a known time it is an old one, and no guest of now is to lose his authorisation.
         const auto until_us = ended_us(pour, *row.time).value_or(ten_minutes_ago_us());
         waiting = open.waiting(*facts.visit_id, pour.tap_id, until_us);
-        const bool priced = waiting != nullptr && waiting->price_cents_per_liter > 0 &&
-                            waiting->priced_us <= until_us + clocks_differ_us;
-        if (priced && facts.keg) {
+        // The bar rounds to four decimals per ml. A later price that is the same one still counts.
+        const bool priced = waiting != nullptr && waiting->price_cents_per_liter > 0 && facts.keg &&
+                            (waiting->priced_us <= until_us + clocks_differ_us ||
+                             price_per_ml_text(waiting->price_cents_per_liter) ==
+                                 price_per_ml_text(facts.keg->price_cents_per_liter));
+        if (priced) {
             facts.keg->price_cents_per_liter = waiting->price_cents_per_liter;
         }
     }

@@ -136,6 +136,19 @@ TEST_CASE("a waiting pour doesn't pay the price of a later authorisation") {
     CHECK(room.bar.balance_cents(1) == 10'000 - 450);
 }
 
+TEST_CASE("authorising again at the same price keeps the bar's rounding of it") {
+    RulesRoom room("0012");
+    room.session.run(
+        "UPDATE beverages SET sell_price_per_liter = 4.54; DELETE FROM tapline.price_history"
+    );
+    room.later.visit(1, 1, "8c5efc0c", an_hour_before);
+    room.later.authorise(1, 1, just_before, "0.0045");
+    room.session.query("UPDATE visits SET lock_set_at = $1::timestamptz", a_minute_after);
+    room.add(1, "pour-1");
+    CHECK(room.settle_all().quarantined.empty());
+    CHECK(room.bar.balance_cents(1) == 10'000 - 450);
+}
+
 TEST_CASE("a pour that an operator has booked by hand stays paid") {
     RulesRoom room("0012");
     room.later.visit(1, 1, "8c5efc0c", an_hour_before);
