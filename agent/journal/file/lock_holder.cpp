@@ -4,6 +4,7 @@
 #include <charconv>
 #include <fstream>
 #include <iterator>
+#include <map>
 #include <string_view>
 #include <system_error>
 
@@ -29,6 +30,16 @@ std::optional<FileKey> key_of_descriptor(int descriptor) {
 
 /// -1: this process hasn't got the file open.
 int own_descriptor(const FileKey& file) {
+    // This is asked before every transaction and four times a second, and listing the descriptors
+    // costs more than the transaction.
+    thread_local std::map<ino_t, int> remembered;
+    if (const auto at = remembered.find(file.inode);
+        at != remembered.end() && key_of_descriptor(at->second) == file) {
+        return at->second;
+    }
+    if (remembered.size() >= most_descriptors) {
+        remembered.clear();
+    }
     std::error_code unreadable;
     int seen = 0;
     for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", unreadable)) {
@@ -36,7 +47,7 @@ int own_descriptor(const FileKey& file) {
         int descriptor = -1;
         std::from_chars(name.data(), name.data() + name.size(), descriptor);
         if (descriptor >= 0 && key_of_descriptor(descriptor) == file) {
-            return descriptor;
+            return remembered[file.inode] = descriptor;
         }
         if (++seen == most_descriptors) {
             break;
