@@ -297,9 +297,11 @@ void take_facts(Line& line) {
         take_copies(line);
     } catch (const Error& failure) {
         line.trouble = failure.what();
-        // What the agent tried, and why it couldn't, is more than what is seen here.
+        // What the agent tried, and why it couldn't, is more than what is seen here, except for
+        // processes that its sandbox hides.
         const bool agents_words =
-            line.exit_code == attention && line.running && !line.running->hint.empty();
+            line.exit_code == attention && line.running && !line.running->hint.empty() &&
+            failure.code() != "companion_removed" && failure.code() != "mounted_alone";
         if (!agents_words) {
             line.what_to_do = failure.hint();
         }

@@ -25,7 +25,8 @@ constexpr std::chrono::milliseconds look_for_room = 60s;
 
 bool Syncer::looks_odd(const Error& failure) {
     // Two files in one may look like anything.
-    if (states_.is(FileState::suspect) && failure.code() != "not_adopted") {
+    if (states_.is(FileState::suspect) && failure.code() != "not_adopted" &&
+        failure.code() != "companion_removed") {
         states_.on(SyncEvent::suspect_checked);
         return true;
     }

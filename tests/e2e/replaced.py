@@ -130,6 +130,23 @@ class Replaced(unittest.TestCase):
             self.stage.finish_taps()
             self.all_arrives()
 
+    @unittest.skipUnless(os.geteuid() == 0, "a user namespace may need root")
+    def test_an_agent_stays_out_also_when_its_sandbox_hides_the_taps_descriptors(self):
+        self.agent.command = ["unshare", "--map-root-user", *self.agent.command]  # as PrivateUsers=yes
+        for suffixes in (["-shm"], ["-wal"], ["-wal", "-shm"]):
+            tap = self.keep_pouring()
+            self.agent.stop()
+            for suffix in suffixes:
+                os.remove(self.journal + suffix)
+            self.agent.start()
+            wait_until(lambda: f"process {tap.pid} " in self.agent.log_text(), 20, "the agent names the tap's program")
+            stats = run_command("tapline-agent", ["journal", "stats", self.journal, "--json"])
+            self.assertIn('"companion_removed"', stats.stdout + stats.stderr)
+            self.assertEqual([one for one in suffixes if os.path.exists(self.journal + one)], [])
+            os.kill(tap.pid, signal.SIGTERM)
+            self.stage.finish_taps()
+            self.all_arrives()
+
     def test_pours_are_kept_when_the_journals_whole_directory_is_removed(self):
         state = self.stage.path("state")
         for directory in (state, self.stage.path("app")):

@@ -19,6 +19,7 @@
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/modes.hpp"
 #include "agent/journal/file/mount.hpp"
+#include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
@@ -75,6 +76,7 @@ Connection::Connection(const std::filesystem::path& name, int flags, const OpenO
     if (!memory && !options.as_empty) {
         refuse_orphaned_wal(name, file);
     }
+    const auto opening = memory ? std::unique_lock<std::mutex>() : clear_to_open(name);
     try {
         database = std::make_unique<SQLite::Database>(
             options.immutable ? immutable_uri(name) : name.string(),

@@ -2,14 +2,17 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdio>
 #include <fstream>
 #include <iterator>
 #include <map>
+#include <memory>
 #include <string_view>
 #include <system_error>
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <fmt/format.h>
 
@@ -83,7 +86,46 @@ std::filesystem::path shm_of(const std::filesystem::path& journal) {
     return journal.string() + "-shm";
 }
 
+using OpenFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
+
+OpenFile open_to_ask(const std::filesystem::path& file) {
+    return {std::fopen(file.c_str(), "rbe"), &std::fclose};
+}
+
+/// https://sqlite.org/fileformat2.html#file_format_version_numbers
+bool header_says_wal(int descriptor) {
+    constexpr off_t write_version = 18;
+    char version = 0;
+    return ::pread(descriptor, &version, 1, write_version) == 1 && version == 2;
+}
+
 }  // namespace
+
+std::optional<Pid> user_with_other_companions(const std::filesystem::path& journal) {
+    std::error_code missing;
+    const auto key = key_of(journal);
+    if (!key || !std::filesystem::is_regular_file(journal, missing) || own_descriptor(*key) >= 0) {
+        return std::nullopt;
+    }
+    const auto file = open_to_ask(journal);
+    const int descriptor = file ? ::fileno(file.get()) : -1;
+    // A connection in WAL mode keeps a shared lock on both the journal and its -shm while it lives.
+    const auto user = lock_holder(descriptor, F_WRLCK, journal_lock_bytes);
+    if (!user || lock_holder(descriptor, F_RDLCK, journal_lock_bytes) ||
+        !header_says_wal(descriptor)) {
+        return std::nullopt;
+    }
+    const auto real = std::filesystem::canonical(journal, missing);
+    const auto shm_key = key_of(shm_of(real));
+    if (!shm_key || !key_of(real.string() + "-wal")) {
+        return user;
+    }
+    if (own_descriptor(*shm_key) >= 0) {
+        return std::nullopt;
+    }
+    const auto shm = open_to_ask(shm_of(real));
+    return !shm || lock_holder(::fileno(shm.get()), F_WRLCK, shm_lock_bytes) ? std::nullopt : user;
+}
 
 std::optional<Pid> writer_of(const std::filesystem::path& journal) {
     return lock_holder(shm_of(journal), F_WRLCK, write_lock_bytes);

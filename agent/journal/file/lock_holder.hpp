@@ -52,6 +52,11 @@ using Pid = std::int64_t;
 /// A bit for each read mark that another process holds, unless that process is writing.
 [[nodiscard]] unsigned read_marks_of(const std::filesystem::path& journal);
 
+/// Who has the journal open with a -wal or -shm other than those beside it. Locks also show the
+/// processes that a sandbox hides. A process that is just opening the journal looks the same for a
+/// moment. nullopt also if this process has it open; no other thread may open it during the call.
+[[nodiscard]] std::optional<Pid> user_with_other_companions(const std::filesystem::path& journal);
+
 /// Whether another process has this -shm open.
 [[nodiscard]] bool others_have(const FileKey& shm);
 

@@ -284,4 +284,15 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
         "reboot; if it happens again, change the card."};
 }
 
+void refuse_mounted_alone(const std::filesystem::path& file) {
+    if (const auto mounted = find_mounted_alone(file)) {
+        throw Error(
+            ErrorKind::refused,
+            "mounted_alone",
+            fmt::format("{} {}", file.string(), describe(*mounted)),
+            fmt::format("Nothing was changed. {}", mount_directory_advice)
+        );
+    }
+}
+
 }  // namespace tapline::journal

@@ -54,6 +54,9 @@ struct MountedAlone {
 /// Looks at 4096 processes at most.
 [[nodiscard]] std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file);
 
+/// Throws Error{refused, "mounted_alone"} for such a journal.
+void refuse_mounted_alone(const std::filesystem::path& file);
+
 /// What follows the journal's name in a message.
 [[nodiscard]] std::string describe(const MountedAlone& mounted);
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/lock_holder.hpp"
+#include "agent/journal/file/mount.hpp"
 #include "common/error.hpp"
 #include "common/shell.hpp"
 #include "common/spdlog.hpp"
@@ -25,6 +26,9 @@ std::optional<FileKey> companion_of(const Database& database, const char* suffix
 constexpr std::size_t most_proc_entries = 4'096;
 /// SQLite removes both files a moment before it closes them.
 constexpr std::chrono::milliseconds time_to_close{500};
+/// It also locks the journal a moment before it opens the other two.
+constexpr int looks_at_opener = 40;
+constexpr std::chrono::milliseconds between_looks_at_opener{25};
 
 std::vector<std::filesystem::path> proc_entries(const std::filesystem::path& directory) {
     std::vector<std::filesystem::path> found;
@@ -95,6 +99,34 @@ void refuse_removed_companions(const std::filesystem::path& journal) {
                 : "Restart that program."
         );
     }
+}
+
+std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal) {
+    static std::mutex opening;
+    std::optional<Pid> user;
+    for (int look = 0; look < looks_at_opener; ++look) {
+        std::unique_lock lock(opening);
+        user = user_with_other_companions(journal);
+        if (!user || is_read_only(journal.parent_path())) {
+            return lock;
+        }
+        lock.unlock();
+        std::this_thread::sleep_for(between_looks_at_opener);
+    }
+    // These two say more, where /proc shows the process.
+    refuse_removed_companions(journal);
+    refuse_mounted_alone(journal);
+    throw Error(
+        ErrorKind::refused,
+        "companion_removed",
+        fmt::format(
+            "{}: {} has it open with a -wal or -shm that isn't beside it any more",
+            journal.string(),
+            describe_process(*user)
+        ),
+        "Run `sudo tapline-agent status`, which says whether pours must be saved first. Then "
+        "restart that program."
+    );
 }
 
 OpenedFiles::OpenedFiles(Database& database, std::optional<FileKey> main)

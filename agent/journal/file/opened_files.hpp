@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <mutex>
 #include <optional>
 
 #include "agent/journal/file/database.hpp"
@@ -43,5 +44,9 @@ class OpenedFiles {
 /// -wal or -shm that somebody removed. A second connection would get new ones and overwrite that
 /// program's pours. It sees the processes of this user (root: all) that use the same path.
 void refuse_removed_companions(const std::filesystem::path& journal);
+
+/// The same refusal for processes that /proc doesn't show. Every connection opens its file while it
+/// holds the returned lock, because the check would drop the file locks of another thread.
+[[nodiscard]] std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal);
 
 }  // namespace tapline::journal

@@ -78,17 +78,6 @@ fs::path prepare_existing(const fs::path& file) {
     return real;
 }
 
-void refuse_mounted_alone(const fs::path& file) {
-    if (const auto mounted = find_mounted_alone(file)) {
-        throw Error(
-            ErrorKind::refused,
-            "mounted_alone",
-            fmt::format("{} {}", file.string(), describe(*mounted)),
-            fmt::format("Nothing was changed. {}", mount_directory_advice)
-        );
-    }
-}
-
 struct Job {
     revision::Direction direction = revision::Direction::upgrade;
     std::string target;
