@@ -224,7 +224,8 @@ class SqliteJournal final : public Journal {
             const auto copy = keep_unsent(acked);
             spdlog::error(
                 "{}: it was replaced or removed, and the tap's program still pours into the old "
-                "file. Restart that program; its pours are sent from there until then{}{}",
+                "file. Its pours are sent from there until that program is restarted; run `sudo "
+                "tapline-agent status` before you restart it{}{}",
                 database_.file().string(),
                 copy.empty() ? "" : "; those that central doesn't have yet are also in ",
                 copy

@@ -163,12 +163,18 @@ class Replaced(unittest.TestCase):
         self.assertEqual(sql(kept, "SELECT count(*) FROM pours"), [(5,)])
         self.assertIn(kept, self.trouble(STATE_DIRECTORY=state))
 
-    def test_status_names_a_tap_that_pours_into_the_old_file_after_a_copy_was_put_back(self):
+    def test_a_tap_that_pours_into_the_old_file_after_a_copy_was_put_back_is_named_and_served(self):
         copy, tap = self.copy(), self.keep_pouring()
         for suffix in ("", "-wal", "-shm"):
             os.remove(self.journal + suffix)
         os.rename(copy, self.journal)
         self.assertRegex(self.trouble(), f"{tap.pid}.*still pours into the old file")
+        before = self.stage.settled()
+        wait_until(lambda: self.stage.settled() > before + 200, 30, "its pours go on arriving")
+        os.kill(tap.pid, signal.SIGTERM)
+        self.stage.finish_taps()
+        self.pour(5)
+        wait_until(lambda: self.stage.settled() == self.stage.oracle.written, 30, "those of both files arrive")
 
     def test_status_names_a_trigger_that_trims_pours_and_came_after_the_adoption(self):
         sql(self.journal, "CREATE TRIGGER trim_old AFTER INSERT ON pours BEGIN DELETE FROM pours WHERE seq < new.seq - 99; END")

@@ -145,7 +145,10 @@ bool OpenedFiles::lost_wal() const {
 }
 
 bool OpenedFiles::is_still_used() const {
-    return !key_of(database_.file()) && shm_ && others_have(*shm_);
+    const auto now = key_of(database_.file());
+    // Where the new file got our -shm, those who have that open may be using the new file.
+    const bool ours_is_gone = !now || (now != main_ && companion_of(database_, "-shm") != shm_);
+    return ours_is_gone && shm_ && others_have(*shm_);
 }
 
 void OpenedFiles::tell(const char* what) {
