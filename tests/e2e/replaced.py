@@ -4,9 +4,11 @@ central is away. Whatever a tap has poured arrives once, and no tap is left refu
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import sqlite3
+import subprocess
 import time
 import unittest
 
@@ -220,6 +222,18 @@ class Replaced(unittest.TestCase):
     def test_pours_of_a_file_that_was_removed_while_central_was_away_are_kept(self):
         self.carried([""])
         self.stage.journals.remove(self.journal)
+        self.all_arrives()
+
+    def test_status_prints_the_command_that_puts_back_a_journal_removed_without_its_wal(self):
+        self.stage.central.sigkill()
+        self.pour(10)
+        wait_until(lambda: self.new_rows() == 0, 30, "the agent has them")
+        os.remove(self.journal)
+        status = ["status", "--journal", self.journal, "--status-file", self.agent.status_file]
+        command = wait_until(lambda: re.search("`(sudo mv .*?)`", run_command("tapline-agent", status).stdout), 30, "it says how")
+        subprocess.run(command[1].replace("sudo ", ""), shell=True, check=True)
+        self.stage.central.start()
+        self.pour(5)
         self.all_arrives()
 
     def test_an_agent_that_stops_while_central_hangs_keeps_the_pours_of_a_removed_file(self):

@@ -12,7 +12,9 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/backup.hpp"
 #include "common/error.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::journal {
 
@@ -356,6 +358,33 @@ bool has_orphaned_wal(const std::filesystem::path& database) {
     return too_short && has_frames(database);
 }
 
+namespace {
+
+std::string orphaned_wal_advice(const std::filesystem::path& database) {
+    namespace fs = std::filesystem;
+    const auto wal = database.string() + "-wal";
+    std::error_code gone;
+    // The agent saves a removed journal at once. An older copy lacks what the -wal has.
+    for (const auto& copy : whole_backups(database)) {
+        if (fs::last_write_time(copy, gone) >= fs::last_write_time(wal, gone) && !gone) {
+            return fmt::format(
+                "The agent saved a copy. Stop the tap's program and run `status` again, because a "
+                "newer copy may follow. Then put it back with `sudo "
+                "mv {} {} && sudo cp -p {} {}`, and start the program again.",
+                in_shell_quotes(wal),
+                in_shell_quotes(wal + ".old"),
+                in_shell_quotes(copy.string()),
+                in_shell_quotes(database.string())
+            );
+        }
+    }
+    return "Put the file back beside its -wal. If it is gone for good, make an empty one that "
+           "belongs to the same user (touch): the running agent salvages it, or: `tapline-agent "
+           "journal salvage`.";
+}
+
+}  // namespace
+
 void refuse_orphaned_wal(
     const std::filesystem::path& database, const std::filesystem::path& shown_as
 ) {
@@ -371,11 +400,8 @@ void refuse_orphaned_wal(
             shown_as.string(),
             there ? "empty" : "missing"
         ),
-        there
-            ? "The running agent salvages it by itself, or: `tapline-agent journal salvage`."
-            : "Put the file back beside its -wal. If it is gone for good, make an empty one that "
-              "belongs to the same user (touch): the running agent salvages it, or: `tapline-agent "
-              "journal salvage`."
+        there ? "The running agent salvages it by itself, or: `tapline-agent journal salvage`."
+              : orphaned_wal_advice(database)
     );
 }
 
