@@ -88,9 +88,15 @@ class IdleCard(unittest.TestCase):
             status_file = stage.path(f"{agent.name}.status")
             card.rest()
             wait_until(lambda: self.wal_pages(status_file) == 0, 60, "the WAL is copied back")
+            ages = journal + ".tapline.ages"
+            had_ages = os.path.exists(ages)
             card.come_to_rest()
             self.assertGreater(card.sectors(), before, "the counter counts")
             idle = card.written_in(IDLE_S)
+            if idle > 0 and not had_ages and os.path.exists(ages):
+                # The agent notes once, a minute after its start, when these pours were acked (docs/room.md).
+                card.come_to_rest()
+                idle = card.written_in(IDLE_S)
             told = self.wear(status_file)
             agent.stop()
             if idle > 0:
