@@ -73,15 +73,20 @@ void rename_column(Statement& s, Node node) {
     if (Column* const column = relation->column(from)) {
         column->name = to;
     }
+    const auto rename_in = [&](auto& columns) {
+        if (columns.erase(from) > 0) {
+            columns.insert(to);
+        }
+    };
     for (Constraint& each : relation->constraints) {
         std::replace(each.columns.begin(), each.columns.end(), from, to);
-        if (each.never_null.erase(from) > 0) {
-            each.never_null.insert(to);
-        }
+        rename_in(each.never_null);
+        rename_in(each.computed_from);
     }
     for (auto& each : s.catalog.indexes) {
         if (each.second.table == table) {
             std::replace(each.second.columns.begin(), each.second.columns.end(), from, to);
+            rename_in(each.second.also_reads);
         }
     }
 }
