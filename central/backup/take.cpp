@@ -220,7 +220,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     child.arguments.insert(
         child.arguments.end(),
         {"--format=custom",
-         // The bar's taps are on hold during a change's own backup: see docs/backups.md.
+         // A change waits for its own backup: see docs/backups.md.
          "--compress=1",
          fmt::format("--snapshot={}", shot.text(0)),
          "--lock-wait-timeout=60s",

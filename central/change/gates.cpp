@@ -375,18 +375,18 @@ class Measuring {
         std::int64_t ms = 0;
         if (input_.change.rehearsal) {
             for (const TimedStep& step : input_.change.rehearsal->steps) {
-                ms += step.ms;
+                ms += input_.hold_all || !plan_.outside_hold.contains(step.id) ? step.ms : 0;
             }
         }
         const auto last = backups_.newest_verified(plan_.cluster, plan_.database);
-        ms += last ? last->took_ms : 0;
+        ms += last && input_.hold_all ? last->took_ms : 0;
         const std::int64_t wanted_s = ms * 3 / 2 / 1'000;
         const bool enough = wanted_s <= input_.hold.count();
         return {
             "room",
             enough,
             fmt::format(
-                "backup and steps take about {} s, the hold ends after {}",
+                "the work in the hold takes about {} s, the hold ends after {}",
                 wanted_s,
                 input_.hold.count()
             ),

@@ -21,6 +21,7 @@ struct GateInput {
     const Change& change;
     const revision::LineageSet& set;
     std::chrono::seconds hold{};  ///< how long central will take no pours
+    bool hold_all = false;        ///< as in MigrateOptions
 };
 
 /// All of them, in order. Asks the database; changes nothing. Throws as pg::Session.

@@ -172,6 +172,8 @@ void read_metrics(const std::string& text, Health& health) {
         if (line.starts_with("tapline_requests_total{")) {
             health.requests += count;
             health.failed_requests += label(line, "status").starts_with('5') ? count : 0;
+        } else if (line.starts_with("tapline_settle_seconds_sum ")) {
+            health.settling_s = *value;
         } else if (line.starts_with("tapline_settle_seconds_bucket{")) {
             if (const auto bound = number(label(line, "le")); bound && std::isfinite(*bound)) {
                 health.settled_within[*bound] += count;
@@ -239,6 +241,28 @@ Judgement judge(
     judging.slower("settling (p99)", p99(start, before), p99(released, now));
     judging.slower("the mean statement", mean_ms(start, before), mean_ms(released, now));
     return judging.take();
+}
+
+void Pace::note(const Health& now) {
+    constexpr std::int64_t too_few = 20;
+    const auto batches = [](const Health& health) {
+        return health.settled_within.empty() ? 0 : health.settled_within.rbegin()->second;
+    };
+    const std::int64_t count = batches(now) - batches(last_);
+    if (count < 0) {  // central was restarted, or didn't answer
+        last_ = now;
+    }
+    if (count < too_few || batches(usual_) < too_few) {
+        return;
+    }
+    const double mean_s = (now.settling_s - last_.settling_s) / static_cast<double>(count);
+    const double usual_s = usual_.settling_s / static_cast<double>(batches(usual_));
+    const auto usual_p99 = p99({}, usual_);
+    const bool slower = mean_s * 100 > usual_s * static_cast<double>(100 + slower_percent_) ||
+                        (usual_p99 && p99(last_, now) > usual_p99);
+    rest_percent_ =
+        std::clamp<std::int64_t>(slower ? rest_percent_ * 2 : rest_percent_ * 9 / 10, 25, 800);
+    last_ = now;
 }
 
 }  // namespace tapline::change

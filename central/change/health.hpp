@@ -19,6 +19,7 @@ struct Health {
     std::int64_t requests = 0;  ///< of the gateway; 0: it has no /metrics, or it isn't reached
     std::int64_t failed_requests = 0;               ///< answered with 5xx
     std::map<double, std::int64_t> settled_within;  ///< seconds -> batches, cumulative
+    double settling_s = 0;                          ///< what those batches took together
     std::vector<std::string> broken;  ///< orphans, invalid indexes: nothing may be built on that
     std::vector<std::string>
         unproven;  ///< constraints that aren't validated, sequences near their end
@@ -52,5 +53,25 @@ struct Judgement {
     const Health& now,
     const WatchPolicy& policy
 );
+
+/// How long a batch step rests after a page, by how much it slows settling down. Pure.
+class Pace {
+  public:
+    /// usual: before the change. slower_percent: how much slower settling may become.
+    Pace(const Health& usual, std::int64_t slower_percent)
+        : usual_(usual), last_(usual), slower_percent_(slower_percent) {}
+
+    /// Judges the batches since the last call that had enough of them.
+    void note(const Health& now);
+
+    /// Of the time that the page took: 25 to 800, and 100 while nothing is known.
+    [[nodiscard]] std::int64_t rest_percent() const noexcept { return rest_percent_; }
+
+  private:
+    Health usual_;
+    Health last_;
+    std::int64_t slower_percent_;
+    std::int64_t rest_percent_ = 100;
+};
 
 }  // namespace tapline::change

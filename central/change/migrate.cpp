@@ -24,7 +24,7 @@ using revision::LineageSet;
 
 namespace {
 
-class Migration {
+class Migration final : private revision::Company {
   public:
     Migration(
         const Site& site, const MigrateOptions& options, Record& record, const LineageSet& set
@@ -43,7 +43,7 @@ class Migration {
     /// false: it failed, and the record says how.
     bool go() {
         try {
-            if (!on_hold() || !watch_on()) {
+            if (!apply() || !watch_on()) {
                 notify(site_.settings, record_, "failed", change_now().failure);
                 return false;
             }
@@ -53,6 +53,7 @@ class Migration {
             notify(site_.settings, record_, "finished");
             return true;
         } catch (const Error& error) {
+            hold_.reset();
             fail(error);
             return false;
         }
@@ -73,23 +74,71 @@ class Migration {
         }
     }
 
-    /// Everything between the hold's begin and its end.
-    bool on_hold() {
-        ChangeHold hold(run_.connect, record_, settings_.freeze_role, options_.hold);
+    void hold_taps() {
+        if (!hold_) {
+            hold_.emplace(run_.connect, record_, settings_.freeze_role, options_.hold);
+        }
+    }
+
+    void serve_taps() {
+        if (hold_) {
+            hold_->release();
+            hold_.reset();
+        } else {
+            end_hold(run_.connect, "change " + change_.id);  // of a run that was killed
+        }
+    }
+
+    [[nodiscard]] bool has_one_hold() const {
+        return options_.hold_all || change_.planned().outside_hold.empty();
+    }
+
+    bool before_piece(const std::string& step, std::size_t statement) override {
+        if (!is_outside_hold(change_.planned(), step, statement)) {
+            hold_taps();
+            return false;
+        }
+        if (!is_at_the_start()) {
+            give_grants();
+        }
+        serve_taps();
+        return true;
+    }
+
+    void after_page(std::chrono::microseconds took) override { watch_.rest_after(took, run_.stop); }
+
+    void before_last_pages() override { hold_taps(); }
+
+    /// The backup, the steps and the checks.
+    bool apply() {
         const bool from_the_start = is_at_the_start();
+        const bool pours_may_come =
+            from_the_start || (!has_one_hold() && change_.planned().kept_in_hold.empty());
+        if (options_.hold_all || !pours_may_come) {
+            hold_taps();
+        } else {
+            serve_taps();
+        }
         OthersWatch others = watch_others(from_the_start);
-        take_backup(from_the_start);
+        // A rollback needs the first one, and a dump for each resumed fill would only slow
+        // settling.
+        if (from_the_start || has_one_hold()) {
+            take_backup(from_the_start);
+        }
         std::optional<Error> failure;
         bool good = false;
         try {
             run_steps(others);
             give_grants();
+            if (!has_one_hold()) {
+                serve_taps();  // the checks read the large tables once more
+            }
             good = check();
         } catch (const Error& caught) {
             failure = caught;
         }
         note_rows(others);
-        hold.release();
+        serve_taps();
         if (failure) {
             throw Error(*failure);
         }
@@ -104,6 +153,9 @@ class Migration {
         }
         try {
             pg::Session session(run_.connect);
+            const pg::Transaction one_moment(
+                session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"
+            );
             others.look(session);
             record_.add(
                 "left",
@@ -177,14 +229,21 @@ class Migration {
     }
 
     void run_steps(OthersWatch& others) {
-        write_stamp(change_.planned(), set_, run_);
         revision::RunOptions run = run_;
+        if (has_one_hold()) {
+            hold_taps();
+        } else {
+            run.company = this;
+        }
+        write_stamp(change_.planned(), set_, run_);
         {
             pg::Session session(run_.connect);
             others.look(session);
         }
-        run.inside = [&others](pg::Session& session, const std::string& step, bool done) {
-            others.inside(session, step, done);
+        run.inside = [&](pg::Session& session, const std::string& step, bool done) {
+            if (hold_) {  // outside the hold it is a VALIDATE, which writes no rows
+                others.inside(session, step, done);
+            }
         };
         std::string current;
         run.progress = [&](const revision::StatementProgress& progress) {
@@ -192,8 +251,9 @@ class Migration {
                 current = progress.revision.id;
                 record_.add("step", {{"id", current}, {"statements", progress.statements}});
                 const revision::Section& up = progress.revision.upgrade;
-                if (!up.transaction || !up.batches.empty()) {
-                    others.in_pieces();
+                if (!up.batches.empty()) {
+                    // Who sets freeze_role relies on nobody else writing meanwhile.
+                    others.in_pieces(!has_one_hold() && !settings_.freeze_role.empty());
                 }
             }
             if (hourly_.is_due()) {
@@ -294,6 +354,7 @@ class Migration {
     revision::RunOptions run_;
     ChangeWatch watch_;
     Hourly hourly_;
+    std::optional<ChangeHold> hold_;
 };
 
 }  // namespace

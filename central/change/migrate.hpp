@@ -1,4 +1,4 @@
-// Runs a confirmed change: hold, backup, steps, checks, and monitoring afterwards.
+// Runs a confirmed change: backup, hold, steps, checks, and monitoring afterwards.
 #pragma once
 
 #include <chrono>
@@ -16,6 +16,7 @@ struct MigrateOptions {
     std::chrono::seconds lock_wait{120};
     std::chrono::seconds watch{0};     ///< how long the bar is monitored before it is closed
     std::vector<std::string> despite;  ///< smoke checks that may fail
+    bool hold_all = false;             ///< the backup and the long statements run in the hold, too
 };
 
 /// false: it failed, and the record says how. Taps are served again either way.

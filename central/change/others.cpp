@@ -57,12 +57,13 @@ bool OthersWatch::is_new(const std::string& name) const {
 void OthersWatch::compare(const Fingerprint& now) {
     for (const auto& [name, sum] : now) {
         const auto [known, first] = last_.emplace(name, sum);
-        if (!first && known->second != sum && !(blind_ && is_new(name))) {
+        if (first ? suspect_ && sum != no_rows
+                  : known->second != sum && !(blind_ && is_new(name))) {
             wrote_.insert(name);
         }
         known->second = sum;
     }
-    blind_ = false;
+    blind_ = suspect_ = false;
 }
 
 void OthersWatch::look(pg::Session& session) {

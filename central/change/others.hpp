@@ -24,7 +24,11 @@ class OthersWatch {
     void look(pg::Session& session);
 
     /// The step that runs commits in pieces: what it fills can't be told from others' then.
-    void in_pieces() noexcept { blind_ = true; }
+    /// suspect: it counts as others' data, so that a rollback asks before it drops it.
+    void in_pieces(bool suspect) noexcept {
+        blind_ = !suspect;
+        suspect_ = suspect;
+    }
 
     /// For RunOptions::inside.
     void inside(pg::Session& session, const std::string& step, bool done);
@@ -42,6 +46,7 @@ class OthersWatch {
     Fingerprint last_;
     std::set<std::string> wrote_;
     bool blind_ = false;
+    bool suspect_ = false;
 };
 
 }  // namespace tapline::change

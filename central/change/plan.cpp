@@ -60,6 +60,11 @@ std::string digest_of(const Plan& plan) {
     return to_hex(sha256(what.dump()));
 }
 
+bool is_outside_hold(const Plan& plan, const std::string& step, std::size_t statement) {
+    const auto open = plan.outside_hold.find(step);
+    return open != plan.outside_hold.end() && open->second.contains(statement);
+}
+
 bool brings_tapline(const Plan& plan) {
     return plan.begins_at.size() > 1 && plan.begins_at.back().empty();
 }
@@ -97,6 +102,8 @@ void to_json(Json& json, const Plan& plan) {
         {"database_bytes", plan.database_bytes},
         {"settings", settings_json(plan.settings)},
         {"writes", plan.writes},
+        {"outside_hold", plan.outside_hold},
+        {"kept_in_hold", plan.kept_in_hold},
         {"heads_text", plan.heads_text},
         {"digest", plan.digest}};
 }
@@ -131,6 +138,8 @@ void from_json(const Json& json, Plan& plan) {
         take(*settings, "gateway_role", plan.settings.gateway_role);
     }
     take(json, "writes", plan.writes);
+    take(json, "outside_hold", plan.outside_hold);
+    take(json, "kept_in_hold", plan.kept_in_hold);
     take(json, "heads_text", plan.heads_text);
     take(json, "digest", plan.digest);
 }

@@ -18,6 +18,9 @@ using Heads = std::vector<std::vector<std::string>>;
 /// Tables whose rows a step writes, by its id and as SQL has their names.
 using Writes = std::map<std::string, std::set<std::string>>;
 
+/// Statements that run outside the hold: their indexes in the upgrade section, by step.
+using OpenStatements = std::map<std::string, std::set<std::size_t>>;
+
 struct PlannedStep {
     std::string lineage;
     std::string id;
@@ -59,7 +62,9 @@ struct Plan {
     std::int64_t database_bytes = 0;
     PlannedSettings settings;
     Writes writes;
-    std::string heads_text;  ///< where it begins, as a backup's manifest has it
+    OpenStatements outside_hold;
+    std::vector<std::string> kept_in_hold;  ///< why other long statements aren't among them
+    std::string heads_text;                 ///< where it begins, as a backup's manifest has it
     std::string digest;
 };
 
@@ -70,6 +75,10 @@ struct Plan {
 /// Whether any step writes into the table that the name is of: "public.guests.balance" is of
 /// "public.guests".
 [[nodiscard]] bool is_written(const Writes& writes, const std::string& name);
+
+[[nodiscard]] bool is_outside_hold(
+    const Plan& plan, const std::string& step, std::size_t statement
+);
 
 /// Whether the change creates the schema tapline. A downgrade would drop the receipts, so such a
 /// change is always rolled back by a restore.

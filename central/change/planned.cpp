@@ -9,6 +9,7 @@
 #include "central/catalog/expectation.hpp"
 #include "central/catalog/recognise.hpp"
 #include "central/preflight/parity.hpp"
+#include "central/revision/execute.hpp"
 #include "central/revision/ledger.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"

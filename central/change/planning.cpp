@@ -11,6 +11,7 @@
 #include "central/backup/take.hpp"
 #include "central/catalog/finding_json.hpp"
 #include "central/change/carrier.hpp"
+#include "central/change/long_steps.hpp"
 #include "central/hold/hold.hpp"
 #include "central/preflight/blockers.hpp"
 #include "central/preflight/dry_run.hpp"
@@ -308,6 +309,7 @@ Planned make_plan(
     plan.settings = {
         settings.smoke, settings.freeze_role, settings.app_role, settings.gateway_role};
     plan.writes = written_tables(session, made.statements);
+    place_long_steps(session, set, steps, made.statements, plan);
     plan.heads_text = backup::heads_of(session);
     plan.digest = digest_of(plan);
     made.sql = plan_sql(set, steps);

@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <sstream>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -80,18 +81,23 @@ std::string indented(const std::string& sql) {
     return text;
 }
 
-std::string statements_text(const Json& statements) {
+std::string statements_text(const Json& statements, const Plan& plan, const std::string& step) {
     std::string text;
+    std::size_t index = 0;
     Kept together;
     for (const Json& statement : statements) {
-        text += indented(statement.value("text", statement.at("sql").get<std::string>()));
         const auto commits = statement.at("commits").get<std::string>();
-        if (commits == "by itself" || commits == "page by page") {
-            Kept alone;
-            alone.add(statement);
-            text += alone.text();
-        } else {
-            together.add(statement);
+        const bool alone = commits == "by itself" || commits == "page by page";
+        if (alone) {
+            text += std::exchange(together, {}).text();
+        }
+        text += indented(statement.value("text", statement.at("sql").get<std::string>()));
+        if (is_outside_hold(plan, step, index++)) {
+            text += "    this runs while taps are served\n";
+        }
+        together.add(statement);
+        if (alone) {
+            text += std::exchange(together, {}).text();
         }
     }
     return text + together.text();
@@ -153,7 +159,10 @@ std::string review_text(const Record& record, const Change& found) {
             continue;
         }
         text += fmt::format("{}{}\n", id, took);
-        text += statements_text(step.at("statements"));
+        text += statements_text(step.at("statements"), found.planned(), id);
+    }
+    for (const std::string& line : found.planned().kept_in_hold) {
+        text += printable(line) + "\n";
     }
     return text + allowed(file_text(record, "plan.sql")) + way_back_text(found) +
            found.several_roles();

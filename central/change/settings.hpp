@@ -33,7 +33,7 @@ struct Settings {
     std::int64_t backup_age_h = 24;
     std::int64_t rehearsal_age_h = 72;
     std::int64_t growth_percent = 25;          ///< of a table since the rehearsal
-    std::string freeze_role;                   ///< read-only while the change runs
+    std::string freeze_role;                   ///< read-only during the hold
     std::string app_role;                      ///< gets its grants anew afterwards
     std::string gateway_role;                  ///< the same
     std::vector<std::string> webhooks;         ///< told what happens, as JSON

@@ -31,10 +31,12 @@ const char* name_of(Advice advice) {
 }
 
 /// Ends early when stop is set.
-void rest(std::chrono::seconds length, const std::atomic<bool>* stop) {
+void rest(std::chrono::microseconds length, const std::atomic<bool>* stop) {
     const auto end = std::chrono::steady_clock::now() + length;
     while (std::chrono::steady_clock::now() < end && (stop == nullptr || !*stop)) {
-        std::this_thread::sleep_for(std::chrono::milliseconds(200));
+        std::this_thread::sleep_until(
+            std::min(end, std::chrono::steady_clock::now() + std::chrono::milliseconds(200))
+        );
     }
 }
 
@@ -48,6 +50,19 @@ ChangeWatch::ChangeWatch(const Site& site, Record& record)
         site.settings.slower_ask_percent,
         site.settings.slower_warn_percent};
     before_ = measure();
+    pace_.emplace(before_, policy_.slower_warn);
+}
+
+void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<bool>* stop) {
+    constexpr std::chrono::seconds between_looks{2};
+    constexpr std::chrono::microseconds longest_rest = std::chrono::seconds(5);
+    rest(std::min(page * pace_->rest_percent() / 100, longest_rest), stop);
+    if (!metrics_.empty() && std::chrono::steady_clock::now() - paced_at_ >= between_looks) {
+        Health now;
+        read_metrics(fetch(metrics_).value_or(""), now);
+        pace_->note(now);
+        paced_at_ = std::chrono::steady_clock::now();
+    }
 }
 
 Health ChangeWatch::measure() const {

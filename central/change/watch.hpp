@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <optional>
 
 #include "central/change/health.hpp"
 #include "central/change/record.hpp"
@@ -22,6 +23,9 @@ class ChangeWatch {
     /// s apart; each that says something new is written down.
     [[nodiscard]] Judgement watch(std::chrono::seconds length, const std::atomic<bool>* stop);
 
+    /// Rests after a page of a batch step, for longer while settling is slower than usual.
+    void rest_after(std::chrono::microseconds page, const std::atomic<bool>* stop);
+
   private:
     [[nodiscard]] Health measure() const;
 
@@ -30,6 +34,8 @@ class ChangeWatch {
     WatchPolicy policy_;
     Record& record_;
     Health before_;
+    std::optional<Pace> pace_;
+    std::chrono::steady_clock::time_point paced_at_;
 };
 
 }  // namespace tapline::change

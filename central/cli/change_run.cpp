@@ -1,4 +1,4 @@
-// change run: the gates, the typed word, and then the steps between a hold's begin and end.
+// change run: the gates, the typed word, and then the migration.
 #include <algorithm>
 #include <iostream>
 #include <memory>
@@ -26,6 +26,7 @@ struct RunOptions {
     std::string watch;                 ///< "10m"; empty: none
     std::vector<std::string> despite;  ///< smoke checks that may fail
     bool gates_only = false;
+    bool hold_all = false;
 
     /// Throws Error{usage, "time"} for what isn't one.
     [[nodiscard]] change::MigrateOptions read() const {
@@ -35,7 +36,8 @@ struct RunOptions {
             watch.empty()
                 ? std::chrono::seconds(0)
                 : read_duration(watch, std::chrono::seconds(5), std::chrono::hours(24 * 7)),
-            despite};
+            despite,
+            hold_all};
     }
 };
 
@@ -82,7 +84,8 @@ void run_change(Context& context, const RunOptions& options) {
     const revision::LineageSet set = change::planned_files(plan);
     const change::Site site = options.common.site(context);
     const change::DatabaseLock alone(site.connect);
-    const change::GateInput input{site, found, set, std::chrono::minutes(options.hold.minutes)};
+    const change::GateInput input{
+        site, found, set, std::chrono::minutes(options.hold.minutes), options.hold_all};
     auto gates = change::measure_gates(input);
     bool open = all_open(gates);
     const Json json{{"change", found.id}, {"gates", change::gates_json(gates)}, {"open", open}};
@@ -169,6 +172,11 @@ void add_change_run(CLI::App& family, Context& context) {
             "--confirm", options->common.confirm, "the confirmation word, for non-interactive use"
     )
         ->type_name("WORD");
+    verb->add_flag(
+        "--hold-all",
+        options->hold_all,
+        "keep taps on hold during the backup and the long statements, too"
+    );
     verb->add_flag("--gates", options->gates_only, "only check the gates");
     verb->footer(
         "The confirmation word is the database's name plus -PROD-OK. It can't come from a variable "

@@ -75,6 +75,8 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
     };
     first_page_sql_ = page("");
     next_page_sql_ = page(fmt::format(" AND {} > $1::{}", key, type));
+    any_page_sql_ =
+        fmt::format("SELECT {}::text FROM {} WHERE {} LIMIT {}", key, table, where_, step.rows);
     left_sql_ = fmt::format(
         "SELECT count(*) FROM {} WHERE {} = ANY($1::{}[]) AND {}", table, key, type, where_
     );
@@ -83,13 +85,14 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
 }
 
 BatchPages::Page BatchPages::run(const std::string& after) {
-    const pg::Result found =
-        after.empty() ? session_.query(first_page_sql_) : session_.query(next_page_sql_, after);
+    const pg::Result found = after.empty()
+                                 ? session_.query(any_order_ ? any_page_sql_ : first_page_sql_)
+                                 : session_.query(next_page_sql_, after);
     Page page;
     pg::ArrayBuilder keys;
     for (const pg::Row row : found) {
         keys.text(row.text(0));
-        page.last_key = row.text(0);
+        page.last_key = any_order_ ? std::string_view() : row.text(0);
         ++page.rows;
     }
     if (page.rows == 0) {

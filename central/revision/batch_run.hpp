@@ -27,6 +27,10 @@ class BatchPages {
     /// would never end.
     [[nodiscard]] Page run(const std::string& after);
 
+    /// For the few rows that came behind the cursor: a scan of the table finds them sooner than a
+    /// walk along its key. Pages have no last key from here on.
+    void take_in_any_order() noexcept { any_order_ = true; }
+
     /// Rows to do, for the time that is left; counted, so it takes a scan.
     [[nodiscard]] std::int64_t remaining();
 
@@ -35,6 +39,8 @@ class BatchPages {
     std::string where_;
     std::string first_page_sql_;
     std::string next_page_sql_;
+    std::string any_page_sql_;
+    bool any_order_ = false;
     std::string left_sql_;
     std::string count_sql_;
     std::string statement_sql_;

@@ -25,6 +25,19 @@ struct StatementProgress {
     bool executed = false;
 };
 
+/// For a caller that keeps writers away from some statements and lets them work beside others.
+/// Each call comes outside a transaction and may throw to stop the run.
+class Company {
+  public:
+    virtual ~Company() = default;
+    /// Before the statements that commit together, from this one on. -> writers work beside them
+    virtual bool before_piece(const std::string& step, std::size_t statement) = 0;
+    /// After a page of a batch step that ran beside writers; may wait.
+    virtual void after_page(std::chrono::microseconds took) = 0;
+    /// Only the rows that writers have just added are left. Writers must stop for it to end.
+    virtual void before_last_pages() = 0;
+};
+
 struct RunOptions {
     pg::ConnectOptions connect;
     std::chrono::milliseconds lock_wait{60'000};    ///< for another runner to finish
@@ -35,6 +48,7 @@ struct RunOptions {
     std::chrono::milliseconds silence_limit{60'000};
     bool discard_rows = false;                ///< a downgrade may drop tables that hold rows
     const std::atomic<bool>* stop = nullptr;  ///< set: end after the page or statement that runs
+    Company* company = nullptr;               ///< may be null
     /// Asked under the runner's lock, before the first step of what will run; throws to refuse.
     std::function<void(const AppliedHeads&, const std::vector<PartStep>&)> gate;
     /// In the transaction of each step that is one: before its first statement, and once more

@@ -69,10 +69,15 @@ void StepRunner::tell(std::size_t index, bool executed) const {
     }
 }
 
+bool StepRunner::announce(const Piece& piece) const {
+    return options_.company != nullptr && options_.company->before_piece(step_.id, piece.first);
+}
+
 void StepRunner::run() {
     refuse_cluster_wide(session_, revision_, step_.direction);
     const bool whole = pieces_.size() == 1 && pieces_.front().kind == Piece::Kind::together;
     if (whole) {
+        announce(pieces_.front());
         run_whole();
     } else {
         run_pieces();

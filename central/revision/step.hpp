@@ -58,9 +58,13 @@ class StepRunner {
     void run_together(const Piece& piece, HalfDone& at);
     void run_alone(const Piece& piece, HalfDone& at);
     void execute_alone(const Piece& piece, const std::string& sql, bool builds_index);
-    void run_batch(const Piece& piece, HalfDone& at);
+    void run_batch(const Piece& piece, HalfDone& at, bool beside_writers);
+    /// Company::before_piece
+    bool announce(const Piece& piece) const;
     /// One page in its transaction; the rows it had.
-    [[nodiscard]] std::int64_t run_page(BatchPages& pages, std::size_t index, HalfDone& at);
+    [[nodiscard]] std::int64_t run_page(
+        BatchPages& pages, std::size_t index, HalfDone& at, bool may_end
+    );
     void finish(const HalfDone& at);
 
     /// SET LOCAL … of every transaction of this step.

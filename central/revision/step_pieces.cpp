@@ -26,6 +26,8 @@ constexpr std::string_view reset_sql =
 /// has to finish with the statement that it began with.
 constexpr const char* batch_failed = "batch failed";
 constexpr milliseconds report_pause{1'000};
+/// Writers may add rows faster than a batch step catches up with them.
+constexpr int most_late_pages = 100;
 
 /// Settings for a statement that runs outside a transaction; back to the session's own at the end.
 class SessionSettings {
@@ -122,6 +124,11 @@ std::string_view whole(std::string_view digest) {
 }  // namespace
 
 void StepRunner::run_pieces() {
+    // A refusal here leaves nothing half done.
+    if (options_.company != nullptr && !pieces_.empty() &&
+        !half_done_.find(lineage_.name, step_.id)) {
+        announce(pieces_.front());
+    }
     HalfDone at;
     retry_.run(step_.id, [&] { at = begin_or_resume(); });
     try {
@@ -141,6 +148,7 @@ void StepRunner::run_pieces() {
 }
 
 void StepRunner::run_piece(const Piece& piece, HalfDone& at) {
+    const bool beside_writers = announce(piece);
     switch (piece.kind) {
         case Piece::Kind::together:
             retry_.run(step_.id, [&] { run_together(piece, at); });
@@ -149,7 +157,7 @@ void StepRunner::run_piece(const Piece& piece, HalfDone& at) {
             run_alone(piece, at);
             break;
         case Piece::Kind::batch:
-            run_batch(piece, at);
+            run_batch(piece, at, beside_writers);
             break;
     }
 }
@@ -347,13 +355,15 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
     }
 }
 
-std::int64_t StepRunner::run_page(BatchPages& pages, std::size_t index, HalfDone& at) {
+std::int64_t StepRunner::run_page(
+    BatchPages& pages, std::size_t index, HalfDone& at, bool may_end
+) {
     HalfDone next = at;
     pg::Transaction transaction(session_, settings());
     const BatchPages::Page page = pages.run(at.last_key);
     next.rows += page.rows;
     next.last_key = page.last_key;
-    if (page.rows == 0 && at.last_key.empty()) {
+    if (may_end && page.rows == 0 && at.last_key.empty()) {
         advance(next);
     } else {
         half_done_.write(next);
@@ -366,7 +376,7 @@ std::int64_t StepRunner::run_page(BatchPages& pages, std::size_t index, HalfDone
     return page.rows;
 }
 
-void StepRunner::run_batch(const Piece& piece, HalfDone& at) {
+void StepRunner::run_batch(const Piece& piece, HalfDone& at, bool beside_writers) {
     const Statement& one = section_.statements[piece.first];
     const std::int64_t mine = at.pieces;
     std::optional<BatchPages> pages;
@@ -378,12 +388,16 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at) {
     }
     Rate rate(at.rows, to_do);
     say(fmt::format("  {}: {} rows to do", piece.batch->table, to_do));
+    std::optional<int> late_pages;  // since the first pass over the keys ended
     while (at.pieces == mine) {
+        const auto begun = steady_clock::now();
         stop_if_asked(options_, step_.id);
         tell(piece.first);
         std::int64_t rows = 0;
         try {
-            retry_.run(step_.id, [&] { rows = run_page(*pages, piece.first, at); });
+            retry_.run(step_.id, [&] {
+                rows = run_page(*pages, piece.first, at, !beside_writers);
+            });
         } catch (const Error& error) {
             throw Error(
                 error.kind(),
@@ -398,6 +412,21 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at) {
         }
         if (rows > 0) {
             std::this_thread::sleep_for(piece.batch->pause);
+        }
+        if (!beside_writers) {
+            continue;
+        }
+        if (late_pages && (rows < piece.batch->rows || ++*late_pages == most_late_pages)) {
+            options_.company->before_last_pages();
+            beside_writers = false;
+            continue;
+        }
+        options_.company->after_page(
+            std::chrono::duration_cast<std::chrono::microseconds>(steady_clock::now() - begun)
+        );
+        if (rows == 0) {
+            late_pages = 0;
+            pages->take_in_any_order();
         }
     }
     say(fmt::format("  {}: done", piece.batch->table));

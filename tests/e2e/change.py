@@ -56,7 +56,7 @@ class Change(ChangeCase):
         self.settle_all()
         self.assertEqual(self.good("change", "list")["changes"][0]["state"], "closed")
         events = [event["event"] for event in self.good("change", "report", id)["events"]]
-        self.assertEqual(events, ["planned", "rehearsed", "approved", "approved", "approved", "started", "held", "backup",
+        self.assertEqual(events, ["planned", "rehearsed", "approved", "approved", "approved", "started", "backup", "held",
                                   "step", "step", "migrated", "checked", "left", "released", "closed"])
         self.assertEqual(self.good("audit", "verify"), {"changes": 1, "findings": []})
         self.refused("wrong_state", "change", "run", "--confirm", WORD)

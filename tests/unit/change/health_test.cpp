@@ -27,6 +27,37 @@ Advice after(const Health& before, const Health& released, const Health& now) {
 
 }  // namespace
 
+TEST_CASE("Pace.RestsLongerWhileSettlingIsSlowerAndStaysWithinItsLimits") {
+    std::int64_t batches = 0;
+    double took_s = 0;
+    const auto after = [&](std::int64_t more, double each_s) {
+        batches += more;
+        took_s += static_cast<double>(more) * each_s;
+        Health health;
+        read_metrics(
+            "tapline_settle_seconds_bucket{le=\"30\"} " + std::to_string(batches) +
+                "\ntapline_settle_seconds_sum " + std::to_string(took_s) + "\n",
+            health
+        );
+        return health;
+    };
+    Pace pace(after(1'000, 0.010), 20);
+    pace.note(after(19, 0.013));
+    CHECK(pace.rest_percent() == 100);
+    pace.note(after(1, 0.013));
+    CHECK(pace.rest_percent() == 200);
+    for (int look = 0; look < 50; ++look) {
+        pace.note(after(50, 0.5));
+    }
+    CHECK(pace.rest_percent() == 800);
+    batches = 0;  // central was restarted
+    took_s = 0;
+    for (int look = 0; look < 50; ++look) {
+        pace.note(after(50, 0.011));
+    }
+    CHECK(pace.rest_percent() == 25);
+}
+
 TEST_CASE("Health: a tenth of all transactions that fail says recover, a few that do say nothing") {
     const Health released = counted(1'000, 100);
     CHECK(after({}, released, counted(2'000, 200)) == Advice::recover);

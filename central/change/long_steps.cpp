@@ -1,0 +1,156 @@
+#include "central/change/long_steps.hpp"
+
+#include <algorithm>
+#include <cctype>
+
+#include <fmt/format.h>
+
+#include "central/bar/choose.hpp"
+#include "central/revision/alone.hpp"
+#include "central/revision/rules_table.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+struct PlacedPiece {
+    std::string step;
+    revision::Piece piece;
+    bool is_long = false;
+    std::string why_held;
+
+    [[nodiscard]] bool is_held() const { return !is_long || !why_held.empty(); }
+};
+
+/// It reads or writes a whole table without blocking writers.
+bool is_long_piece(const revision::Section& section, const revision::Piece& piece) {
+    if (piece.batch != nullptr) {
+        return true;
+    }
+    for (std::size_t i = piece.first; i < piece.end; ++i) {
+        const auto alone = revision::find_alone(section.statements[i].text);
+        if (!alone || alone->kind == revision::AloneKind::detach_partition ||
+            alone->kind == revision::AloneKind::add_enum_value ||
+            alone->kind == revision::AloneKind::drop_index) {
+            return false;
+        }
+    }
+    return piece.first < piece.end;
+}
+
+/// Why settling mustn't see the states between the steps of a plan that has this revision.
+std::string why_indivisible(revision::LineageName lineage, const revision::Revision& revision) {
+    if (lineage == revision::LineageName::tapline) {
+        return revision.id + " changes tapline's own tables";
+    }
+    if (!revision::rules_table_sql(revision.upgrade).empty()) {
+        return revision.id + " changes the settling rules";
+    }
+    const bool breaks = std::ranges::any_of(revision.upgrade.allowances, [](const auto& allowed) {
+        return allowed.hazard == "breaks_clients" || allowed.hazard == "data_loss";
+    });
+    return breaks || revision.phase == revision::Phase::contract
+               ? revision.id + " removes, renames or converts something that is in use"
+               : "";
+}
+
+std::string lower_case(std::string text) {
+    std::ranges::transform(text, text.begin(), [](unsigned char c) {
+        return static_cast<char>(std::tolower(c));
+    });
+    return text;
+}
+
+std::string bare_name(const std::string& table) {
+    std::string name = lower_case(table.substr(table.rfind('.') + 1));
+    std::erase(name, '"');
+    return name;
+}
+
+/// Half-converted prices or balances would charge guests wrongly. Settling only adds to the pours.
+std::string why_settling_minds(pg::Session& session, const Json& statement) {
+    try {
+        const bar::Rules& rules = *bar::choose_rules(session).rules;
+        for (const Json& lock : statement.at("locks")) {
+            const auto table = lock.at("table").get<std::string>();
+            const std::string name = bare_name(table);
+            const auto names_it = [&name](const bar::Text* text) {
+                return lower_case(text->sql).find(name) != std::string::npos;
+            };
+            if (lock.at("lock") == "ROW EXCLUSIVE" &&
+                name != bare_name(bar::target_of(rules).table) &&
+                std::ranges::any_of(bar::texts_of(rules), names_it)) {
+                return "settling uses the table " + table;
+            }
+        }
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        return "no settling rules fit the database yet";
+    }
+    return {};
+}
+
+/// One hold covers every batch step and everything between two pieces that need it.
+void make_one_hold(std::vector<PlacedPiece>& all, const std::string& why) {
+    const auto needs_it = [](const PlacedPiece& one) {
+        return one.is_held() || one.piece.batch != nullptr;
+    };
+    const auto end = std::find_if(all.rbegin(), all.rend(), needs_it).base();
+    for (auto one = std::ranges::find_if(all, needs_it); one < end; ++one) {
+        one->why_held = why;
+    }
+}
+
+}  // namespace
+
+void place_long_steps(
+    pg::Session& session,
+    const revision::LineageSet& set,
+    const std::vector<revision::PartStep>& steps,
+    const Json& statements,
+    Plan& plan
+) {
+    std::vector<PlacedPiece> all;
+    std::string indivisible;
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+        const auto& lineage = set[steps[i].part];
+        const revision::Revision& file = lineage.lineage.at(steps[i].step.id);
+        if (indivisible.empty()) {
+            indivisible = why_indivisible(lineage.name, file);
+        }
+        for (const auto& piece : revision::pieces_of(file, revision::Direction::upgrade)) {
+            all.push_back({file.id, piece, is_long_piece(file.upgrade, piece), {}});
+            if (piece.batch != nullptr) {
+                all.back().why_held = why_settling_minds(
+                    session, statements.at("steps").at(i).at("statements").at(piece.first)
+                );
+            }
+        }
+    }
+    // What such a batch step has converted may be right only at the end of the plan.
+    for (const PlacedPiece& one : all) {
+        indivisible = indivisible.empty() ? one.why_held : indivisible;
+    }
+    if (!indivisible.empty()) {
+        make_one_hold(all, indivisible);
+    }
+    for (const PlacedPiece& one : all) {
+        for (std::size_t i = one.piece.first; one.is_long && i < one.piece.end; ++i) {
+            if (one.is_held()) {
+                plan.kept_in_hold.push_back(fmt::format(
+                    "statement {} of {} runs with taps on hold, because {}",
+                    i + 1,
+                    one.step,
+                    one.why_held
+                ));
+            } else {
+                plan.outside_hold[one.step].insert(i);
+            }
+        }
+    }
+}
+
+}  // namespace tapline::change

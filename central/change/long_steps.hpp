@@ -1,0 +1,22 @@
+// Decides which long statements of a plan may run while pours are settled (docs/changes.md).
+#pragma once
+
+#include <vector>
+
+#include "central/change/plan.hpp"
+#include "central/pg/session.hpp"
+#include "central/revision/lineage_set.hpp"
+#include "common/revision/plan.hpp"
+
+namespace tapline::change {
+
+/// Fills plan.outside_hold and plan.kept_in_hold. statements: of preflight::dry_run_json.
+void place_long_steps(
+    pg::Session& session,
+    const revision::LineageSet& set,
+    const std::vector<revision::PartStep>& steps,
+    const Json& statements,
+    Plan& plan
+);
+
+}  // namespace tapline::change

@@ -1,0 +1,99 @@
+"""The backup and the long statements of a change run while pours are settled."""
+
+import json
+import unittest
+
+from lab import wait_until
+from lab.change_case import WORD, ChangeCase, revision
+from lab.kept import begins_with
+
+# Each row notes whether taps were on hold when it was filled.
+FILL = """ALTER TABLE {0} ADD COLUMN held boolean;
+-- tapline: batch table={0} key={1} rows=10 pause=20ms while="held IS NULL"
+UPDATE {0} SET held = tapline_hold() WHERE {1} = ANY(:keys);
+"""
+ASK = """CREATE FUNCTION tapline_hold() RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN RETURN tapline.hold_reason() IS NOT NULL; END $$;
+"""
+REQUIRE = """ALTER TABLE pours ALTER COLUMN held SET DEFAULT true;
+ALTER TABLE pours ADD CONSTRAINT has_held CHECK (held IS NOT NULL) NOT VALID;"""
+
+
+def fill(table, key, then=""):
+    return revision("aaaa", "0001_m1_baseline", ASK + FILL.format(table, key) + then,
+                    f"ALTER TABLE {table} DROP COLUMN held; DROP FUNCTION tapline_hold();")
+
+
+INDEX = revision("cccc", "bbbb", "CREATE INDEX CONCURRENTLY by_held ON pours (held);", "DROP INDEX by_held;").replace(
+    "tapline: upgrade", "tapline: upgrade transaction=off")
+VALIDATE = revision("bbbb", "aaaa", "ALTER TABLE pours VALIDATE CONSTRAINT has_held;", "SELECT 1;")
+
+
+class LongSteps(ChangeCase):
+    def fill_is_approved(self):
+        self.commit_with_snapshot(aaaa=fill("pours", "pour_id", REQUIRE), bbbb=VALIDATE, cccc=INDEX)
+        self.prepared()
+
+    def pouring(self):
+        journal = self.stage.new_journal()
+        self.stage.add_agent(journal).start()
+        self.stage.add_tap(journal, count=100, rate=1000).run()
+        self.stage.add_tap(journal, seconds=600, rate=10).start()
+        wait_until(lambda: self.stage.settled() > 100, 60, "pours are settled")
+
+    def all_arrives(self):
+        for tap in self.stage.taps:
+            tap.stop()
+        self.stage.finish_taps()
+        self.stage.wait_quiet()
+        verdict = self.stage.compare()
+        self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
+
+    def order(self):
+        return " ".join(event["data"].get("id", event["event"]) for event in self.good("change", "report")["events"]
+                        if event["event"] in ("backup", "held", "released", "step"))
+
+    def filled_outside(self, table="pours"):
+        return self.stage.cluster.one(f"SELECT count(*) FROM {table} WHERE NOT held")
+
+    @begins_with(fill_is_approved)
+    def test_backup_fill_validation_and_index_run_outside_the_hold_and_miss_no_new_pour(self):
+        self.pouring()
+        self.good("change", "run", "--confirm", WORD)
+        self.assertEqual(self.order(), "backup held aaaa released held released bbbb cccc")
+        self.assertGreater(self.filled_outside(), 100)
+        self.all_arrives()
+
+    @begins_with(fill_is_approved)
+    def test_hold_all_keeps_one_hold_from_before_the_backup(self):
+        self.pouring()
+        self.good("change", "run", "--confirm", WORD, "--hold-all")
+        self.assertEqual(self.order(), "held backup aaaa bbbb cccc released")
+        self.assertEqual(self.filled_outside(), 0)
+
+    @begins_with(fill_is_approved)
+    def test_a_run_killed_at_each_hold_goes_on_and_a_restore_keeps_every_pour(self):
+        self.pouring()
+        for place in ("change.held:1", "change.released:1", "change.held:1", "change.released:1"):
+            self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": place})[0], -9, place)
+        self.good("change", "run", "--confirm", WORD)
+        self.assertIsNone(self.stage.cluster.one("SELECT tapline.hold_reason()"))
+        self.assertGreater(self.filled_outside(), 100)
+        self.good("change", "recover", "--restore", "--confirm", WORD, "--lose", "public.pours.held")
+        self.all_arrives()
+
+    @begins_with(ChangeCase.is_backed_up)
+    def test_a_fill_stays_in_the_hold_where_settling_must_not_see_it_half_done(self):
+        rename = "-- tapline: allow breaks_clients: nobody reads it\nALTER TABLE kegs RENAME purchase_price TO cost;"
+        self.commit(aaaa=fill("pours", "pour_id", rename))
+        plan = self.good("change", "plan", "--title", "rename", "--dir", self.files)
+        self.assertEqual((plan["outside_hold"], len(plan["kept_in_hold"])), ({}, 1))
+        self.good("change", "abandon", "--reason", "another one")
+        self.commit(aaaa=fill("guests", "guest_id"))
+        self.approved()
+        self.good("change", "run", "--confirm", WORD)
+        self.assertEqual((self.order(), self.filled_outside("guests")), ("backup held aaaa released", 0))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
