@@ -11,6 +11,7 @@
 #include "central/change/swap.hpp"
 #include "central/hold/hold.hpp"
 #include "central/pg/pool.hpp"
+#include "central/preflight/dry_run.hpp"
 #include "central/preflight/hazards.hpp"
 #include "central/preflight/uncommitted.hpp"
 #include "central/revision/fleet_gate.hpp"
@@ -26,6 +27,28 @@ constexpr std::string_view superuser_extensions_sql = R"sql(
 SELECT string_agg(name, ', ' ORDER BY name) FROM pg_available_extension_versions
 WHERE installed AND superuser AND NOT trusted AND current_setting('is_superuser') = 'off'
 )sql";
+// $1 tables as lint names them. Such a vacuum doesn't give way to a statement that waits for its
+// lock (PostgreSQL 15, 25.1.6). "Soon" is the last 5 % of the limit, a million at most.
+constexpr std::string_view wraparound_sql = R"sql(
+SELECT DISTINCT c.oid::regclass::text, worker.pid, ages.age, ages.most
+FROM pg_class root JOIN pg_namespace n ON n.oid = root.relnamespace
+CROSS JOIN LATERAL (SELECT root.oid AS relid UNION SELECT relid FROM pg_partition_tree(root.oid)) AS part
+JOIN pg_class c ON c.oid = part.relid AND c.relkind IN ('r', 'm')
+CROSS JOIN LATERAL (
+    SELECT age, most FROM (VALUES ('autovacuum_freeze_max_age', age(c.relfrozenxid)),
+        ('autovacuum_multixact_freeze_max_age', mxid_age(c.relminmxid))) AS kind (setting, age),
+    least(current_setting(setting)::bigint,
+        (SELECT option_value::numeric::bigint FROM pg_options_to_table(c.reloptions) WHERE option_name = setting)) AS most
+    ORDER BY most - age LIMIT 1) AS ages
+LEFT JOIN LATERAL (
+    SELECT a.pid FROM pg_locks l JOIN pg_stat_activity a USING (pid)
+    WHERE l.relation = c.oid AND l.granted AND a.datname = current_database()
+        AND a.backend_type = 'autovacuum worker' AND a.query LIKE '%to prevent wraparound%' LIMIT 1) AS worker ON true
+WHERE CASE WHEN n.nspname = 'public' THEN root.relname ELSE n.nspname || '.' || root.relname END = ANY($1::text[])
+    AND (worker.pid IS NOT NULL OR ages.most - ages.age < least(ages.most / 20, 1000000))
+ORDER BY 1
+)sql";
+
 using std::chrono::hours;
 
 constexpr std::size_t shown_tables = 3;
@@ -40,6 +63,18 @@ std::string few(const std::vector<std::string>& lines) {
     return lines.size() > shown_tables
                ? fmt::format("{}; and {} more", text, lines.size() - shown_tables)
                : text;
+}
+
+/// step: of preflight::dry_run_json.
+void add_tables_that_vacuum_blocks(const Json& step, pg::ArrayBuilder& tables) {
+    for (const Json& statement : step.at("statements")) {
+        for (const Json& lock : statement.at("locks")) {
+            const auto mode = lock.at("lock").get<std::string>();
+            if (!mode.starts_with("ROW ") && mode != "ACCESS SHARE") {
+                tables.text(lock.at("table").get_ref<const std::string&>());
+            }
+        }
+    }
 }
 
 class Measuring {
@@ -69,7 +104,8 @@ class Measuring {
             fleet(),
             room(),
             sessions(),
-            contacts()};
+            contacts(),
+            vacuum()};
     }
 
   private:
@@ -504,6 +540,43 @@ class Measuring {
             return Gate{"sessions", false, printable(error.what()), error.hint()};
         }
         return std::nullopt;
+    }
+
+    Gate vacuum() {
+        const auto steps = steps_to_do(plan_, input_.set, plan_.begins_at);
+        const Json planned = preflight::dry_run_json(
+            session_,
+            input_.set,
+            {plan_.begins_at, steps.value_or(std::vector<revision::PartStep>())}
+        );
+        pg::ArrayBuilder tables;
+        for (const Json& step : planned.at("steps")) {
+            add_tables_that_vacuum_blocks(step, tables);
+        }
+        std::vector<std::string> found;
+        std::vector<std::string> names;
+        for (const pg::Row row : session_.query(wraparound_sql, tables)) {
+            names.emplace_back(row.text(0));
+            found.push_back(fmt::format(
+                "an anti-wraparound vacuum {} {} (age {}, limit {})",
+                row.is_null(1) ? "will soon lock" : fmt::format("in process {} locks", row.text(1)),
+                row.text(0),
+                row.text(2),
+                row.text(3)
+            ));
+        }
+        if (found.empty()) {
+            return {
+                "vacuum", true, "no anti-wraparound vacuum is due on the tables that it locks", ""};
+        }
+        return {
+            "vacuum",
+            false,
+            few(found),
+            fmt::format(
+                "run `VACUUM (FREEZE) {}` in psql first; pours are settled meanwhile",
+                fmt::join(names, ", ")
+            )};
     }
 
     Gate contacts() const {

@@ -3,6 +3,8 @@
 import json
 import unittest
 
+import psycopg2
+
 from lab import wait_until
 from lab.change_case import WORD, ChangeCase, revision
 from lab.kept import begins_with
@@ -93,6 +95,38 @@ class LongSteps(ChangeCase):
         self.approved()
         self.good("change", "run", "--confirm", WORD)
         self.assertEqual((self.order(), self.filled_outside("guests")), ("backup held aaaa released", 0))
+
+    @begins_with(fill_is_approved)
+    def test_an_anti_wraparound_vacuum_is_named_before_it_begins_and_while_it_runs(self):
+        sql = self.stage.cluster.rows
+
+        def gate():
+            return next(one for one in self.verb("change", "run", "--gates")[1]["gates"] if one["gate"] == "vacuum")
+
+        def grow_older(count):
+            sql(f"DO $$ BEGIN FOR i IN 1..{count} LOOP PERFORM pg_current_xact_id(); COMMIT; END LOOP; END $$")
+
+        self.pouring()
+        self.all_arrives()
+        sql("ALTER TABLE pours SET (autovacuum_freeze_max_age = 100000, autovacuum_vacuum_cost_delay = 100, "
+            "autovacuum_vacuum_cost_limit = 1, autovacuum_enabled = off)")
+        grow_older(96_000 - sql("SELECT age(relfrozenxid) FROM pg_class WHERE relname = 'pours'")[0][0])
+        soon = gate()
+        self.assertFalse(soon["open"])
+        self.assertRegex(soon["measured"], r"pours \(age 96\d\d\d,")
+        sql(soon["how"].split("`")[1])
+        self.assertTrue(gate()["open"])
+        # An open cursor pins a page that the vacuum has to freeze, so the vacuum waits there.
+        sql("UPDATE pours SET volume_ml = volume_ml")
+        grow_older(101_000)
+        reader = psycopg2.connect(self.stage.database_url)
+        self.addCleanup(reader.close)
+        reader.cursor().execute("DECLARE pin CURSOR FOR SELECT * FROM pours; FETCH pin")
+        for statement in ("ALTER SYSTEM SET autovacuum = on", "ALTER SYSTEM SET autovacuum_naptime = 1", "SELECT pg_reload_conf()"):
+            sql(statement)
+        workers = "SELECT pid FROM pg_stat_activity WHERE query LIKE 'autovacuum: %public.pours (to prevent%'"
+        (pid,), = wait_until(lambda: sql(workers), 90, "the vacuum begins")
+        self.assertIn(f"process {pid} ", gate()["measured"])
 
 
 if __name__ == "__main__":
