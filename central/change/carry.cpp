@@ -121,23 +121,34 @@ std::string prices_of(pg::Session& session) {
     }
 }
 
+/// " WHERE …" for the rows that settling hasn't written; empty: all.
+std::string others_rows(
+    const std::string& table, const std::vector<std::string>& columns, bool receipts
+) {
+    return table == "public.pours" && receipts && has(columns, "pour_id")
+               ? fmt::format("{}{}", not_ours, has(columns, "sync_status") ? not_open : "")
+               : "";
+}
+
+std::string settled_join(const Account& account, bool receipts) {
+    return receipts ? fmt::format(
+                          " LEFT JOIN (SELECT {0}, sum({1}) AS settled FROM tapline.receipt GROUP "
+                          "BY {0}) "
+                          "AS r ON r.{0} = t.{0}",
+                          account.key,
+                          account.receipt_column
+                      )
+                    : " CROSS JOIN (SELECT 0 AS settled) AS r";
+}
+
 std::string account_sql(const Account& account, bool receipts) {
-    const std::string settled =
-        receipts
-            ? fmt::format(
-                  " LEFT JOIN (SELECT {0}, sum({1}) AS settled FROM tapline.receipt GROUP BY {0}) "
-                  "AS r ON r.{0} = t.{0}",
-                  account.key,
-                  account.receipt_column
-              )
-            : " CROSS JOIN (SELECT 0 AS settled) AS r";
     return fmt::format(
         "SELECT count(*), coalesce(sum(hashtextextended(t.{0}::text || ' ' || (t.{1} + "
         "coalesce(r.settled, 0))::text, 0)), 0) FROM {2} AS t{3}",
         account.key,
         account.column,
         account.table,
-        settled
+        settled_join(account, receipts)
     );
 }
 
@@ -205,10 +216,7 @@ Fingerprint fingerprint(pg::Session& session, const Columns& base, const Wanted&
     const Columns now = read_columns(session);
     Fingerprint found;
     for (const auto& [table, columns] : now) {
-        const std::string where =
-            table == "public.pours" && receipts && has(columns, "pour_id")
-                ? fmt::format("{}{}", not_ours, has(columns, "sync_status") ? not_open : "")
-                : "";
+        const std::string where = others_rows(table, columns, receipts);
         const auto known = base.find(table);
         if (known == base.end()) {
             if (is_wanted(table)) {
@@ -240,6 +248,45 @@ Fingerprint fingerprint(pg::Session& session, const Columns& base, const Wanted&
         }
     }
     return found;
+}
+
+std::optional<Subject> subject_of(
+    pg::Session& session, const Columns& base, const std::string& name
+) {
+    using Kind = Subject::Kind;
+    const bool receipts = session.run(has_receipts_sql)[0].boolean(0);
+    const Columns now = read_columns(session);
+    for (const auto& [table, columns] : now) {
+        const std::string where = others_rows(table, columns, receipts);
+        const std::string rows =
+            where.empty() ? "true" : where.substr(std::string_view(" WHERE ").size());
+        if (name == table) {
+            return Subject{base.contains(table) ? Kind::table : Kind::new_table, table, {}, rows};
+        }
+        const std::string column =
+            name.starts_with(table + ".") ? name.substr(table.size() + 1) : "";
+        if (!has(columns, column)) {
+            continue;
+        }
+        for (const Account& account : accounts) {
+            if (account.table == table && account.column == column) {
+                return Subject{
+                    Kind::account,
+                    table,
+                    column,
+                    "true",
+                    "coalesce(r.settled, 0)",
+                    settled_join(account, receipts)};
+            }
+        }
+        const bool settled = now.contains("public.visits") && is_booked(column);
+        return Subject{
+            Kind::new_column,
+            table,
+            column,
+            fmt::format("{} AND t.{} IS NOT NULL", settled ? rows : "true", column)};
+    }
+    return std::nullopt;
 }
 
 bool was_there(const Columns& base, const std::string& name) {

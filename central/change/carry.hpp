@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,6 +32,22 @@ inline constexpr std::string_view no_rows = "0:0";
 using Wanted = std::function<bool(const std::string& name)>;
 [[nodiscard]] Fingerprint fingerprint(
     pg::Session& session, const Columns& base, const Wanted& wanted = {}
+);
+
+/// The rows and values that a name of a Fingerprint stands for.
+struct Subject {
+    enum class Kind { table, new_table, new_column, account };
+    Kind kind = Kind::table;
+    std::string table;
+    std::string column;          ///< of a new column or an account
+    std::string where = "true";  ///< SQL about row t
+    std::string settled = "0";   ///< SQL: what settling has taken from the account in row t
+    std::string join{};          ///< which `settled` needs
+};
+
+/// nullopt: the database has nothing of that name.
+[[nodiscard]] std::optional<Subject> subject_of(
+    pg::Session& session, const Columns& base, const std::string& name
 );
 
 /// Whether the name was there when `base` was read: a table, or an account of one.

@@ -107,6 +107,7 @@ bool take_run(Change& change, const Event& event) {
         change.failure.clear();
         change.taken_back_by = {};
         change.left = Json();
+        change.left_at.clear();
     } else if (event.kind == "backup") {
         if (event.data.value("from_the_start", false)) {
             change.backup = event.data.at("backup").get<std::string>();
@@ -116,6 +117,7 @@ bool take_run(Change& change, const Event& event) {
         }
     } else if (event.kind == "left") {
         change.left = event.data.at("rows");
+        change.left_at = event.data.value("snapshot", "");
         change.others_wrote.merge(
             event.data.value("others_wrote", Json::array()).get<std::set<std::string>>()
         );

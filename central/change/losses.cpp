@@ -1,6 +1,7 @@
 #include "central/change/losses.hpp"
 
 #include <algorithm>
+#include <iostream>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -8,6 +9,9 @@
 #include "central/backup/take.hpp"
 #include "central/change/others.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/secret_file.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::change {
 
@@ -62,16 +66,17 @@ void Losses::look_before_step(pg::Session& session) {
     const Fingerprint now = fingerprint(session, base, [&](const auto& name) {
         return !looked_ || !was_there(base, name) || newer_.contains(name);
     });
-    std::vector<std::string> lost;
+    std::vector<Loss> lost;
     for (const auto& [name, sum] : now) {
         const auto known = left_.find(name);
         const bool same = known != left_.end() ? known->second == sum : sum == no_rows;
         if (!was_there(base, name)) {
             if (!same || (change_.others_wrote.contains(name) && sum != no_rows)) {
-                lost.push_back(name);
+                lost.push_back({name, {}, at_risk(name).dropped(session)});
             }
         } else if (looked_ || is_newer(name, sum, same)) {
             newer_[name] = sum;
+            before_step_.insert_or_assign(name, at_risk(name)).first->second.remember(session);
         }
     }
     looked_ = true;
@@ -88,12 +93,18 @@ Fingerprint Losses::newer_now(pg::Session& session) const {
 }
 
 /// Neither as others wrote it nor as it was before the change.
-std::vector<std::string> Losses::cut(const Fingerprint& now, const std::string& step) const {
-    std::vector<std::string> lost;
+std::vector<Losses::Loss> Losses::cut(
+    pg::Session& session, const Fingerprint& now, const std::string& step
+) const {
+    std::vector<Loss> lost;
     for (const auto& [name, sum] : now) {
         const auto began = began_.find(name);
         if (newer_.at(name) != sum && (began == began_.end() || began->second != sum)) {
-            lost.push_back(fmt::format("{} (taking down {} changes its rows)", name, step));
+            lost.push_back(
+                {name,
+                 fmt::format("taking down {} changes its rows", step),
+                 before_step_.at(name).altered(session)}
+            );
         }
     }
     return lost;
@@ -104,11 +115,11 @@ void Losses::note_trial(pg::Session& session, const std::string& step) {
     last_tried_ = step;
 }
 
-void Losses::judge_trial(bool whole) {
+void Losses::judge_trial(pg::Session& session, bool whole) {
     if (!whole) {
         tried_.clear();
     } else if (!tried_.empty()) {
-        refuse(cut(tried_.at(last_tried_), last_tried_));
+        refuse(cut(session, tried_.at(last_tried_), last_tried_));
     }
 }
 
@@ -116,7 +127,7 @@ void Losses::look_after_step(pg::Session& session, const std::string& step) {
     const Fingerprint now = newer_now(session);
     const auto tried = tried_.find(step);
     if (tried == tried_.end() || tried->second != now) {
-        refuse(cut(now, step));
+        refuse(cut(session, now, step));
     }
 }
 
@@ -147,38 +158,107 @@ void Losses::look_at_restored(
             lost.insert(name);
         }
     }
-    std::vector<std::string> lines;
+    std::vector<Loss> all;
     for (const std::string& name : lost) {
         const auto reason = reasons.find(name);
-        lines.push_back(
-            reason == reasons.end() ? name : fmt::format("{} ({})", name, reason->second)
+        RowsAtRisk rows = at_risk(name);
+        all.push_back(
+            {name,
+             reason == reasons.end() ? "" : reason->second,
+             was_there(base, name) ? rows.beside(failed, copy) : rows.dropped(failed)}
         );
     }
     for (const std::string& each : not_sent_again(failed, copy)) {
-        lines.push_back("pours (" + each + ")");
+        all.push_back({"pours", each});
     }
     if (const std::string amounts = charged_otherwise(failed, copy); !amounts.empty()) {
-        lines.push_back("amounts (" + amounts + ")");
+        all.push_back({"amounts", amounts});
     }
     if (const auto decisions = decisions_since(failed, copy); decisions > 0) {
-        lines.push_back(fmt::format(
-            "quarantine ({} decisions since the backup would have to be made again)", decisions
-        ));
+        all.push_back(
+            {"quarantine",
+             fmt::format("{} decisions since the backup would have to be made again", decisions)}
+        );
     }
-    refuse(lines);
+    refuse(all);
 }
 
-void Losses::refuse(const std::vector<std::string>& lost) {
+RowsAtRisk Losses::at_risk(const std::string& name) const {
+    const auto base = change_.columns.get<Columns>();
+    // Only there does the record prove that everything up to the end of the run is the change's
+    // own.
+    const bool watched = (!was_there(base, name) || is_written(change_.planned().writes, name)) &&
+                         !change_.others_wrote.contains(name);
+    return {base, name, watched ? change_.left_at : ""};
+}
+
+/// The SQL is on disk before anything is dropped.
+void Losses::show(const Loss& loss) {
+    constexpr std::size_t most_shown = 10;
+    if (!loss.rows || !shown_.insert(loss.name + word_for(*loss.rows)).second) {
+        return;
+    }
+    const auto& [unlisted, lines, sql] = *loss.rows;
+    if (lines.empty()) {
+        std::cerr << fmt::format(
+            "{}: no rows are listed or saved, because {}\n",
+            loss.name,
+            unlisted.empty() ? "others only deleted rows there, or wrote NULL or the default value"
+                             : unlisted
+        );
+        return;
+    }
+    sql_ += fmt::format("\n-- {}\n", printable(loss.name));
+    if (!was_there(change_.columns.get<Columns>(), loss.name)) {
+        sql_ += "-- The change added this, so the SQL works only after it has been added again.\n";
+    } else if (is_written(change_.planned().writes, loss.name)) {
+        sql_ +=
+            "-- The change wrote to this table, too. Check that the values suit the old schema.\n";
+    }
+    for (std::size_t i = 0; i < lines.size(); ++i) {
+        sql_ += fmt::format("-- {}\n", printable(lines[i], lines[i].size()));
+        std::cerr << (i < most_shown ? "  " + printable(lines[i]) + "\n" : "");
+    }
+    if (lines.size() > most_shown) {
+        std::cerr << fmt::format(
+            "  and {} more rows of {}\n", lines.size() - most_shown, loss.name
+        );
+    }
+    sql_ += sql;
+    if (file_.empty()) {
+        // Each attempt has its own: one that was killed may have dropped what it saved.
+        file_ =
+            fmt::format("{}-lost-{}.sql", record_.directory().string(), record_.events().size());
+    }
+    write_secret_file(
+        file_,
+        fmt::format(
+            "-- This applies again what the rollback of {} loses. Read it, then run it once, after "
+            "the rollback.\nSET client_encoding = 'UTF8';\n{}",
+            change_.id,
+            sql_
+        )
+    );
+}
+
+void Losses::refuse(const std::vector<Loss>& lost) {
     std::vector<std::string> refused;
-    for (const std::string& name : lost) {
-        const std::string word = name.substr(0, name.find(" ("));
-        const bool signed_off =
-            std::find(signed_off_.begin(), signed_off_.end(), word) != signed_off_.end();
-        if (told_.insert(name).second) {
-            record_.add("left_behind", {{"what", name}, {"signed_off", signed_off}});
+    std::string flags;
+    for (const Loss& loss : lost) {
+        show(loss);
+        const std::string word = loss.rows ? word_for(*loss.rows) : "";
+        const bool signed_off = std::ranges::count(signed_off_, loss.name) > 0 ||
+                                (!word.empty() && std::ranges::count(signed_off_, word) > 0);
+        const std::string what =
+            loss.remark.empty() ? loss.name : fmt::format("{} ({})", loss.name, loss.remark);
+        if (told_.insert(what).second) {
+            record_.add(
+                "left_behind", {{"what", what}, {"signed_off", signed_off}, {"listed", word}}
+            );
         }
         if (!signed_off) {
-            refused.push_back(name);
+            refused.push_back(what);
+            flags += " --lose " + (word.empty() ? in_shell_quotes(loss.name) : word);
         }
     }
     if (refused.empty()) {
@@ -192,11 +272,14 @@ void Losses::refuse(const std::vector<std::string>& lost) {
             fmt::join(refused, "; ")
         ),
         fmt::format(
-            "{}. Review the rows, then accept each loss separately: --lose '{}'",
+            "{}.{} To accept the loss, repeat the command and add{}",
             steps_down_ == 0
                 ? "nothing was taken back"
                 : fmt::format("{} steps were reverted, but this one wasn't", steps_down_),
-            refused.front().substr(0, refused.front().find(" ("))
+            file_.empty()
+                ? ""
+                : fmt::format(" {} lists the rows, with SQL that applies them again.", file_),
+            flags
         )
     );
 }

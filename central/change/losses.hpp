@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "central/change/carry.hpp"
+#include "central/change/lost_rows.hpp"
 #include "central/change/planned.hpp"
 
 namespace tapline::change {
@@ -38,7 +39,7 @@ class Losses {
 
     /// The same for a trial of all steps (try_down), which is judged by where it ends.
     void note_trial(pg::Session& session, const std::string& step);
-    void judge_trial(bool whole);
+    void judge_trial(pg::Session& session, bool whole);
 
     /// Before that transaction commits. A downgrade is proven for the rows that the rehearsal had:
     /// a later name that the old column is too short for would be cut.
@@ -50,17 +51,34 @@ class Losses {
         pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
     );
 
+    /// Has the SQL that applies the lost rows again; empty: none were listed. It lies beside the
+    /// record, which must never hold guests' data.
+    [[nodiscard]] const std::string& file() const noexcept { return file_; }
+
   private:
-    void refuse(const std::vector<std::string>& lost);
+    struct Loss {
+        std::string name;
+        std::string remark{};
+        std::optional<LostRows> rows{};
+    };
+
+    void refuse(const std::vector<Loss>& lost);
+    void show(const Loss& loss);
+    [[nodiscard]] RowsAtRisk at_risk(const std::string& name) const;
     [[nodiscard]] bool is_newer(const std::string& name, const std::string& sum, bool same) const;
     [[nodiscard]] Fingerprint newer_now(pg::Session& session) const;
-    [[nodiscard]] std::vector<std::string> cut(const Fingerprint& now, const std::string& step)
-        const;
+    [[nodiscard]] std::vector<Loss> cut(
+        pg::Session& session, const Fingerprint& now, const std::string& step
+    ) const;
 
     const Change& change_;
     Record& record_;
     const std::vector<std::string>& signed_off_;
     std::set<std::string> told_;
+    std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
+    std::set<std::string> shown_;
+    std::string file_;
+    std::string sql_;
     bool looked_ = false;
     std::map<std::string, Fingerprint> tried_;  ///< after each step of the trial
     std::string last_tried_;

@@ -15,6 +15,7 @@
 #include "central/change/restore.hpp"
 #include "central/change/steps.hpp"
 #include "central/change/watch.hpp"
+#include "central/pg/row_copy.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -160,6 +161,7 @@ class Migration final : private revision::Company {
             record_.add(
                 "left",
                 {{"rows", fingerprint(session, columns.get<Columns>())},
+                 {"snapshot", pg::snapshot_of(session)},
                  {"others_wrote", others.wrote()}}
             );
         } catch (const Error& error) {

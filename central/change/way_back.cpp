@@ -189,7 +189,7 @@ void step_back(
             try_down(session, plan, plan.begins_at, run, [&](const std::string& step) {
                 losses.note_trial(session, step);
             });
-        losses.judge_trial(tried.whole);
+        losses.judge_trial(session, tried.whole);
         steps = tried.steps;
     }
     run.inside = [&losses, &steps](pg::Session& session, const std::string& step, bool done) {

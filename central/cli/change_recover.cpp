@@ -102,6 +102,44 @@ std::int64_t settle_refused(const Context& context, const std::string& change) {
     return settled;
 }
 
+/// -> also the file of the rows that were lost, if any
+std::pair<change::Restored, std::string> take_back(
+    const Context& context,
+    const RecoverOptions& options,
+    pg::Session& session,
+    change::Record& record,
+    const change::WayBack& choice
+) {
+    record.add("recovering", {{"way", change::name_of(choice.way)}, {"why", choice.why}});
+    const std::string heads = backup::heads_of(session);
+    const change::Change change = change::fold(record.id(), record.events());
+    try {
+        change::Restored restored;
+        change::Losses losses(change, record, options.lose);
+        losses.go_on_from(heads);
+        change::Site site = options.common.site(context);
+        if (choice.way == change::Way::downgrade) {
+            change::step_back(site, options.hold, record, change, losses);
+        } else {
+            // Where its run put the backup: that may have been told by a flag.
+            const auto known = change::backups_of(record);
+            if (options.common.backups.directory.empty() && !known.empty()) {
+                site.backups = known;
+            }
+            restored = change::restore_in_place(
+                site, {options.hold, options.charge_again}, record, losses
+            );
+        }
+        return {restored, losses.file()};
+    } catch (const Error& error) {
+        if (change::is_untouched(context.connect_options(), heads)) {
+            record.add("stays", {{"why", change::without_rows(error.what())}});
+        }
+        tell_of_copy(session, change::copy_name(change));
+        throw;
+    }
+}
+
 void recover(const Context& context, const RecoverOptions& options) {
     const std::string directory = options.common.changes(context);
     const change::Lock lock(directory);
@@ -117,38 +155,14 @@ void recover(const Context& context, const RecoverOptions& options) {
     const std::string way = change::name_of(choice.way);
     std::cerr << fmt::format("{}: {} ({})\n", found.id, way, choice.why);
     change::Restored restored;
+    std::string lost_file;
     if (choice.way != change::Way::nothing) {
         require_word(
             plan.database,
             options.common.confirm,
             fmt::format("{} goes back by {}", plan.database, way)
         );
-        record.add("recovering", {{"way", way}, {"why", choice.why}});
-        const std::string heads = backup::heads_of(session);
-        try {
-            const change::Change change = change::fold(record.id(), record.events());
-            change::Losses losses(change, record, options.lose);
-            losses.go_on_from(heads);
-            change::Site site = options.common.site(context);
-            if (choice.way == change::Way::downgrade) {
-                change::step_back(site, options.hold, record, change, losses);
-            } else {
-                // Where its run put the backup: that may have been told by a flag.
-                const auto known = change::backups_of(record);
-                if (options.common.backups.directory.empty() && !known.empty()) {
-                    site.backups = known;
-                }
-                restored = change::restore_in_place(
-                    site, {options.hold, options.charge_again}, record, losses
-                );
-            }
-        } catch (const Error& error) {
-            if (change::is_untouched(context.connect_options(), heads)) {
-                record.add("stays", {{"why", change::without_rows(error.what())}});
-            }
-            tell_of_copy(session, change::copy_name(found));
-            throw;
-        }
+        std::tie(restored, lost_file) = take_back(context, options, session, record, choice);
     } else {
         change::end_hold(context.connect_options(), "change " + found.id);
         if (choice.swapped) {
@@ -161,6 +175,7 @@ void recover(const Context& context, const RecoverOptions& options) {
         {{"way", way},
          {"failed_is_kept_as", restored.kept},
          {"settings_left", restored.settings_left},
+         {"lost_rows_file", lost_file},
          {"settled_from_quarantine", settled}}
     );
     change::announce(context.connect_options(), record);
@@ -173,8 +188,12 @@ void recover(const Context& context, const RecoverOptions& options) {
          {"kept_as", restored.kept},
          {"carried", change::to_json(restored.carried)},
          {"settings_left", restored.settings_left},
+         {"lost_rows_file", lost_file},
          {"settled_from_quarantine", settled}},
         outcome_text(plan.database, found.id, restored) +
+            (lost_file.empty()
+                 ? ""
+                 : fmt::format("{} has SQL that applies the lost rows again\n", lost_file)) +
             (settled == 0 ? ""
                           : fmt::format("{} pours that it had refused are settled now\n", settled))
     );

@@ -1,0 +1,101 @@
+"""A rollback lists the rows that it loses, accepts exactly those, and saves SQL that applies them again."""
+
+import os
+import pathlib
+import re
+import subprocess
+import unittest
+
+from lab.change_case import WORD, ChangeCase, revision
+from lab.kept import begins_with
+
+BACK = ("change", "recover", "--confirm", WORD)
+ODD = "it's \\ a\n-- note; \\! ü"
+BEFORE = revision("dddd", "0001_m1_baseline", """
+CREATE TABLE memo (shelf text, "No" int, t varchar(30), PRIMARY KEY (shelf, "No"));
+INSERT INTO memo SELECT 'a''b', i, 'old' FROM generate_series(1, 3000) AS i;
+CREATE TABLE keyless (x int);""", "SELECT 1;")
+UP = """ALTER TABLE memo ADD COLUMN note text DEFAULT 'none', ALTER COLUMN t TYPE varchar(200);
+CREATE TABLE tabs (id int PRIMARY KEY, owed numeric);
+UPDATE memo SET note = 'by the change itself' WHERE shelf = 'a''b' AND "No" = 100;"""
+DOWN = "DROP TABLE tabs; ALTER TABLE memo DROP COLUMN note, ALTER COLUMN t TYPE varchar(30) USING left(t, 30);"
+
+
+class LostRows(ChangeCase):
+    def notes_are_approved(self):
+        self.commit_with_snapshot(dddd=BEFORE)
+        self.good("upgrade", "--dir", self.files)
+        self.commit_with_snapshot(aaaa=revision("aaaa", "dddd", UP, DOWN))
+        self.prepared()
+
+    def setUp(self):
+        super().setUp()
+        self.sql = self.stage.cluster.rows
+        self.good("change", "run", "--confirm", WORD)
+
+    def offered(self, *flags):
+        """The flags that the refusal offers, and what it printed."""
+        code, said, shown = self.verb(*BACK, *flags)
+        self.assertEqual((code, said.get("error", {}).get("kind")), (3, "would_be_lost"), f"{said}\n{shown}")
+        return [f"--lose={word}" for word in re.findall(r"--lose '?([^ ']+)", said["error"]["hint"])], shown
+
+    def counts(self, flags):
+        return [re.sub(r"^--lose=|-\w{8}$", "", flag) for flag in flags]
+
+    def apply_again(self, done):
+        self.assertEqual(os.stat(done["lost_rows_file"]).st_mode & 0o077, 0)
+        subprocess.run(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-f", done["lost_rows_file"], self.stage.database_url], check=True)
+
+    def rows(self, *tables):
+        return [self.sql(f"SELECT * FROM {table} ORDER BY 1, 2") for table in tables]
+
+    @begins_with(notes_are_approved)
+    def test_a_downgrade_accepts_the_listed_rows_and_no_later_one(self):
+        self.sql(f'UPDATE memo SET note = $${ODD}$$ WHERE "No" <= 3')
+        self.sql("INSERT INTO tabs VALUES (1, 349.50)")
+        self.sql("""UPDATE memo SET t = repeat('x', 31) WHERE "No" = 9""")
+        flags, shown = self.offered()
+        self.assertEqual(self.counts(flags), ["3-rows", "1-row"], shown)
+        self.assertIn("349.50", shown)
+        self.sql("""UPDATE memo SET note = 'later' WHERE "No" = 3""")
+        later, _ = self.offered(*flags)
+        self.assertEqual(self.counts(later), ["3-rows"])
+        cut, shown = self.offered(*flags, *later)
+        self.assertEqual(self.counts(cut), ["1-row"])
+        self.assertRegex(shown, "'x{31}'.*'x{30}'")
+        before = self.rows("memo", "tabs")
+        done = self.good(*BACK, *flags, *later, *cut)
+        self.assertEqual(done["way"], "downgrade")
+        self.sql(UP)
+        self.apply_again(done)
+        self.assertEqual(self.rows("memo", "tabs"), before)
+        self.good("audit", "verify")
+        self.assertNotIn("349.50", pathlib.Path(self.stage.path("changes/c0001/events")).read_text())
+
+    @begins_with(notes_are_approved)
+    def test_a_restore_lists_changed_new_and_deleted_rows_and_a_balance_comes_back_as_a_difference(self):
+        self.sql(f'UPDATE memo SET t = $${ODD}$$ WHERE "No" = 1')
+        self.sql("""UPDATE memo SET t = NULL WHERE "No" = 2; DELETE FROM memo WHERE "No" = 3; INSERT INTO memo VALUES ('c', 1)""")
+        self.sql("UPDATE guests SET balance = balance + 12.34 WHERE guest_id::text = (SELECT min(guest_id::text) FROM guests)")
+        flags, shown = self.offered("--restore")
+        self.assertEqual(self.counts(flags), ["1-row", "4-rows"])
+        self.assertRegex(shown, "NULL.*'old'")
+        memo, balances = 'SELECT shelf, "No", t FROM memo ORDER BY 1, 2', "SELECT balance + {} FROM guests ORDER BY guest_id"
+        before = self.sql(memo), self.sql(balances.format(0))
+        done = self.good(*BACK, "--restore", *flags)
+        self.sql("UPDATE guests SET balance = balance - 5")
+        self.apply_again(done)
+        self.assertEqual((self.sql(memo), self.sql(balances.format(5))), before)
+
+    @begins_with(notes_are_approved)
+    def test_rows_that_cannot_be_listed_are_accepted_only_by_their_tables_name(self):
+        self.sql("INSERT INTO tabs SELECT generate_series(1, 20000); INSERT INTO keyless VALUES (1)")
+        self.assertEqual(self.counts(self.offered("--restore")[0]), ["public.keyless", "20000-rows"])
+        self.sql("INSERT INTO tabs VALUES (20001)")
+        flags, _ = self.offered("--restore", "--lose", "")
+        self.assertEqual(self.counts(flags), ["public.keyless", "public.tabs"])
+        self.good(*BACK, "--restore", *flags)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
