@@ -1,5 +1,8 @@
 #include "central/change/report.hpp"
 
+#include <algorithm>
+#include <utility>
+
 #include <fmt/format.h>
 #include <md4c-html.h>
 
@@ -139,7 +142,38 @@ std::string timeline(const std::vector<Event>& events) {
 
 }  // namespace
 
-std::string report_markdown(const Change& change, const std::vector<Event>& events) {
+std::string way_text(const Change& change, const std::vector<Event>& events, bool cut) {
+    const auto happened = [&events](std::string_view kind) {
+        return std::ranges::any_of(events, [kind](const Event& event) {
+            return event.kind == kind;
+        });
+    };
+    const std::pair<const char*, bool> stages[] = {
+        {"plan", true},
+        {"rehearse", change.rehearsal || happened("started")},
+        {"approve", change.missing_roles().empty()},
+        {"backup", happened("backup")},
+        {"migrate", happened("migrated")},
+        {"verify", happened("closed")}};
+    const bool turned = change.state == State::recovered || !change.taken_back_by.who.empty();
+    char next = cut || turned || change.state == State::failed ? '!'
+                : is_over(change.state)                        ? ' '
+                                                               : '>';
+    std::string text;
+    for (const auto& [name, done] : stages) {
+        text += fmt::format("[{}] {} - ", done ? 'x' : std::exchange(next, ' '), name);
+    }
+    if (turned) {
+        return text + fmt::format("[{}] roll back", is_over(change.state) ? 'x' : cut ? '!' : '>');
+    }
+    return text + (change.state == State::abandoned ? "[x] abandon"
+                   : is_over(change.state)          ? "[x] close"
+                                                    : "[ ] close");
+}
+
+std::string report_markdown(
+    const Change& change, const std::vector<Event>& events, bool cut, const std::string& next
+) {
     const Plan plan = change.plan.value_or(Plan());
     std::string text = fmt::format(
         "# {}: {}\n\n| | |\n|---|---|\n| database | {} |\n| state | {} |\n| plan | `{}` |\n",
@@ -155,6 +189,10 @@ std::string report_markdown(const Change& change, const std::vector<Event>& even
     for (const auto& [role, person] : change.people) {
         text += fmt::format("| {} | {}, {} |\n", role, plain(person.who), plain(person.at));
     }
+    text += fmt::format("\n```\n{}\n```\n", way_text(change, events, cut));
+    if (!next.empty()) {
+        text += fmt::format("\nNext: {}\n", next);
+    }
     return text + steps_table(change, events) + gates_table(events) + timeline(events);
 }
 
@@ -168,6 +206,7 @@ std::string report_html(const std::string& title, const std::string& markdown) {
         "<meta name=\"viewport\" content=\"width=device-width\">\n<title>{}</title>\n"
         "<style>\nbody {{ font: 16px/1.5 sans-serif; max-width: 60rem; margin: 2rem auto; "
         "padding: 0 1rem; overflow-wrap: anywhere }}\n"
+        "pre {{ white-space: pre-wrap }}\n"
         "table {{ border-collapse: collapse }}\n"
         "td, th {{ border-bottom: 1px solid #ccc; padding: .3rem .8rem; text-align: left; "
         "vertical-align: top }}\n"

@@ -8,9 +8,20 @@
 
 namespace tapline::change {
 
+/// "[x] plan - [>] rehearse - [ ] approve - …": x is done, > is next or under way, ! has failed.
+/// cut: whoever ran it is gone.
+[[nodiscard]] std::string way_text(
+    const Change& change, const std::vector<Event>& events, bool cut = false
+);
+
 /// Markdown with the tables of GitHub's dialect. Whatever the record holds stays text: none of it
-/// becomes markup.
-[[nodiscard]] std::string report_markdown(const Change& change, const std::vector<Event>& events);
+/// becomes markup. next: our own advice, in Markdown.
+[[nodiscard]] std::string report_markdown(
+    const Change& change,
+    const std::vector<Event>& events,
+    bool cut = false,
+    const std::string& next = {}
+);
 
 /// The same as one HTML file that loads nothing.
 [[nodiscard]] std::string report_html(const std::string& title, const std::string& markdown);

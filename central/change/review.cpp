@@ -59,6 +59,8 @@ struct Kept {
         tell("nobody can change what is written in", written);
         if (!large.empty()) {
             text += fmt::format("    it takes longer with a larger {}\n", fmt::join(large, ", "));
+        } else if (written.empty() && !text.empty()) {
+            text += "    it locks for a moment, whatever the size of the tables\n";
         }
         return text;
     }
@@ -131,13 +133,30 @@ std::string way_back_text(const Change& found) {
         return "rollback: known once a rehearsal has passed\n";
     }
     if (found.rehearsal->way_back_proven) {
-        return "rollback: a downgrade, proven on restored rows\n";
+        return "rollback: a downgrade, proven on restored rows\n"
+               "  it drops what others write into the tables and columns that this change adds\n";
     }
     return fmt::format(
-        "rollback: a restore, {} s in the rehearsal ({})\n",
+        "rollback: a restore, {} s in the rehearsal ({})\n"
+        "  it keeps pours and new rows of the tables in `carry`; other edits since the run are "
+        "listed and lost\n",
         (found.rehearsal->restore_ms + 999) / 1'000,
         printable(found.rehearsal->why_no_way_back)
     );
+}
+
+std::string fenced_section(const char* title, const char* language, const std::string& text) {
+    if (text.empty()) {
+        return {};
+    }
+    std::size_t longest = 2;
+    for (std::size_t at = text.find('`'); at != std::string::npos; at = text.find('`', at)) {
+        const std::size_t end = std::min(text.find_first_not_of('`', at), text.size());
+        longest = std::max(longest, end - at);
+        at = end;
+    }
+    const std::string fence(longest + 1, '`');
+    return fmt::format("\n## {}\n\n{}{}\n{}\n{}\n", title, fence, language, text, fence);
 }
 
 }  // namespace
@@ -168,19 +187,9 @@ std::string review_text(const Record& record, const Change& found) {
            found.several_roles();
 }
 
-std::string sql_section(const Record& record) {
-    const std::string sql = file_text(record, "plan.sql");
-    if (sql.empty()) {
-        return {};
-    }
-    std::size_t longest = 2;
-    for (std::size_t at = sql.find('`'); at != std::string::npos; at = sql.find('`', at)) {
-        const std::size_t end = std::min(sql.find_first_not_of('`', at), sql.size());
-        longest = std::max(longest, end - at);
-        at = end;
-    }
-    const std::string fence(longest + 1, '`');
-    return fmt::format("\n## SQL\n\n{}sql\n{}\n{}\n", fence, sql, fence);
+std::string review_sections(const Record& record, const Change& found) {
+    return fenced_section("Locks and rollback", "", review_text(record, found)) +
+           fenced_section("SQL", "sql", file_text(record, "plan.sql"));
 }
 
 }  // namespace tapline::change

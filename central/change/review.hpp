@@ -11,7 +11,7 @@ namespace tapline::change {
 /// are one line each.
 [[nodiscard]] std::string review_text(const Record& record, const Change& found);
 
-/// The SQL as it was planned, for the report: a section of Markdown.
-[[nodiscard]] std::string sql_section(const Record& record);
+/// The same and the whole SQL as it was planned, in Markdown for the report.
+[[nodiscard]] std::string review_sections(const Record& record, const Change& found);
 
 }  // namespace tapline::change

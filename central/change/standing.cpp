@@ -1,7 +1,9 @@
 #include "central/change/standing.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "central/change/report.hpp"
 #include "central/change/review.hpp"
 #include "central/hold/hold.hpp"
 #include "common/error.hpp"
@@ -41,6 +43,58 @@ std::string place_of(const Connect& connect, const Plan& plan) {
     }
 }
 
+/// Taps wait, perhaps for nobody any more.
+std::string hold_of(const Connect& connect) {
+    try {
+        pg::Session session(connect());
+        if (!session.run("SELECT to_regprocedure('tapline.hold_reason()') IS NOT NULL")[0].boolean(0
+            )) {
+            return {};
+        }
+        const std::string reason(session.run("SELECT tapline.hold_reason()")[0].text(0));
+        if (reason.empty()) {
+            // One whose time is over may have frozen a role: this gives it back.
+            static_cast<void>(hold::current(session));
+        }
+        return reason;
+    } catch (const Error&) {
+        return {};
+    }
+}
+
+/// Failed ones that a restore has left; nothing removes them.
+void add_kept_databases(const Connect& connect, const Plan& plan, Standing& standing) {
+    constexpr std::string_view kept_sql =
+        "SELECT datname, pg_size_pretty(pg_database_size(oid)), format('DROP DATABASE %I', "
+        "datname), current_date - to_date(substring(datname FROM "
+        "'_failed_([0-9]{4}_[01][0-9]_[0-3][0-9])_'), 'YYYY_MM_DD') "
+        "FROM pg_database WHERE starts_with(datname, $1 || '_failed_') ORDER BY 1";
+    Json kept = Json::array();
+    try {
+        pg::Session session(connect());
+        for (const pg::Row row : session.query(kept_sql, plan.database)) {
+            const auto days = row.optional_integer(3);
+            kept.push_back(
+                {{"database", row.text(0)},
+                 {"size", row.text(1)},
+                 {"age_days", days ? Json(*days) : Json()}}
+            );
+            standing.text += fmt::format(
+                "{} is kept, {}{}; when nobody needs it any more: {}\n",
+                row.text(0),
+                row.text(1),
+                days ? fmt::format(", {} days old", *days) : "",
+                row.text(2)
+            );
+        }
+    } catch (const Error&) {  // a change that is over is told of without its database, too
+        return;
+    }
+    standing.json["kept_databases"] = kept;
+}
+
+}  // namespace
+
 std::string next_of(const Change& found, bool cut) {
     if (cut) {
         return fmt::format(
@@ -68,6 +122,11 @@ std::string next_of(const Change& found, bool cut) {
                 found.id
             );
         case State::closed:
+            return fmt::format(
+                "nothing: it is over; until the next change runs, `change recover {}` can roll it "
+                "back",
+                found.id
+            );
         case State::recovered:
         case State::abandoned:
             return "nothing: it is over";
@@ -75,50 +134,11 @@ std::string next_of(const Change& found, bool cut) {
     return "";
 }
 
-/// Taps wait, perhaps for nobody any more.
-std::string hold_of(const Connect& connect) {
-    try {
-        pg::Session session(connect());
-        if (!session.run("SELECT to_regprocedure('tapline.hold_reason()') IS NOT NULL")[0].boolean(0
-            )) {
-            return {};
-        }
-        const std::string reason(session.run("SELECT tapline.hold_reason()")[0].text(0));
-        if (reason.empty()) {
-            // One whose time is over may have frozen a role: this gives it back.
-            static_cast<void>(hold::current(session));
-        }
-        return reason;
-    } catch (const Error&) {
-        return {};
-    }
+std::string contacts_text(const Settings& settings) {
+    return settings.contacts.empty()
+               ? ""
+               : fmt::format("if you need help, call {}\n", fmt::join(settings.contacts, "; or "));
 }
-
-/// Failed ones that a restore has left; nothing removes them.
-void add_kept_databases(const Connect& connect, const Plan& plan, Standing& standing) {
-    constexpr std::string_view kept_sql =
-        "SELECT datname, pg_size_pretty(pg_database_size(oid)), format('DROP DATABASE %I', "
-        "datname) "
-        "FROM pg_database WHERE starts_with(datname, $1 || '_failed_') ORDER BY 1";
-    Json kept = Json::array();
-    try {
-        pg::Session session(connect());
-        for (const pg::Row row : session.query(kept_sql, plan.database)) {
-            kept.push_back({{"database", row.text(0)}, {"size", row.text(1)}});
-            standing.text += fmt::format(
-                "{} is kept, {}; when nobody needs it any more: {}\n",
-                row.text(0),
-                row.text(1),
-                row.text(2)
-            );
-        }
-    } catch (const Error&) {  // a change that is over is told of without its database, too
-        return;
-    }
-    standing.json["kept_databases"] = kept;
-}
-
-}  // namespace
 
 std::string window_text(const Plan& plan) {
     const std::string& from = plan.window.from;
@@ -148,24 +168,29 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
         {"cut", cut},
         {"taken_back_now", taken_back},
         {"missing_roles", found.missing_roles()}};
+    const std::string way = way_text(found, record.events(), !held && standing.attention);
+    standing.json["way"] = way;
     if (taken_back) {
         standing.text = fmt::format(
-            "{} ({}) is being taken back by {} since {}\nnext: wait: nothing else can be done with "
+            "{} ({}) is being taken back by {} since {}\n{}\nnext: wait: nothing else can be done "
+            "with "
             "it meanwhile\n",
             found.id,
             plan.title,
             printable(found.taken_back_by.who),
-            found.taken_back_by.at
+            found.taken_back_by.at,
+            way
         );
         standing.json["next"] = "wait: it is being taken back";
         return standing;
     }
     standing.text = fmt::format(
-        "{} ({}): {}{}\n",
+        "{} ({}): {}{}\n{}\n",
         found.id,
         plan.title,
         to_string(found.state),
-        cut ? ", and whoever ran it is gone" : ""
+        cut ? ", and whoever ran it is gone" : "",
+        way
     );
     if (found.state < State::running) {
         standing.text += window_text(plan) + review_text(record, found);

@@ -4,7 +4,9 @@
 #include <functional>
 #include <string>
 
+#include "central/change/change.hpp"
 #include "central/change/planned.hpp"
+#include "central/change/settings.hpp"
 
 namespace tapline::change {
 
@@ -22,6 +24,12 @@ struct Standing {
 [[nodiscard]] Standing standing_of(
     const Connect& connect, const std::string& directory, const Record& record
 );
+
+/// What to do now. cut: whoever ran it is gone.
+[[nodiscard]] std::string next_of(const Change& found, bool cut);
+
+/// One line; empty: nobody is configured.
+[[nodiscard]] std::string contacts_text(const Settings& settings);
 
 /// One line; empty: none was planned.
 [[nodiscard]] std::string window_text(const Plan& plan);

@@ -82,7 +82,14 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
     const auto pause = std::max(shortest_pause, length / most_looks);
     Judgement last;
     while (std::chrono::steady_clock::now() < end && (stop == nullptr || !*stop)) {
-        rest(std::min(pause, length), stop);
+        const auto left =
+            std::chrono::ceil<std::chrono::seconds>(end - std::chrono::steady_clock::now());
+        std::cerr << fmt::format(
+            "monitoring the bar, {} min {} s left; Ctrl-C closes the change now\n",
+            left.count() / 60,
+            left.count() % 60
+        );
+        rest(std::min(pause, left), stop);
         Judgement now;
         try {
             now = judge({}, before_, released, measure(), policy_);

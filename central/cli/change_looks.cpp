@@ -125,7 +125,11 @@ void status(Context& context, const LookOptions& options) {
     const change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Standing standing =
         change::standing_of([&context] { return context.connect_options(); }, directory, record);
-    print(context, standing.json, standing.text);
+    print(
+        context,
+        standing.json,
+        standing.text + (standing.attention ? change::contacts_text(context.settings().change) : "")
+    );
     context.exit_code = standing.attention ? 1 : 0;
 }
 
@@ -167,8 +171,14 @@ void report_change(const Context& context, const LookOptions& options) {
         events.push_back(change::event_json(event));
     }
     const change::Change found = change::fold(record.id(), record.events());
-    std::string text =
-        change::report_markdown(found, record.events()) + change::sql_section(record);
+    const bool busy = change::Lock::is_held(options.common.changes(context));
+    const bool turned = !found.taken_back_by.who.empty();
+    const bool cut = !busy && (turned || found.state == change::State::running ||
+                               found.state == change::State::verifying);
+    const std::string next =
+        busy && turned ? "wait: it is being taken back" : change::next_of(found, cut);
+    std::string text = change::report_markdown(found, record.events(), cut, next) +
+                       change::review_sections(record, found);
     if (options.html) {
         text = change::report_html(found.id + ": " + found.planned().title, text);
     }

@@ -6,9 +6,9 @@
 
 #include "central/change/notice.hpp"
 #include "central/change/planning.hpp"
+#include "central/change/review.hpp"
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
-#include "central/preflight/dry_run.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -19,8 +19,7 @@ struct PlanOptions : change::PlanRequest {
     ChangeOptions common;
 };
 
-std::string plan_text(const std::string& id, const change::Plan& plan, const Json& statements) {
-    std::string text = preflight::dry_run_text(statements);
+std::string plan_text(const std::string& id, const change::Plan& plan, std::string text) {
     if (!plan.stamp.empty()) {
         text = fmt::format("stamp {}\n", fmt::join(plan.stamp, " ")) + text;
     }
@@ -69,7 +68,15 @@ void run_plan(const Context& context, const PlanOptions& options) {
     );
     Json printed = plan;
     printed["change"] = record.id();
-    print(context, printed, plan_text(record.id(), plan, statements));
+    print(
+        context,
+        printed,
+        plan_text(
+            record.id(),
+            plan,
+            change::review_text(record, change::fold(record.id(), record.events()))
+        )
+    );
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "central/change/gates.hpp"
 #include "central/change/migrate.hpp"
 #include "central/change/notice.hpp"
+#include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/duration.hpp"
 #include "central/cli/typed_word.hpp"
@@ -137,9 +138,14 @@ void run_change(Context& context, const RunOptions& options) {
          {"gates", change::gates_json(gates)}},
         good ? fmt::format("{} is closed: every step ran, and the checks passed\n", found.id)
              : fmt::format(
-                   "{} FAILED: {}\ntaps are served again; next: tapline-central change status {}\n",
+                   "{} FAILED: {}\n{}{}taps are served again; next: tapline-central change status "
+                   "{}\n",
                    found.id,
                    found.failure,
+                   *site.run.stop ? "you stopped it: the open transaction was rolled back, and "
+                                    "what was committed before stays; `change run` resumes there\n"
+                                  : "",
+                   change::contacts_text(site.settings),
                    found.id
                )
     );

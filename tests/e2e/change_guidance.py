@@ -1,0 +1,47 @@
+"""At every point of a change, the operator sees where it stands and what to do."""
+
+import unittest
+
+from lab.change_case import WORD, ChangeCase, revision
+from lab.kept import begins_with
+from lab.programs import run_command
+
+NOTE = revision("aaaa", "0001_m1_baseline", "ALTER TABLE kegs ADD COLUMN note text;",
+                "ALTER TABLE kegs DROP COLUMN note;")
+
+
+class Guidance(ChangeCase):
+    def text(self, *words):
+        done = run_command("tapline-central", ["change", *words, "--config", self.config],
+                           env={"DATABASE_URL": self.stage.database_url}, timeout_s=self.LIMIT_S)
+        return done.stdout + done.stderr
+
+    def shown_everywhere(self, *parts):
+        for text in (self.text("status"), self.text("report", "--html").replace("&gt;", ">")):
+            for part in parts:
+                self.assertIn(part, text)
+
+    @begins_with(ChangeCase.is_backed_up)
+    def test_status_and_report_draw_the_way_and_a_failure_names_whom_to_call(self):
+        self.settings(self.SETTINGS + 'smoke = ["SELECT count(*) = 0 FROM system_states"]\n')
+        self.commit_with_snapshot(aaaa=NOTE)
+        self.assertIn("locks for a moment", self.text("plan", "--title", "note", "--dir", self.files))
+        self.shown_everywhere("[x] plan - [>] rehearse - [ ] approve", "change rehearse c0001")
+        self.good("change", "rehearse")
+        self.shown_everywhere("[>] approve", "ADD COLUMN note", "ms in the rehearsal", "rollback: a downgrade")
+        for role in ("reviewer", "operator", "incident-owner"):
+            self.good("change", "approve", "--as", role)
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.step:1"})[0], -9)
+        self.shown_everywhere("[x] backup - [!] migrate - [ ] verify", "change run c0001")
+        self.assertIn("+49 30 1", self.text("status"))
+        self.stage.cluster.rows("INSERT INTO system_states (key, value) VALUES ('trap', 'x')")
+        self.assertIn("call Anna, +49 30 1", self.text("run", "--confirm", WORD))
+        self.shown_everywhere("[x] migrate - [!] verify - [ ] close")
+        kept = self.good("change", "recover", "--restore", "--confirm", WORD)["kept_as"]
+        self.shown_everywhere("[!] verify - [x] roll back")
+        self.stage.cluster.rows(f"ALTER DATABASE {kept} RENAME TO bar_failed_2020_01_01_c0001")
+        self.assertGreater(self.state()["kept_databases"][0]["age_days"], 2000)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
