@@ -92,7 +92,7 @@ class Measuring {
         return {
             environment(),
             database(),
-            files(),
+            files_gate(plan_.files),
             plan(),
             window(),
             roles(),
@@ -130,29 +130,6 @@ class Measuring {
             : named ? ""
                     : "set DATABASE_URL to name the database, because the checklist relies on that "
                       "variable"};
-    }
-
-    /// Which commit ran must be known afterwards.
-    Gate files() {
-        const std::string& directory = plan_.files;
-        if (directory.empty()) {
-            return {"files", true, "the built-in revisions", ""};
-        }
-        const preflight::Uncommitted found = preflight::uncommitted_files(directory);
-        if (!found.unreadable.empty()) {
-            return {
-                "files",
-                false,
-                fmt::format("{}: {}", directory, found.unreadable),
-                "keep the revisions in a git repository that its owner can read"};
-        }
-        const bool clean = found.files.empty();
-        return {
-            "files",
-            clean,
-            clean ? fmt::format("{} is committed", directory)
-                  : fmt::format("not committed in {}: {}", directory, few(found.files)),
-            clean ? "" : "commit them"};
     }
 
     Gate plan() {
@@ -598,6 +575,27 @@ class Measuring {
 };
 
 }  // namespace
+
+Gate files_gate(const std::string& directory) {
+    if (directory.empty()) {
+        return {"files", true, "the built-in revisions", ""};
+    }
+    const preflight::Uncommitted found = preflight::uncommitted_files(directory);
+    if (!found.unreadable.empty()) {
+        return {
+            "files",
+            false,
+            fmt::format("{}: {}", directory, found.unreadable),
+            "keep the revisions in a git repository that its owner can read"};
+    }
+    const bool clean = found.files.empty();
+    return {
+        "files",
+        clean,
+        clean ? fmt::format("{} is committed", directory)
+              : fmt::format("not committed in {}: {}", directory, few(found.files)),
+        clean ? "" : "commit them"};
+}
 
 std::vector<Gate> measure_gates(const GateInput& input) {
     return Measuring(input).all();

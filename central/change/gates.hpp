@@ -24,6 +24,9 @@ struct GateInput {
     bool hold_all = false;        ///< as in MigrateOptions
 };
 
+/// Which commit ran must be known afterwards. directory: empty for the built-in revisions.
+[[nodiscard]] Gate files_gate(const std::string& directory);
+
 /// All of them, in order. Asks the database; changes nothing. Throws as pg::Session.
 [[nodiscard]] std::vector<Gate> measure_gates(const GateInput& input);
 

@@ -70,7 +70,9 @@ class Migration final : private revision::Company {
             drop_copy(session, copy_name(change_));
         } catch (const Error& error) {
             std::cerr << fmt::format(
-                "{} is kept and uses disk space: {}\n", copy_name(change_), printable(error.what())
+                "{} is kept and uses disk space: {}\n",
+                copy_name(change_),
+                without_rows(error.what())
             );
         }
     }
@@ -165,7 +167,7 @@ class Migration final : private revision::Company {
                  {"others_wrote", others.wrote()}}
             );
         } catch (const Error& error) {
-            std::cerr << fmt::format("rows aren't noted: {}\n", printable(error.what()));
+            std::cerr << fmt::format("rows aren't noted: {}\n", without_rows(error.what()));
         }
     }
 

@@ -232,7 +232,7 @@ std::vector<std::string> smoke_failures(
             if (error.kind() != ErrorKind::pg) {
                 throw;
             }
-            lines.push_back(fmt::format("{}: {}", statement, printable(error.what())));
+            lines.push_back(fmt::format("{}: {}", statement, without_rows(error.what())));
         }
     }
     return lines;

@@ -248,6 +248,23 @@ Writes written_tables(pg::Session& session, const Json& statements) {
     return all;
 }
 
+/// Once it is applied, the SQL that its author forgot to save would never run.
+void refuse_templates(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
+    for (const auto& step : steps) {
+        const auto& file = set[step.part].lineage.at(step.step.id);
+        if (file.upgrade.statements.empty() && file.revises.size() < 2 &&
+            file.upgrade.raw.find("-- SQL here;") != std::string::npos) {
+            throw Error(
+                ErrorKind::refused,
+                "unfilled_template",
+                fmt::format("{} is still the empty template", file.file),
+                "write its SQL or delete the file; if it is meant to be empty, remove its \"SQL "
+                "here\" line"
+            );
+        }
+    }
+}
+
 std::string plan_sql(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
     std::string text;
     for (const auto& step : steps) {
@@ -297,6 +314,7 @@ Planned make_plan(
             "nothing was planned"
         );
     }
+    refuse_templates(set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
     plan.steps = step_keys(set, steps);
     made.statements = preflight::dry_run_json(session, set, {plan.begins_at, steps});

@@ -74,7 +74,7 @@ std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
         if (error.kind() == ErrorKind::unreachable) {
             throw;
         }
-        why = printable(error.what());
+        why = without_rows(error.what());
     }
     return why;
 }

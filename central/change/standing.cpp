@@ -39,7 +39,7 @@ std::string place_of(const Connect& connect, const Plan& plan) {
                          "between two steps: {} of {} are left", left->size(), plan.steps.size()
                      );
     } catch (const Error& error) {
-        return "unknown, because it can't be queried: " + printable(error.what());
+        return "unknown, because it can't be queried: " + without_rows(error.what());
     }
 }
 

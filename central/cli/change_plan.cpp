@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "central/change/gates.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/planning.hpp"
 #include "central/change/review.hpp"
@@ -34,6 +35,9 @@ std::string plan_text(const std::string& id, const change::Plan& plan, std::stri
             finding.at("line").get<int>(),
             finding.at("message").get<std::string>()
         );
+    }
+    if (const change::Gate files = change::files_gate(plan.files); !files.open) {
+        text += "this gate would stop the run:\n" + change::gates_text({files});
     }
     if (!plan.blockers.empty()) {
         text += fmt::format("{} journals block it: see `fleet compat`\n", plan.blockers.size());

@@ -1,4 +1,5 @@
 // change rehearse: the plan on a restored copy of the newest verified backup, and the way back.
+#include <iostream>
 #include <memory>
 
 #include <CLI/CLI.hpp>
@@ -100,7 +101,13 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
         if (error.kind() == ErrorKind::unreachable || error.code() == "stopped") {
             throw;
         }
-        result.error = printable(error.what());
+        // The record gets the first line only, because the others may quote rows.
+        result.error = change::without_rows(error.what());
+        if (result.error != error.what()) {
+            std::cerr << render_error(
+                program_name, Error(error.kind(), error.code(), error.what(), "")
+            );
+        }
     }
     for (const auto& [name, sum] : manifest.tables) {
         result.rows[name] = sum.rows;
@@ -112,7 +119,14 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     context.exit_code = result.passed ? 0 : 1;
     Json printed = result;
     printed["change"] = record.id();
-    print(context, printed, rehearsal_text(record.id(), result));
+    const std::string advice =
+        !result.passed ? fmt::format(
+                             "it used the backup of {}; if you have repaired the database since "
+                             "then, run `tapline-central backup take` and rehearse again\n",
+                             manifest.taken_at
+                         )
+                       : "";
+    print(context, printed, rehearsal_text(record.id(), result) + advice);
 }
 
 }  // namespace

@@ -42,6 +42,27 @@ class Guidance(ChangeCase):
         self.stage.cluster.rows(f"ALTER DATABASE {kept} RENAME TO bar_failed_2020_01_01_c0001")
         self.assertGreater(self.state()["kept_databases"][0]["age_days"], 2000)
 
+    @begins_with(ChangeCase.is_backed_up)
+    def test_planning_refuses_an_unfilled_template_and_names_uncommitted_files(self):
+        plan = ("plan", "--title", "note", "--dir", self.files)
+        self.good("revision", "-m", "forgotten", "--dir", self.files)
+        self.refused("unfilled_template", "change", *plan)
+        self.git("add", "app/0001*", "app/snapshots")
+        self.git("commit", "-qm", "baseline")
+        self.git("clean", "-fq")
+        self.write("aaaa", NOTE)
+        self.assertRegex(self.text(*plan), r"NO files .*aaaa\.sql")
+
+    @begins_with(ChangeCase.is_backed_up)
+    def test_a_failed_rehearsal_names_its_backup_and_keeps_rows_out_of_the_record(self):
+        twice = "INSERT INTO system_states (key, value) SELECT 'sec' || 'ret', 'x' FROM generate_series(1, 2);"
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", twice, "SELECT 1;"))
+        self.good("change", "plan", "--title", "twice", "--dir", self.files)
+        said = self.text("rehearse")
+        self.assertNotIn("\\x0a", said)
+        self.assertRegex(said, "(?s)backup take.*secret")
+        self.assertNotIn("secret", self.text("report"))
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
