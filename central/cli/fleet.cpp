@@ -12,6 +12,7 @@
 #include "central/cli/revision_options.hpp"
 #include "central/compat/blockers.hpp"
 #include "central/fleet/overview.hpp"
+#include "central/fleet/silence.hpp"
 #include "central/hold/hold.hpp"
 #include "central/preflight/blockers.hpp"
 #include "central/revision/fleet_gate.hpp"
@@ -78,6 +79,73 @@ std::string line_text(const fleet::FleetLine& one, std::optional<std::int64_t> b
     );
 }
 
+Json silence_json(const fleet::Silence& silence) {
+    Json list = Json::array();
+    for (const fleet::SilentController& one : silence.controllers) {
+        Json upgrade = nullptr;
+        if (one.change) {
+            const bool own = one.evidence == fleet::UpgradeEvidence::reported;
+            upgrade = {
+                {"evidence", own ? "reported" : "suspected"},
+                {"from", one.change->from},
+                {"to", one.change->to},
+                {"at", one.change->at}};
+        }
+        list.push_back(
+            {{"controller", one.name},
+             {"agent_version", one.agent_version},
+             {"last_heard", one.last_heard},
+             {"silent_s", one.silent_s},
+             {"upgrade", upgrade}}
+        );
+    }
+    return list;
+}
+
+std::string silent_line(const fleet::SilentController& one) {
+    std::string line = fmt::format(
+        "  {:<20} {:<10} last heard {}",
+        one.name,
+        one.agent_version.empty() ? "-" : one.agent_version,
+        one.last_heard
+    );
+    if (one.change) {
+        line += fmt::format(
+            "; {} went from {} to {} at {}",
+            one.evidence == fleet::UpgradeEvidence::reported ? "it" : "another",
+            one.change->from,
+            one.change->to,
+            one.change->at
+        );
+    }
+    return line + "\n";
+}
+
+std::string silence_text(const fleet::Silence& silence) {
+    using Evidence = fleet::UpgradeEvidence;
+    const std::pair<Evidence, std::string_view> groups[] = {
+        {Evidence::reported, "silent after an upgrade"},
+        {Evidence::suspected,
+         "silent since others were upgraded; the new agent may not have started"},
+        {Evidence::unknown,
+         silence.history_readable
+             ? "silent with no upgrade reported; switched off, offline, or a new agent didn't start"
+             : "silent; to see upgrades, use a role that may read tapline.controller_event"}};
+    std::string text;
+    for (const auto& [evidence, heading] : groups) {
+        std::string lines;
+        for (const fleet::SilentController& one : silence.controllers) {
+            if (one.evidence == evidence) {
+                lines += silent_line(one);
+            }
+        }
+        if (!lines.empty()) {
+            text += fmt::format("\n{}:\n{}", heading, lines);
+        }
+    }
+    return text;
+}
+
 void list_fleet(const Context& context) {
     pg::Session session(context.connect_options());
     const auto terms = fleet::journal_terms(session);
@@ -109,9 +177,15 @@ void list_fleet(const Context& context) {
             ? ""
             : fmt::format("; from {} on, which {} has fixed", terms.minimum, terms.contract)
     );
+    const fleet::Silence silence = fleet::find_silence(session);
+    text += silence_text(silence);
     print(
         context,
-        {{"fleet", lines}, {"journal_revisions", terms.known}, {"journal_minimum", minimum}},
+        {{"fleet", lines},
+         {"journal_revisions", terms.known},
+         {"journal_minimum", minimum},
+         {"silent", silence_json(silence)},
+         {"upgrades_readable", silence.history_readable}},
         lines.empty() ? "no controllers\n" : text
     );
 }
@@ -188,6 +262,7 @@ void add_fleet_verbs(CLI::App& app, Context& context) {
     family->footer(
         "OLDEST: the revision of the oldest pour that isn't acked yet. ROOM: free space, and how "
         "long it lasts.\n"
+        "Controllers not heard for 3 minutes follow the table, with the upgrade that may be why.\n"
         "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
     );
     const auto options = std::make_shared<CompatOptions>();

@@ -10,6 +10,7 @@
 #include "central/fleet/compat.hpp"
 #include "central/fleet/registry.hpp"
 #include "central/fleet/showing.hpp"
+#include "central/fleet/silence.hpp"
 #include "central/settle/prepare.hpp"
 #include "central/settle/problems.hpp"
 #include "central/settle/rows.hpp"
@@ -30,11 +31,13 @@ constexpr std::chrono::milliseconds hello_statement_timeout{10'000};
 
 // A controller that nobody enrolled is "loopback": until certificates exist only this machine
 // reaches central at all.
+// -> its version until now, because a subquery doesn't see what its own statement writes
 constexpr pg::Statement note_controller{
     "hello_ctl",
     "INSERT INTO tapline.controller AS c (name, status, agent_version)"
     " VALUES ($1::text, 'loopback', $2::text)"
-    " ON CONFLICT (name) DO UPDATE SET last_seen = now(), agent_version = excluded.agent_version"};
+    " ON CONFLICT (name) DO UPDATE SET last_seen = now(), agent_version = excluded.agent_version"
+    " RETURNING (SELECT o.agent_version FROM tapline.controller o WHERE o.name = $1::text)"};
 
 // -> whose journal it is; no row: it is new
 constexpr pg::Statement find_journal{
@@ -99,6 +102,15 @@ bool is_foreign(pg::Session& session, const std::string& controller, const wire:
     register_journal(session, controller, hello.journal_id, hello.epoch);
     const auto made = session.exec(find_journal, hello.journal_id);
     return made.empty() || made[0].text(0) != controller;
+}
+
+void note_agent(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
+    const std::string reported = printable(hello.agent_version, max_note_bytes);
+    const auto noted = session.exec(note_controller, controller, reported);
+    const auto before = noted[0].optional_text(0);
+    if (before && !before->empty() && !reported.empty() && *before != reported) {
+        note_agent_change(session, controller, *before, reported);
+    }
 }
 
 void note_report(pg::Session& session, const wire::Hello& hello) {
@@ -186,7 +198,7 @@ HelloOutcome hello(
     if (!share_contract_lock(session)) {
         return settle::problems::try_later("being_changed", "a contract is being applied");
     }
-    session.exec(note_controller, controller, printable(hello.agent_version, max_note_bytes));
+    note_agent(session, controller, hello);
     if (is_foreign(session, controller, hello)) {
         note_foreign(session, controller, hello);
         transaction.commit();
