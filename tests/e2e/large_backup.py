@@ -11,11 +11,14 @@ from lab.programs import clean_environment
 
 POURS = int(os.environ.get("TAPLINE_POURS") or (1_000_000 if os.environ.get("TAPLINE_LONG") else 100_000))
 MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;")
-FILL = f"""
+
+
+def fill_sql(pours):
+    return f"""
 ALTER TABLE pours DISABLE TRIGGER ALL;
 CREATE TEMP TABLE made AS SELECT gen_random_uuid() AS id, n, (SELECT min(guest_id::text)::uuid FROM guests) AS guest,
     (SELECT min(card_uid) FROM cards) AS card, t.tap_id, t.keg_id, (random() * 400 + 100)::int AS ml
-    FROM generate_series(1, {POURS}) AS n, (SELECT tap_id, keg_id FROM taps ORDER BY tap_id LIMIT 1) AS t;
+    FROM generate_series(1, {pours}) AS n, (SELECT tap_id, keg_id FROM taps ORDER BY tap_id LIMIT 1) AS t;
 INSERT INTO pours (pour_id, client_tx_id, guest_id, card_uid, tap_id, keg_id, volume_ml, amount_charged,
     price_per_ml_at_pour, poured_at)
     SELECT id, id::text, guest, card, tap_id, keg_id, ml, ml * 0.3, 0.3, now() - make_interval(secs => n) FROM made;
@@ -49,7 +52,7 @@ class LargeBackup(ChangeCase):
 
     def test_a_verified_backup_and_a_rehearsal_of_a_large_database(self):
         self.commit(aaaa=MORE)
-        self.stage.cluster.rows(FILL)
+        self.stage.cluster.rows(fill_sql(POURS))
         self.stage.cluster.rows("VACUUM ANALYZE")
         self.good("environment", "production")
         self.good("change", "plan", "--title", "large", "--dir", self.files)
