@@ -10,7 +10,7 @@ void Backoff::worked() noexcept {
 }
 
 void Backoff::return_within(std::chrono::milliseconds spread) noexcept {
-    constexpr std::chrono::milliseconds shortest_cap{5'000};
+    constexpr std::chrono::milliseconds shortest_cap{3'000};
     if (limits_.by_fleet) {
         fleet_spread_ = spread;
         fleet_cap_ = std::max(shortest_cap, spread * 5 / 2);

@@ -31,7 +31,7 @@ constexpr std::chrono::milliseconds swap_pause = 500ms;
 constexpr std::chrono::milliseconds shut_out_patience = 5min;
 /// Some 30 s: the tap is closed meanwhile.
 constexpr int most_keep_tries = 5;
-constexpr std::int64_t shortest_heartbeat_s = 5;
+constexpr std::int64_t shortest_heartbeat_s = 2;  // what a small fleet is told during a hold
 constexpr std::int64_t longest_heartbeat_s = 3'600;
 
 SyncState state_without_journal(const Error& failure) {

@@ -36,7 +36,7 @@ TEST_CASE("A few taps are back at once, and a large fleet over the time that cen
         backoff.worked();
         CHECK(backoff.next() == milliseconds(0));
         for (int attempt = 0; attempt < 50; ++attempt) {
-            CHECK(backoff.next() <= milliseconds(5'000));
+            CHECK(backoff.next() <= milliseconds(3'000));
         }
     }
     Backoff set_by_hand(
