@@ -6,7 +6,7 @@ tapline_library(tapline_central_cli SMALL
         context.cpp controllers.cpp credentials.cpp controllers_forks.cpp duration.cpp
         environment.cpp typed_word.cpp fleet.cpp fleet_text.cpp gateway_run.cpp heartbeat.cpp hold.cpp
         import_alembic.cpp import_pours.cpp import_report.cpp interrupt.cpp lint.cpp private_server.cpp
-        operator_name.cpp
+        operator_name.cpp production_hints.cpp
         program.cpp quarantine.cpp recognise.cpp reconcile.cpp reconcile_output.cpp
         revision_autogenerate.cpp revision_entries.cpp revision_export.cpp
         revision_file.cpp revision_init.cpp revision_list.cpp revision_new.cpp revision_options.cpp

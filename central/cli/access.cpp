@@ -9,6 +9,7 @@
 #include "central/access/environment.hpp"
 #include "central/access/grants.hpp"
 #include "central/access/maintainers.hpp"
+#include "central/cli/production_hints.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/revision/ledger.hpp"
 #include "central/revision/own_tables.hpp"
@@ -115,6 +116,21 @@ void remove(const Context& context, const AccessOptions& options) {
     );
 }
 
+std::string instead_of_grants(pg::Session& session, const AccessOptions& options) {
+    if (options.revoke) {
+        return "Remove the role from [change] in central.toml, put the SQL that --dry-run prints "
+               "into a revision, and plan it with `tapline-central change plan`";
+    }
+    const bool gateway = !options.gateway_role.empty();
+    return fmt::format(
+        "Every change applies the grants of app_role and gateway_role. Set {} = {} under [change] "
+        "in central.toml, then {}",
+        gateway ? "gateway_role" : "app_role",
+        Json(gateway ? options.gateway_role : options.role).dump(),
+        plan_grants_words(session, "")
+    );
+}
+
 void grant_roles(const Context& context, const AccessOptions& options) {
     pg::Session session(context.connect_options());
     const bool gateway = !options.gateway_role.empty();
@@ -126,14 +142,8 @@ void grant_roles(const Context& context, const AccessOptions& options) {
         text += statement + ";\n";
     }
     if (!options.dry_run) {
-        if (!revision::is_being_connected(session)) {
-            access::refuse_in_production(
-                session,
-                "grants",
-                "Set app_role or gateway_role under [change] in central.toml, and every change "
-                "grants the privileges. Without a pending migration: `tapline-central change plan "
-                "--title grants --stamp CURRENT_REVISION`"
-            );
+        if (!revision::is_being_connected(session) && is_production(session)) {
+            access::refuse_in_production(session, "grants", instead_of_grants(session, options));
         }
         access::run_grants(session, plan, options.revoke);
         const char* given = gateway ? "can serve, and nothing else"

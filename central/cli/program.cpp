@@ -9,6 +9,7 @@
 
 #include "central/cli/context.hpp"
 #include "central/cli/fleet_text.hpp"
+#include "central/cli/production_hints.hpp"
 #include "central/compat/contract.hpp"
 #include "central/preflight/blockers.hpp"
 #include "common/error.hpp"
@@ -77,6 +78,16 @@ std::string one_line(std::string_view text) {
         at = end + 1;
     }
     return line;
+}
+
+/// The value of an option of the verb that was called; empty if it wasn't given.
+std::string given_option(const CLI::App& app, const char* name) {
+    const CLI::App* verb = &app;
+    while (!verb->get_subcommands().empty()) {
+        verb = verb->get_subcommands().front();
+    }
+    const CLI::Option* option = verb->get_option_no_throw(name);
+    return option == nullptr || option->results().empty() ? "" : option->results().back();
 }
 
 int report_error(const Context& context, const Error& error) {
@@ -168,7 +179,12 @@ int run_program(int argc, char** argv) {
             context, {ErrorKind::usage, "usage", error.what(), "see --help of the verb"}
         );
     } catch (const Error& error) {
-        return report_error(context, error);
+        // With --current no database is asked.
+        const Error fitted = given_option(app, "--current").empty()
+                                 ? with_production_hint(context, given_option(app, "--dir"), error)
+                                 : error;
+        // The original may be of a derived type, which has more to report.
+        return report_error(context, fitted.hint() == error.hint() ? error : fitted);
     }
 }
 

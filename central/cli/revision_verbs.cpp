@@ -10,6 +10,7 @@
 #include "central/access/environment.hpp"
 #include "central/catalog/finding_json.hpp"
 #include "central/cli/interrupt.hpp"
+#include "central/cli/production_hints.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/cli/revision_text.hpp"
 #include "central/cli/version_trouble.hpp"
@@ -271,7 +272,7 @@ void stamp(Context& context, const RevisionOptions& options) {
         return;
     }
     revision::Runner runner(set, run_options(context));
-    access::refuse_in_production(runner.session(), "stamp");
+    access::refuse_in_production(runner.session(), "stamp", stamp_by_change(set, options));
     preflight::Parity parity;
     revision::StampRequest request{options.targets, options.purge, {}, {}};
     request.look = [&](const std::vector<revision::StampPart>& parts) {

@@ -10,6 +10,7 @@
 #include "central/catalog/accepted.hpp"
 #include "central/catalog/expectation.hpp"
 #include "central/catalog/read.hpp"
+#include "central/cli/production_hints.hpp"
 #include "central/revision/own_tables.hpp"
 #include "common/shell.hpp"
 
@@ -53,6 +54,7 @@ Recognition recognise_one(
 ) {
     Recognition one;
     one.lineage = set[index].name;
+    one.base = base_of(set[index].lineage);
     one.has_table = ledger.has_table(one.lineage);
     one.rows = ledger.heads(one.lineage);
     options.rows = one.rows;
@@ -204,6 +206,9 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
             all.push_back(std::move(one));
         }
     }
+    for (Recognition& one : all) {
+        one.production = is_production(session);
+    }
     return all;
 }
 
@@ -217,7 +222,9 @@ std::string mending_command(const std::vector<Recognition>& all, const RevisionO
         }
         if (one.nearest.heads.empty()) {
             // `base` alone would mean every lineage.
-            if (targets.empty()) {
+            if (one.production) {
+                targets += " " + one.base;
+            } else if (targets.empty()) {
                 targets = fmt::format(" base --lineage {}", to_string(one.lineage));
                 to_base = true;
             }
@@ -232,6 +239,9 @@ std::string mending_command(const std::vector<Recognition>& all, const RevisionO
     }
     if (targets.empty()) {
         return {};
+    }
+    if (all.front().production) {
+        return plan_stamp_command(targets + extra + revision::directory_option(options.directory));
     }
     if (!options.lineage.empty() && !to_base) {
         extra += " --lineage " + options.lineage;

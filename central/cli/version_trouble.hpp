@@ -19,6 +19,8 @@ struct Recognition {
     revision::LineageName lineage = revision::LineageName::app;
     revision::VersionState state = revision::VersionState::fits;
     bool has_table = false;
+    bool production = false;  ///< only a change may stamp
+    std::string base;         ///< how a change names the base of this lineage
     std::vector<std::string> rows;
     std::vector<std::string> unknown;  ///< of the rows: those that no file has
     /// States that the schema is equal to; several when steps between them change only data.
@@ -45,7 +47,7 @@ struct Recognition {
 );
 
 /// Of all lineages together, with the options' own --lineage and --dir; empty when there is nothing
-/// to mend.
+/// to mend. On production it is `change plan --stamp`, which has no --lineage.
 [[nodiscard]] std::string mending_command(
     const std::vector<Recognition>& all, const RevisionOptions& options
 );
