@@ -66,7 +66,7 @@ class Change(ChangeCase):
         self.pour()
         self.prepared()
 
-    def fail(self):
+    def fails_in_the_middle(self):
         """The last step does, on the live database only."""
         self.stage.cluster.rows("INSERT INTO system_states (key, value) VALUES ('trap', 'shut')")
         code, said, errors = self.run_it()
@@ -75,7 +75,7 @@ class Change(ChangeCase):
 
     @begins_with(three_steps_are_approved)
     def test_a_failed_step_is_taken_back_by_the_downgrade_that_was_proven(self):
-        self.fail()
+        self.fails_in_the_middle()
         self.assertEqual(self.heads(), ["bbbb"])
         standing = self.state()
         self.assertEqual(standing["state"], "failed")
@@ -91,7 +91,7 @@ class Change(ChangeCase):
     @only_long("change_kills.killed_at_every_step_the_next_run_goes_on_from_there")
     @begins_with(three_steps_are_approved)
     def test_a_mended_cause_lets_the_change_go_on_where_it_stopped(self):
-        self.fail()
+        self.fails_in_the_middle()
         self.stage.cluster.rows("DELETE FROM system_states WHERE key = 'trap'")
         code, said, errors = self.run_it()
         self.assertEqual((code, said["state"]), (0, "closed"), errors)
@@ -100,7 +100,7 @@ class Change(ChangeCase):
 
     @begins_with(three_steps_are_approved)
     def test_a_restore_takes_the_place_of_the_failed_database_while_taps_pour(self):
-        self.fail()
+        self.fails_in_the_middle()
         # Written by the bar's own program after the hold's end: what it added comes along, what it removed would be there again.
         self.stage.cluster.rows("INSERT INTO audit_logs (log_id, action) VALUES (gen_random_uuid(), 'x');"
                                 "DELETE FROM system_states WHERE key = 'trap'")
