@@ -70,6 +70,10 @@ std::string bare_name(const std::string& table) {
 
 /// Half-converted prices or balances would charge guests wrongly. Settling only adds to the pours.
 std::string why_settling_minds(pg::Session& session, const Json& statement) {
+    const std::string sql = lower_case(statement.at("sql").get<std::string>());
+    if (sql.starts_with("do") || sql.starts_with("call") || sql.starts_with("select")) {
+        return "the change runs code that may write to any table";
+    }
     try {
         const bar::Rules& rules = *bar::choose_rules(session).rules;
         for (const Json& lock : statement.at("locks")) {
@@ -81,7 +85,7 @@ std::string why_settling_minds(pg::Session& session, const Json& statement) {
             if (lock.at("lock") == "ROW EXCLUSIVE" &&
                 name != bare_name(bar::target_of(rules).table) &&
                 std::ranges::any_of(bar::texts_of(rules), names_it)) {
-                return "settling uses the table " + table;
+                return fmt::format("the change writes to {}, which settling uses", table);
             }
         }
     } catch (const Error& error) {
@@ -104,6 +108,20 @@ void make_one_hold(std::vector<PlacedPiece>& all, const std::string& why) {
     }
 }
 
+/// The next statement that needs the hold, SET DEFAULT say, relies on every row being filled.
+void hold_behind_batches(std::vector<PlacedPiece>& all) {
+    const auto end = std::find_if(all.rbegin(), all.rend(), [](const PlacedPiece& one) {
+                         return !one.is_long;
+                     }).base();
+    bool behind_batch = false;
+    for (auto one = all.begin(); one < end; ++one) {
+        if (behind_batch && one->is_long) {
+            one->why_held = "the batch step before it would miss new pours; move it to the end";
+        }
+        behind_batch = one->is_long && (behind_batch || one->piece.batch != nullptr);
+    }
+}
+
 }  // namespace
 
 void place_long_steps(
@@ -123,17 +141,19 @@ void place_long_steps(
         }
         for (const auto& piece : revision::pieces_of(file, revision::Direction::upgrade)) {
             all.push_back({file.id, piece, is_long_piece(file.upgrade, piece), {}});
-            if (piece.batch != nullptr) {
-                all.back().why_held = why_settling_minds(
-                    session, statements.at("steps").at(i).at("statements").at(piece.first)
-                );
-            }
         }
     }
-    // What such a batch step has converted may be right only at the end of the plan.
-    for (const PlacedPiece& one : all) {
-        indivisible = indivisible.empty() ? one.why_held : indivisible;
+    if (std::ranges::all_of(all, &PlacedPiece::is_held)) {
+        return;
     }
+    // What one statement has converted may be right only at the end of the plan.
+    for (const Json& step : statements.at("steps")) {
+        for (const Json& statement : step.at("statements")) {
+            indivisible =
+                indivisible.empty() ? why_settling_minds(session, statement) : indivisible;
+        }
+    }
+    hold_behind_batches(all);
     if (!indivisible.empty()) {
         make_one_hold(all, indivisible);
     }

@@ -96,6 +96,20 @@ class LongSteps(ChangeCase):
         self.good("change", "run", "--confirm", WORD)
         self.assertEqual((self.order(), self.filled_outside("guests")), ("backup held aaaa released", 0))
 
+    @begins_with(ChangeCase.is_backed_up)
+    def test_an_index_stays_in_the_hold_in_the_middle_of_a_conversion_or_a_fill(self):
+        index = revision("bbbb", "aaaa", "CREATE INDEX CONCURRENTLY by_ml ON pours (volume_ml);", "SELECT 1;").replace(
+            "tapline: upgrade", "tapline: upgrade transaction=off")
+        prices = "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter / 10 WHERE name <> '';"
+        for first, outside in ((prices, {}), (f"DO $$ BEGIN {prices} END $$;", {}),
+                               (FILL.format("pours", "pour_id"), {"aaaa": [1]}),
+                               ("CREATE TABLE one (id int);", {"bbbb": [0]})):
+            self.commit(aaaa=revision("aaaa", "0001_m1_baseline", first, "SELECT 1;"), bbbb=index,
+                        cccc=revision("cccc", "bbbb", "ALTER TABLE pours ADD COLUMN x int;", "SELECT 1;"))
+            plan = self.good("change", "plan", "--title", "three", "--dir", self.files)
+            self.assertEqual(plan["outside_hold"], outside, first)
+            self.good("change", "abandon", "--reason", "the next one")
+
     @begins_with(fill_is_approved)
     def test_an_anti_wraparound_vacuum_is_named_before_it_begins_and_while_it_runs(self):
         sql = self.stage.cluster.rows
@@ -122,7 +136,8 @@ class LongSteps(ChangeCase):
         reader = psycopg2.connect(self.stage.database_url)
         self.addCleanup(reader.close)
         reader.cursor().execute("DECLARE pin CURSOR FOR SELECT * FROM pours; FETCH pin")
-        for statement in ("ALTER SYSTEM SET autovacuum = on", "ALTER SYSTEM SET autovacuum_naptime = 1", "SELECT pg_reload_conf()"):
+        for statement in ("ALTER SYSTEM SET autovacuum = on", "ALTER SYSTEM SET autovacuum_naptime = 1",
+                          "SELECT pg_reload_conf()"):
             sql(statement)
         workers = "SELECT pid FROM pg_stat_activity WHERE query LIKE 'autovacuum: %public.pours (to prevent%'"
         (pid,), = wait_until(lambda: sql(workers), 90, "the vacuum begins")
