@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -96,8 +97,39 @@ class Migration final : private revision::Company {
         return options_.hold_all || change_.planned().outside_hold.empty();
     }
 
+    /// At the first statement of each piece of a revision that has batch steps.
+    void tell_of_piece(const revision::StatementProgress& progress) {
+        constexpr std::string_view name_sql =
+            "SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = "
+            "to_regclass($1)";
+        in_pieces_ = true;
+        const revision::Section& up = progress.revision.upgrade;
+        const auto batch =
+            std::ranges::find(up.batches, progress.statement, &revision::BatchStep::statement);
+        if (batch == up.batches.end()) {
+            if (hold_) {
+                others_->in_pieces();
+            }
+            return;
+        }
+        // Who sets freeze_role relies on nobody else writing, so a rollback has to ask first.
+        if (hold_ || settings_.freeze_role.empty()) {
+            for (const pg::Row table : pg::Session(run_.connect).query(name_sql, batch->table)) {
+                others_->in_pieces(std::string(table.text(0)));
+            }
+        }
+    }
+
+    void end_piece() {
+        if (std::exchange(in_pieces_, false)) {
+            pg::Session session(run_.connect);
+            others_->look_at_new(session);
+        }
+    }
+
     bool before_piece(const std::string& step, std::size_t statement) override {
-        if (!is_outside_hold(change_.planned(), step, statement)) {
+        end_piece();
+        if (has_one_hold() || !is_outside_hold(change_.planned(), step, statement)) {
             hold_taps();
             return false;
         }
@@ -234,10 +266,10 @@ class Migration final : private revision::Company {
 
     void run_steps(OthersWatch& others) {
         revision::RunOptions run = run_;
+        run.company = this;
+        others_ = &others;
         if (has_one_hold()) {
             hold_taps();
-        } else {
-            run.company = this;
         }
         write_stamp(change_.planned(), set_, run_);
         {
@@ -254,11 +286,9 @@ class Migration final : private revision::Company {
             if (progress.revision.id != current) {
                 current = progress.revision.id;
                 record_.add("step", {{"id", current}, {"statements", progress.statements}});
-                const revision::Section& up = progress.revision.upgrade;
-                if (!up.batches.empty()) {
-                    // Who sets freeze_role relies on nobody else writing meanwhile.
-                    others.in_pieces(!has_one_hold() && !settings_.freeze_role.empty());
-                }
+            }
+            if (!progress.revision.upgrade.batches.empty() && !in_pieces_) {
+                tell_of_piece(progress);
             }
             if (hourly_.is_due()) {
                 notify(
@@ -280,6 +310,7 @@ class Migration final : private revision::Company {
             const CancelOnStop cancel(run_.connect, runner.session().backend_pid(), *run_.stop);
             return runner.upgrade(change_.planned().target);
         }();
+        end_piece();
         Json steps = Json::array();
         for (const auto& step : report.steps) {
             steps.push_back({{"id", step.id}, {"ms", step.duration.count()}});
@@ -358,6 +389,8 @@ class Migration final : private revision::Company {
     revision::RunOptions run_;
     ChangeWatch watch_;
     Hourly hourly_;
+    OthersWatch* others_ = nullptr;  ///< while the steps run
+    bool in_pieces_ = false;
     std::optional<ChangeHold> hold_;
 };
 

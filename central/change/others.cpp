@@ -45,6 +45,7 @@ OthersWatch::OthersWatch(const Writes& writes, Columns base, const std::vector<E
 }
 
 void OthersWatch::suspect_all() {
+    suspect_ = true;
     for (const auto& [step, tables] : writes_) {
         wrote_.insert(tables.begin(), tables.end());
     }
@@ -58,18 +59,28 @@ void OthersWatch::compare(const Fingerprint& now) {
     for (const auto& [name, sum] : now) {
         const auto [known, first] = last_.emplace(name, sum);
         if (first ? suspect_ && sum != no_rows
-                  : known->second != sum && !(blind_ && is_new(name))) {
+                  : known->second != sum &&
+                        !(blind_ && is_new(name) && (blind_->empty() || is_of({*blind_}, name)))) {
             wrote_.insert(name);
         }
         known->second = sum;
     }
-    blind_ = suspect_ = false;
+    blind_.reset();
+    suspect_ = false;
 }
 
 void OthersWatch::look(pg::Session& session) {
     compare(fingerprint(session, base_, [this](const std::string& name) {
         return is_written(writes_, name) || is_new(name);
     }));
+}
+
+void OthersWatch::look_at_new(pg::Session& session) {
+    compare(fingerprint(session, base_, [this](const std::string& name) { return is_new(name); }));
+}
+
+void OthersWatch::in_pieces(const std::string& table) {
+    blind_ = table;
 }
 
 void OthersWatch::inside(pg::Session& session, const std::string& step, bool done) {

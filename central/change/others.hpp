@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -23,12 +24,12 @@ class OthersWatch {
     /// Outside the steps: what differs from the last look was written by others.
     void look(pg::Session& session);
 
-    /// The step that runs commits in pieces: what it fills can't be told from others' then.
-    /// suspect: it counts as others' data, so that a rollback asks before it drops it.
-    void in_pieces(bool suspect) noexcept {
-        blind_ = !suspect;
-        suspect_ = suspect;
-    }
+    /// The same for the tables and columns that the change has added.
+    void look_at_new(pg::Session& session);
+
+    /// Until the next look the change commits in pieces. What it fills of its new tables and
+    /// columns can't be told from others' writes. table: only there; empty: anywhere.
+    void in_pieces(const std::string& table = {});
 
     /// For RunOptions::inside.
     void inside(pg::Session& session, const std::string& step, bool done);
@@ -45,8 +46,8 @@ class OthersWatch {
     Columns base_;
     Fingerprint last_;
     std::set<std::string> wrote_;
-    bool blind_ = false;
-    bool suspect_ = false;
+    std::optional<std::string> blind_;  ///< as for in_pieces()
+    bool suspect_ = false;  ///< a run was killed, so the next look has nothing to compare with
 };
 
 }  // namespace tapline::change

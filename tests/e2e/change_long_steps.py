@@ -2,6 +2,8 @@
 
 import json
 import unittest
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import psycopg2
 
@@ -109,6 +111,38 @@ class LongSteps(ChangeCase):
             plan = self.good("change", "plan", "--title", "three", "--dir", self.files)
             self.assertEqual(plan["outside_hold"], outside, first)
             self.good("change", "abandon", "--reason", "the next one")
+
+    def tabs_and_fill_are_approved(self):
+        waits = ASK.replace("BEGIN", "BEGIN PERFORM pg_advisory_xact_lock(7);")
+        self.commit_with_snapshot(aaaa=revision(
+            "aaaa", "0001_m1_baseline", "CREATE TABLE tabs (id int);\n" + waits + FILL.format("pours", "pour_id"),
+            "ALTER TABLE pours DROP COLUMN held; DROP FUNCTION tapline_hold(); DROP TABLE tabs;"))
+        self.prepared()
+
+    def lost(self):
+        self.refused("would_be_lost", "change", "recover", "--confirm", WORD)
+        return [event["data"]["what"] for event in self.good("change", "report")["events"]
+                if event["event"] == "left_behind"]
+
+    @begins_with(tabs_and_fill_are_approved)
+    def test_what_the_bar_writes_into_a_new_table_during_a_fill_is_a_loss_and_the_fill_is_none(self):
+        self.pouring()
+        with ThreadPoolExecutor() as pool, closing(psycopg2.connect(self.stage.database_url)) as till:
+            till.cursor().execute("SELECT pg_advisory_xact_lock(7)")
+            run = pool.submit(self.run_it)
+            wait_until(lambda: self.stage.cluster.rows("SELECT 1 FROM pg_locks WHERE objid = 7 AND NOT granted"),
+                       90, "the fill has begun")
+            till.cursor().execute("INSERT INTO tabs VALUES (1)")
+            till.commit()
+        self.assertEqual(run.result()[0], 0)
+        self.assertEqual(self.lost(), ["public.tabs"])
+
+    @begins_with(tabs_and_fill_are_approved)
+    def test_what_the_bar_writes_into_a_new_table_after_a_killed_run_is_a_loss(self):
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.released:1"})[0], -9)
+        self.stage.cluster.rows("INSERT INTO tabs VALUES (1)")
+        self.good("change", "run", "--confirm", WORD)
+        self.assertEqual(self.lost(), ["public.tabs"])
 
     @begins_with(fill_is_approved)
     def test_an_anti_wraparound_vacuum_is_named_before_it_begins_and_while_it_runs(self):
