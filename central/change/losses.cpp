@@ -10,7 +10,6 @@
 #include "central/change/others.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/secret_file.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::change {
@@ -72,7 +71,7 @@ void Losses::look_before_step(pg::Session& session) {
         const bool same = known != left_.end() ? known->second == sum : sum == no_rows;
         if (!was_there(base, name)) {
             if (!same || (change_.others_wrote.contains(name) && sum != no_rows)) {
-                lost.push_back({name, {}, at_risk(name).dropped(session)});
+                lost.push_back({name, {}, dropped(session, name, now)});
             }
         } else if (looked_ || is_newer(name, sum, same)) {
             newer_[name] = sum;
@@ -161,11 +160,11 @@ void Losses::look_at_restored(
     std::vector<Loss> all;
     for (const std::string& name : lost) {
         const auto reason = reasons.find(name);
-        RowsAtRisk rows = at_risk(name);
         all.push_back(
             {name,
              reason == reasons.end() ? "" : reason->second,
-             was_there(base, name) ? rows.beside(failed, copy) : rows.dropped(failed)}
+             was_there(base, name) ? at_risk(name).beside(failed, copy)
+                                   : dropped(failed, name, now)}
         );
     }
     for (const std::string& each : not_sent_again(failed, copy)) {
@@ -192,13 +191,27 @@ RowsAtRisk Losses::at_risk(const std::string& name) const {
     return {base, name, watched ? change_.left_at : ""};
 }
 
+LostRows Losses::dropped(pg::Session& session, const std::string& name, const Fingerprint& now)
+    const {
+    const bool filled = is_written(change_.planned().writes, name);
+    LostRows rows = at_risk(name).dropped(session, filled);
+    // Elsewhere every new pour would change it, by getting the column's default.
+    const bool in_old_table = change_.columns.contains(name.substr(0, name.rfind('.')));
+    if ((filled || !in_old_table) && now.contains(name)) {
+        rows.checksum = now.at(name);
+    }
+    return rows;
+}
+
 /// The SQL is on disk before anything is dropped.
 void Losses::show(const Loss& loss) {
     constexpr std::size_t most_shown = 10;
     if (!loss.rows || !shown_.insert(loss.name + word_for(*loss.rows)).second) {
         return;
     }
-    const auto& [unlisted, lines, sql] = *loss.rows;
+    LostRows rows = *loss.rows;
+    const auto& lines = rows.lines;
+    const std::string& unlisted = rows.unlisted;
     if (lines.empty()) {
         std::cerr << fmt::format(
             "{}: no rows are listed or saved, because {}\n",
@@ -208,37 +221,27 @@ void Losses::show(const Loss& loss) {
         );
         return;
     }
-    sql_ += fmt::format("\n-- {}\n", printable(loss.name));
-    if (!was_there(change_.columns.get<Columns>(), loss.name)) {
-        sql_ += "-- The change added this, so the SQL works only after it has been added again.\n";
-    } else if (is_written(change_.planned().writes, loss.name)) {
-        sql_ +=
-            "-- The change wrote to this table, too. Check that the values suit the old schema.\n";
+    const bool added = !was_there(change_.columns.get<Columns>(), loss.name);
+    const bool run_left_it = began_.contains(loss.name) && change_.left.contains(loss.name) &&
+                             change_.left.at(loss.name) == began_.at(loss.name);
+    if (!added && !run_left_it &&
+        (rows.retyped || is_written(change_.planned().writes, loss.name))) {
+        rows.doubt = "the change wrote there too, so some of these differences may be its own";
     }
-    for (std::size_t i = 0; i < lines.size(); ++i) {
-        sql_ += fmt::format("-- {}\n", printable(lines[i], lines[i].size()));
-        std::cerr << (i < most_shown ? "  " + printable(lines[i]) + "\n" : "");
+    for (std::size_t i = 0; i < std::min(lines.size(), most_shown); ++i) {
+        std::cerr << fmt::format("  {}\n", printable(lines[i]));
     }
     if (lines.size() > most_shown) {
         std::cerr << fmt::format(
             "  and {} more rows of {}\n", lines.size() - most_shown, loss.name
         );
     }
-    sql_ += sql;
-    if (file_.empty()) {
-        // Each attempt has its own: one that was killed may have dropped what it saved.
-        file_ =
-            fmt::format("{}-lost-{}.sql", record_.directory().string(), record_.events().size());
+    if (!rows.doubt.empty()) {
+        std::cerr << fmt::format(
+            "  {}: {}; the saved SQL is commented out\n", loss.name, rows.doubt
+        );
     }
-    write_secret_file(
-        file_,
-        fmt::format(
-            "-- This applies again what the rollback of {} loses. Read it, then run it once, after "
-            "the rollback.\nSET client_encoding = 'UTF8';\n{}",
-            change_.id,
-            sql_
-        )
-    );
+    files_.save(fmt::format("{} {}", loss.name, steps_down_), rows, added);
 }
 
 void Losses::refuse(const std::vector<Loss>& lost) {
@@ -264,6 +267,7 @@ void Losses::refuse(const std::vector<Loss>& lost) {
     if (refused.empty()) {
         return;
     }
+    const auto files = lost_files_of(record_);
     throw Error(
         ErrorKind::refused,
         "would_be_lost",
@@ -276,9 +280,11 @@ void Losses::refuse(const std::vector<Loss>& lost) {
             steps_down_ == 0
                 ? "nothing was taken back"
                 : fmt::format("{} steps were reverted, but this one wasn't", steps_down_),
-            file_.empty()
-                ? ""
-                : fmt::format(" {} lists the rows, with SQL that applies them again.", file_),
+            files.empty() ? ""
+                          : fmt::format(
+                                " The rows, and SQL that applies them again, are in {}.",
+                                fmt::join(files, " and ")
+                            ),
             flags
         )
     );

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "central/change/carry.hpp"
-#include "central/change/lost_rows.hpp"
+#include "central/change/lost_files.hpp"
 #include "central/change/planned.hpp"
 
 namespace tapline::change {
@@ -51,10 +51,6 @@ class Losses {
         pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
     );
 
-    /// Has the SQL that applies the lost rows again; empty: none were listed. It lies beside the
-    /// record, which must never hold guests' data.
-    [[nodiscard]] const std::string& file() const noexcept { return file_; }
-
   private:
     struct Loss {
         std::string name;
@@ -63,6 +59,9 @@ class Losses {
     };
 
     void refuse(const std::vector<Loss>& lost);
+    [[nodiscard]] LostRows dropped(
+        pg::Session& session, const std::string& name, const Fingerprint& now
+    ) const;
     void show(const Loss& loss);
     [[nodiscard]] RowsAtRisk at_risk(const std::string& name) const;
     [[nodiscard]] bool is_newer(const std::string& name, const std::string& sum, bool same) const;
@@ -77,8 +76,7 @@ class Losses {
     std::set<std::string> told_;
     std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
     std::set<std::string> shown_;
-    std::string file_;
-    std::string sql_;
+    LostFiles files_{record_};
     bool looked_ = false;
     std::map<std::string, Fingerprint> tried_;  ///< after each step of the trial
     std::string last_tried_;

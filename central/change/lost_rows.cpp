@@ -22,6 +22,22 @@ WHERE d.adrelid = to_regclass($1) AND quote_ident(a.attname) = $2 AND a.attgener
     AND strpos(pg_get_expr(d.adbin, d.adrelid), '(') = 0
 )sql";
 
+// $1 table
+constexpr std::string_view depth_sql = R"sql(
+WITH RECURSIVE above (oid, depth) AS (
+    SELECT to_regclass($1)::oid, 0
+    UNION
+    SELECT k.confrelid, a.depth + 1 FROM above a
+    JOIN pg_constraint k ON k.contype = 'f' AND k.conrelid = a.oid AND k.confrelid <> a.oid WHERE a.depth < 20)
+SELECT max(depth) FROM above
+)sql";
+constexpr std::string_view advance_sequences_sql = R"sql(
+SELECT string_agg(format(E'SELECT setval(%1$L, greatest(nextval(%1$L), max(%2$I))) FROM %3$s;\n',
+    pg_get_serial_sequence($1, attname), attname, $1), '')
+FROM pg_attribute WHERE attrelid = to_regclass($1)
+    AND CASE WHEN attnum > 0 AND NOT attisdropped AND attrelid = to_regclass($1) THEN pg_get_serial_sequence($1, attname) END IS NOT NULL
+)sql";
+
 [[noreturn]] void leave_unlisted(const std::string& why) {
     throw Error(ErrorKind::refused, "unlisted", why, "");
 }
@@ -58,7 +74,8 @@ std::string word_for(const LostRows& rows) {
     if (rows.lines.empty()) {
         return {};
     }
-    const std::string digest = to_hex(sha256(fmt::format("{}", fmt::join(rows.lines, "\n"))));
+    const std::string digest =
+        to_hex(sha256(fmt::format("{}{}", fmt::join(rows.lines, "\n"), rows.checksum)));
     return fmt::format(
         "{}-row{}-{}", rows.lines.size(), rows.lines.size() == 1 ? "" : "s", digest.substr(0, 8)
     );
@@ -81,6 +98,8 @@ void RowsAtRisk::describe(pg::Session& session, pg::Session& other) {
     if (table_.key.empty() && subject_.kind != Subject::Kind::new_table) {
         leave_unlisted("the table has no primary key");
     }
+    depth_ = other.query(depth_sql, table_.name)[0].integer(0);
+    sequences_sql_ = other.query(advance_sequences_sql, table_.name)[0].text(0);
     if (subject_.kind == Subject::Kind::table) {
         const auto& old = base_.at(subject_.table);
         std::erase_if(table_.columns, [&](const auto& column) {
@@ -207,6 +226,8 @@ void RowsAtRisk::add_new(LostRows& lost, const std::string& key, const Row& now)
     for (std::size_t i = 0; i < table_.columns.size(); ++i) {
         if (is_compared(i)) {
             values.push_back(fmt::format("{} = {}", table_.columns[i], now.values[i]));
+        } else {
+            lost.doubt = "pours were deducted from these new rows, and taps may send them again";
         }
     }
     if (subject_.column.empty()) {
@@ -266,12 +287,14 @@ void RowsAtRisk::add_changed(
 
 LostRows RowsAtRisk::compare(const Rows& now, const Rows& then) const {
     LostRows lost;
+    lost.depth = depth_;
+    lost.retyped = !table_.retyped.empty();
     for (const auto& [key, row] : then) {
         if (!now.contains(key)) {
             lost.lines.push_back(
                 fmt::format("{} where {}: this deleted row would come back", table_.name, key)
             );
-            lost.sql += fmt::format("DELETE FROM {} WHERE {};\n", table_.name, key);
+            lost.deletes += fmt::format("DELETE FROM {} WHERE {};\n", table_.name, key);
         }
     }
     for (const auto& [key, row] : now) {
@@ -282,17 +305,21 @@ LostRows RowsAtRisk::compare(const Rows& now, const Rows& then) const {
             add_changed(lost, key, row, old->second);
         }
     }
+    if (lost.sql.find("INSERT INTO ") != std::string::npos) {
+        lost.sql += sequences_sql_;
+    }
     return lost;
 }
 
-LostRows RowsAtRisk::dropped(pg::Session& session) {
+LostRows RowsAtRisk::dropped(pg::Session& session, bool filled) {
     return listed_if_possible(session, [&] {
         describe(session, session);
         std::string where = recent_sql();
-        for (const pg::Row usual :
-             session.query(constant_default_sql, table_.name, subject_.column)) {
-            where +=
-                fmt::format(" AND t.{}::text IS DISTINCT FROM {}", subject_.column, usual.text(0));
+        const pg::Result usual = session.query(constant_default_sql, table_.name, subject_.column);
+        if (!filled && !usual.empty()) {
+            where += fmt::format(
+                " AND t.{}::text IS DISTINCT FROM {}", subject_.column, usual[0].text(0)
+            );
         }
         pg::ArrayBuilder nothing;
         return compare(read(session, where, nothing), {});
@@ -328,7 +355,9 @@ LostRows RowsAtRisk::altered(pg::Session& session) const {
         for (const auto& each : remembered_) {
             keys.text(each.first);
         }
-        return compare(remembered_, read(session, key_sql() + " = ANY($1)", keys));
+        LostRows lost = compare(remembered_, read(session, key_sql() + " = ANY($1)", keys));
+        lost.retyped = true;  // or converted by the downgrade in another way
+        return lost;
     });
 }
 

@@ -18,7 +18,12 @@ inline constexpr int most_lost_rows = 20'000;
 struct LostRows {
     std::string unlisted{};            ///< why the rows can't be listed; empty: they are all here
     std::vector<std::string> lines{};  ///< one for each row
-    std::string sql{};
+    std::string sql{};                 ///< INSERTs and UPDATEs
+    std::string deletes{};
+    std::int64_t depth = 0;  ///< of the table below those that it refers to
+    bool retyped = false;    ///< a column has another type after the rollback
+    std::string doubt{};     ///< why a person must check the SQL before it runs; empty: none
+    std::string checksum{};  ///< of values that the lines don't show, such as deleted rows
 };
 
 /// "3-rows-1a2b3c4d" accepts the loss of these values and no others. Empty without rows.
@@ -32,8 +37,9 @@ class RowsAtRisk {
     RowsAtRisk(const Columns& base, std::string name, std::string since)
         : base_(base), name_(std::move(name)), since_(std::move(since)) {}
 
-    /// Of a table or column that the rollback drops.
-    [[nodiscard]] LostRows dropped(pg::Session& session);
+    /// Of a table or column that the rollback drops. filled: the change wrote values there, so a
+    /// row with the default value may have been edited.
+    [[nodiscard]] LostRows dropped(pg::Session& session, bool filled);
     /// Those that differ in the restored copy.
     [[nodiscard]] LostRows beside(pg::Session& session, pg::Session& copy);
     /// Before a downgrade, for altered().
@@ -67,6 +73,8 @@ class RowsAtRisk {
     std::string since_;
     Subject subject_;
     pg::SharedTable table_;
+    std::int64_t depth_ = 0;
+    std::string sequences_sql_;
     Rows remembered_;
     std::string unlisted_;
 };

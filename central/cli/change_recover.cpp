@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "central/backup/take.hpp"
 #include "central/change/notice.hpp"
@@ -102,8 +103,7 @@ std::int64_t settle_refused(const Context& context, const std::string& change) {
     return settled;
 }
 
-/// -> also the file of the rows that were lost, if any
-std::pair<change::Restored, std::string> take_back(
+change::Restored take_back(
     const Context& context,
     const RecoverOptions& options,
     pg::Session& session,
@@ -130,7 +130,7 @@ std::pair<change::Restored, std::string> take_back(
                 site, {options.hold, options.charge_again}, record, losses
             );
         }
-        return {restored, losses.file()};
+        return restored;
     } catch (const Error& error) {
         if (change::is_untouched(context.connect_options(), heads)) {
             record.add("stays", {{"why", change::without_rows(error.what())}});
@@ -155,27 +155,27 @@ void recover(const Context& context, const RecoverOptions& options) {
     const std::string way = change::name_of(choice.way);
     std::cerr << fmt::format("{}: {} ({})\n", found.id, way, choice.why);
     change::Restored restored;
-    std::string lost_file;
     if (choice.way != change::Way::nothing) {
         require_word(
             plan.database,
             options.common.confirm,
             fmt::format("{} goes back by {}", plan.database, way)
         );
-        std::tie(restored, lost_file) = take_back(context, options, session, record, choice);
+        restored = take_back(context, options, session, record, choice);
     } else {
         change::end_hold(context.connect_options(), "change " + found.id);
         if (choice.swapped) {
             restored = change::restored_before(record);
         }
     }
+    const auto lost_files = change::lost_files_of(record);
     const std::int64_t settled = settle_refused(context, found.id);
     record.add(
         "recovered",
         {{"way", way},
          {"failed_is_kept_as", restored.kept},
          {"settings_left", restored.settings_left},
-         {"lost_rows_file", lost_file},
+         {"lost_rows_files", lost_files},
          {"settled_from_quarantine", settled}}
     );
     change::announce(context.connect_options(), record);
@@ -188,12 +188,14 @@ void recover(const Context& context, const RecoverOptions& options) {
          {"kept_as", restored.kept},
          {"carried", change::to_json(restored.carried)},
          {"settings_left", restored.settings_left},
-         {"lost_rows_file", lost_file},
+         {"lost_rows_files", lost_files},
          {"settled_from_quarantine", settled}},
         outcome_text(plan.database, found.id, restored) +
-            (lost_file.empty()
+            (lost_files.empty()
                  ? ""
-                 : fmt::format("{} has SQL that applies the lost rows again\n", lost_file)) +
+                 : fmt::format(
+                       "SQL that applies the lost rows again: {}\n", fmt::join(lost_files, ", ")
+                   )) +
             (settled == 0 ? ""
                           : fmt::format("{} pours that it had refused are settled now\n", settled))
     );
