@@ -104,9 +104,10 @@ void look_at_storage(const std::string& named, const Tell& tell) {
     struct stat file {};
 
     const bool there = ::stat(journal.c_str(), &file) == 0;
-    const auto mend = there
-                          ? how_to_open(journal, file)
-                          : "Check the path in agent.toml; is the card of this tap in the machine?";
+    const auto mend =
+        there ? how_to_open(journal, file)
+              : "Check the path in agent.toml; is the card of this tap in the machine? If the file "
+                "was removed, `tapline-agent status` says how to get it back.";
     tell(
         {"journal_file",
          mend.empty() ? Verdict::ok : Verdict::fail,

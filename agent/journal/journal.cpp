@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
@@ -153,6 +154,10 @@ class SqliteJournal final : public Journal {
             save_removed(acked);
             return false;
         }
+        if (!key_of(database_.file())) {
+            // The syncer may be waiting for central, and a kill meanwhile would lose the file.
+            static_cast<void>(keep_unsent(acked));
+        }
         return files_.lost_journal() || !witness_.is_ours() || newest < acked ||
                files_.should_leave(newest == acked);
     }
@@ -162,14 +167,14 @@ class SqliteJournal final : public Journal {
         if (still_there || rows_.max_seq() <= acked) {
             return {};
         }
-        try {
-            return make_backup(database_).string();
-        } catch (const Error&) {
-            if (spare_directory_.empty() || !key_of(spare_directory_)) {
-                throw;
-            }
+        const Seq newest = rows_.max_seq();
+        if (kept_through_ != newest || !key_of(kept_)) {
+            kept_ = save_copy();
+            kept_through_ = newest;
         }
-        return make_backup(database_, spare_directory_ / database_.file().filename()).string();
+        // A copy that isn't older than the -wal is known to have all its pours (wal_file.cpp).
+        static_cast<void>(::utimensat(AT_FDCWD, kept_.c_str(), nullptr, 0));
+        return kept_;
     }
 
     void set_spare_directory(const std::filesystem::path& directory) override {
@@ -218,6 +223,17 @@ class SqliteJournal final : public Journal {
     void note_running(std::chrono::seconds running) override { retention_.note_running(running); }
 
   private:
+    std::string save_copy() {
+        try {
+            return make_backup(database_).string();
+        } catch (const Error&) {
+            if (spare_directory_.empty() || !key_of(spare_directory_)) {
+                throw;
+            }
+        }
+        return make_backup(database_, spare_directory_ / database_.file().filename()).string();
+    }
+
     /// Once: later pours are sent from here, or saved when the agent stops.
     void save_removed(Seq acked) {
         if (!std::exchange(removed_told_, true)) {
@@ -283,6 +299,8 @@ class SqliteJournal final : public Journal {
     Backlog backlog_;
     Seq acked_at_start_ = 0;
     bool salvaged_;
+    std::string kept_;  ///< the last copy that keep_unsent made
+    Seq kept_through_ = 0;
     bool removed_told_ = false;
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns

@@ -105,11 +105,14 @@ asio::awaitable<void> Syncer::mend(Error damage) {
         }
         if (missing) {
             salvage_.not_before = now;
-        } else if (!salvage_.failure) {
-            co_return;
-        } else {
-            complain(SyncState::damaged, *salvage_.failure);
+            const std::chrono::milliseconds rest =
+                std::min(storage_backoff_.next(), options_.reopen_pause);
+            co_await pause(rest);
         }
+        if (!salvage_.failure) {
+            co_return;
+        }
+        complain(SyncState::damaged, *salvage_.failure);
     }
     co_await pause(storage_backoff_.next());
 }

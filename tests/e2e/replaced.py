@@ -230,11 +230,24 @@ class Replaced(unittest.TestCase):
         wait_until(lambda: self.new_rows() == 0, 30, "the agent has them")
         os.remove(self.journal)
         status = ["status", "--journal", self.journal, "--status-file", self.agent.status_file]
-        command = wait_until(lambda: re.search("`(sudo mv .*?)`", run_command("tapline-agent", status).stdout), 30, "it says how")
+        command = wait_until(lambda: re.search("`(sudo test .*?)`", run_command("tapline-agent", status).stdout), 30, "it says how")
         subprocess.run(command[1].replace("sudo ", ""), shell=True, check=True)
         self.stage.central.start()
         self.pour(5)
         self.all_arrives()
+
+    def test_a_removed_file_is_saved_while_a_request_to_central_still_hangs(self):
+        os.kill(self.stage.central.pid, signal.SIGSTOP)
+        try:
+            self.pour(10)
+            wait_until(lambda: self.new_rows() == 0, 30, "the agent asks central, and keeps them meanwhile")
+            os.remove(self.journal)
+            kept, = wait_until(lambda: glob.glob(f"{self.journal}.tapline-backup-*Z"), 90, "it saves them")
+            self.agent.sigkill()
+        finally:
+            os.kill(self.stage.central.pid, signal.SIGCONT)
+        self.assertNotIn(": away", self.agent.log_text())
+        self.assertEqual(sql(kept, "SELECT count(*) FROM pours"), [(40,)])
 
     def test_an_agent_that_stops_while_central_hangs_keeps_the_pours_of_a_removed_file(self):
         os.kill(self.stage.central.pid, signal.SIGSTOP)

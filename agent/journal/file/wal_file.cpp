@@ -369,8 +369,8 @@ std::string orphaned_wal_advice(const std::filesystem::path& database) {
         if (fs::last_write_time(copy, gone) >= fs::last_write_time(wal, gone) && !gone) {
             return fmt::format(
                 "The agent saved a copy. Stop the tap's program and run `status` again, because a "
-                "newer copy may follow. Then put it back with `sudo "
-                "mv {} {} && sudo cp -p {} {}`, and start the program again.",
+                "newer copy may follow. Then put it back with `sudo test ! -e {3} && sudo mv {0} "
+                "{1} && sudo cp -p {2} {3}`, and start the program again.",
                 in_shell_quotes(wal),
                 in_shell_quotes(wal + ".old"),
                 in_shell_quotes(copy.string()),
