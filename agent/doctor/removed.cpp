@@ -13,9 +13,10 @@ std::optional<RemovedJournal> find_removed(const Look& look, const std::filesyst
             continue;
         }
         const auto saved = journal.string() + ".saved";
-        RemovedJournal found{pid, fmt::format("sudo cp {} {}", *main, in_shell_quotes(saved))};
+        RemovedJournal found{pid, fmt::format("sudo cp -p {} {}", *main, in_shell_quotes(saved))};
         if (const auto wal = look.removed_file(pid, journal.string() + "-wal")) {
-            found.save += fmt::format(" && sudo cp {} {}", *wal, in_shell_quotes(saved + "-wal"));
+            found.save +=
+                fmt::format(" && sudo cp -p {} {}", *wal, in_shell_quotes(saved + "-wal"));
         }
         return found;
     }

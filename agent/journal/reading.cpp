@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/file_key.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/pours/cursor.hpp"
@@ -68,7 +69,12 @@ std::string advice_without_journal(const std::filesystem::path& real_journal) {
 std::optional<UnsentCopy> find_unsent_copy(const std::filesystem::path& real_journal) {
     std::optional<UnsentCopy> most;
     std::size_t looked_at = 0;
-    for (const auto& copy : whole_backups(real_journal)) {
+    auto copies = whole_backups(real_journal);
+    // Made by the commands that `status` and `doctor` print for removed files.
+    if (const auto saved = real_journal.string() + ".saved"; key_of(saved)) {
+        copies.emplace(copies.begin(), saved);
+    }
+    for (const auto& copy : copies) {
         if (++looked_at > max_copies) {
             break;
         }
@@ -83,7 +89,8 @@ std::optional<UnsentCopy> find_unsent_copy(const std::filesystem::path& real_jou
 std::string unsent_copy_advice(const std::filesystem::path& copy) {
     return fmt::format(
         "`tapline-agent journal export {} -o pours.jsonl.gz`, then `tapline-central import "
-        "pours.jsonl.gz`, which skips duplicates; then move the copy to another directory.",
+        "pours.jsonl.gz`, which skips duplicates; then move the copy to another directory. If the "
+        "import reports a fork, follow docs/forks.md, \"Sending the pours of a copy\".",
         in_shell_quotes(copy.string())
     );
 }

@@ -149,6 +149,32 @@ class Replaced(unittest.TestCase):
             self.stage.finish_taps()
             self.all_arrives()
 
+    def test_status_names_the_copy_of_a_removed_wal_and_the_agent_sends_it_after_later_pours(self):
+        self.agent.stop()
+        tap = self.stage.add_tap(self.journal, count=5, rate=400)
+        holder = sqlite3.connect(self.journal)
+        self.addCleanup(holder.close)
+        holder.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        before = self.copy()
+        tap.start()
+        self.stage.finish_taps()
+        os.remove(self.journal + "-wal")
+        advice = run_command("tapline-agent", ["status", "--journal", self.journal, "--status-file", self.agent.status_file]).stdout
+        subprocess.run(re.search(r"sudo cp .*saved-wal'?", advice)[0].replace("sudo ", ""), shell=True, check=True)
+        holder.close()
+        os.rename(before, self.journal)  # as a program leaves it that is killed instead of closing it
+        self.agent.start()
+        self.pour(3)
+        wait_until(lambda: self.stage.settled() == 33, 30, "the later pours arrive")
+        self.agent.stop()
+        self.assertIn(f"5 pours are in {self.journal}.saved", self.trouble())
+        for suffix in ("", "-wal", "-shm"):
+            os.remove(self.journal + suffix)
+        for suffix in ("", "-wal"):
+            os.rename(f"{self.journal}.saved{suffix}", self.journal + suffix)
+        self.agent.start()
+        wait_until(lambda: self.stage.settled() == 38, 30, "those of the copy arrive")
+
     def test_pours_are_kept_when_the_journals_whole_directory_is_removed(self):
         state = self.stage.path("state")
         for directory in (state, self.stage.path("app")):

@@ -89,8 +89,9 @@ void refuse_removed_companions(const std::filesystem::path& journal) {
                 describe_process(pid)
             ),
             wal ? fmt::format(
-                      "Save its newest pours while nobody pours: sudo cp {} {} && sudo cp {} {}. "
-                      "Then restart that program, and export and import the copy (docs/forks.md).",
+                      "Save its newest pours while nobody pours: sudo cp -p {} {} && sudo cp -p {} "
+                      "{}. "
+                      "Then restart that program, and run `status` again.",
                       in_shell_quotes(real),
                       in_shell_quotes(real + ".saved"),
                       descriptor.string(),
@@ -154,9 +155,9 @@ bool OpenedFiles::is_still_used() const {
 void OpenedFiles::tell(const char* what) {
     if (!std::exchange(told_, true)) {
         spdlog::error(
-            "{}: its {} was removed while the tap's program has it open. Restart that program: "
-            "until "
-            "then nobody else can open the journal, and its pours come from the old files.",
+            "{}: its {} was removed while the tap's program has it open. Run `sudo tapline-agent "
+            "status`, then restart that program: until then nobody else can open the journal, and "
+            "its pours come from the old files.",
             database_.file().string(),
             what
         );
