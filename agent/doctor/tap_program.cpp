@@ -78,6 +78,18 @@ std::string program_name(const Look& look, std::int64_t pid) {
     return fs::path(command.substr(0, command.find('\0'))).filename().string();
 }
 
+bool has_argument(
+    const Look& look, std::int64_t pid, const fs::path& directory, const fs::path& file
+) {
+    std::istringstream words(look.text(fmt::format("/proc/{}/cmdline", pid)).value_or(""));
+    for (std::string word; std::getline(words, word, '\0');) {
+        if (std::error_code missing; fs::equivalent(directory / word, file, missing)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /// The last part of its control group that is a service (systemd's naming, cgroups(7)).
 std::string unit_of(const Look& look, std::int64_t pid) {
     std::istringstream lines(look.text(fmt::format("/proc/{}/cgroup", pid)).value_or(""));
@@ -240,7 +252,10 @@ std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& jour
         one.opened = there && look.has_open(pid, file);
         const bool python_there =
             program.starts_with("python") && directory == journal.parent_path();
-        if (!one.opened && one.unit != tap_unit && !python_there) {
+        // Like the real program, it has the journal open only while it pours.
+        const bool simulates =
+            program == "tapline-tap-sim" && has_argument(look, pid, directory, journal);
+        if (!one.opened && one.unit != tap_unit && !python_there && !simulates) {
             continue;
         }
         one.name = look.process(pid);

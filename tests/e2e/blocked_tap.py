@@ -149,6 +149,12 @@ class BlockedTap(unittest.TestCase):
         self.assertTrue(self.pour())
         wait_until(lambda: self.status(agent)[1] == 0, 20, "status is content again")
 
+    def test_the_simulated_tap_is_found_between_its_pours(self):
+        agent = self.stage.add_agent(self.journal).start()
+        tap = self.stage.add_tap(self.journal, seconds=600, rate=1).start()
+        wait_until(self.stage.settled, 30, "it pours")
+        self.assertIn(f"process {tap.pid} ", str(self.doctor(agent)))
+
     def test_a_column_that_a_new_release_of_the_tap_adds_stops_nothing(self):
         agent = self.stage.add_agent(self.journal).start()
         sql(self.journal, "ALTER TABLE pours ADD COLUMN temperature_c REAL")
