@@ -392,7 +392,7 @@ class Measuring {
             }
         }
         const auto last = backups_.newest_verified(plan_.cluster, plan_.database);
-        ms += last && input_.hold_all ? last->took_ms : 0;
+        ms += last && (input_.hold_all || !plan_.backup_outside_hold) ? last->took_ms : 0;
         const std::int64_t wanted_s = ms * 3 / 2 / 1'000;
         const bool enough = wanted_s <= input_.hold.count();
         return {

@@ -97,6 +97,46 @@ std::string why_settling_minds(pg::Session& session, const Json& statement) {
     return {};
 }
 
+/// Whether the SQL may change what settling has booked. It errs on the side of yes.
+bool rewrites(const std::string& sql, const bar::Target& pours) {
+    std::string words = " ";  // with one space around each word and sign
+    for (const char c : lower_case(sql) + " ") {
+        const bool in_word = std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_';
+        words += in_word ? std::string(1, c) : words.back() == ' ' ? "" : " ";
+        words += c == ',' || c == '=' || c == '(' ? std::string{c, ' '} : "";
+    }
+    const auto has = [&words](const std::string& some) {
+        return words.find(" " + some + " ") != std::string::npos;
+    };
+    const auto assigned = [&has](const std::string& column) {
+        const std::string name = bare_name(column);
+        return has("set " + name + " =") || has(", " + name + " =") || has(name + " type") ||
+               has(name + " set data type");
+    };
+    return has(bare_name(pours.table)) &&
+           (has("delete from") || has("truncate") || (has("update") && has("set (")) ||
+            std::ranges::any_of(pours.columns, assigned));
+}
+
+/// A restore carries pours over as they are, so none may be settled between backup and rewrite.
+bool rewrites_pours(pg::Session& session, const Json& statements) {
+    bar::Target pours;
+    try {
+        pours = bar::target_of(*bar::choose_rules(session).rules);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        pours = bar::target_of(bar::built_in_rules().front());
+    }
+    return std::ranges::any_of(statements.at("steps"), [&pours](const Json& step) {
+        return step.at("lineage") != "tapline" &&
+               std::ranges::any_of(step.at("statements"), [&pours](const Json& statement) {
+                   return rewrites(statement.at("text").get<std::string>(), pours);
+               });
+    });
+}
+
 /// One hold covers every batch step and everything between two pieces that need it.
 void make_one_hold(std::vector<PlacedPiece>& all, const std::string& why) {
     const auto needs_it = [](const PlacedPiece& one) {
@@ -131,6 +171,12 @@ void place_long_steps(
     const Json& statements,
     Plan& plan
 ) {
+    if (rewrites_pours(session, statements)) {
+        plan.kept_in_hold = {
+            "the backup and every step run with taps on hold, because the change rewrites pours"};
+        return;
+    }
+    plan.backup_outside_hold = true;
     std::vector<PlacedPiece> all;
     std::string indivisible;
     for (std::size_t i = 0; i < steps.size(); ++i) {

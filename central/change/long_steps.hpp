@@ -10,7 +10,7 @@
 
 namespace tapline::change {
 
-/// Fills plan.outside_hold and plan.kept_in_hold. statements: of preflight::dry_run_json.
+/// Fills the plan's members about the hold. statements: of preflight::dry_run_json.
 void place_long_steps(
     pg::Session& session,
     const revision::LineageSet& set,

@@ -149,7 +149,7 @@ class Migration final : private revision::Company {
         const bool from_the_start = is_at_the_start();
         const bool pours_may_come =
             from_the_start || (!has_one_hold() && change_.planned().kept_in_hold.empty());
-        if (options_.hold_all || !pours_may_come) {
+        if (options_.hold_all || !change_.planned().backup_outside_hold || !pours_may_come) {
             hold_taps();
         } else {
             serve_taps();

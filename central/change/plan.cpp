@@ -102,10 +102,14 @@ void to_json(Json& json, const Plan& plan) {
         {"database_bytes", plan.database_bytes},
         {"settings", settings_json(plan.settings)},
         {"writes", plan.writes},
-        {"outside_hold", plan.outside_hold},
-        {"kept_in_hold", plan.kept_in_hold},
         {"heads_text", plan.heads_text},
         {"digest", plan.digest}};
+    // Without these members everything runs in the hold, as in the plans of earlier releases.
+    if (plan.backup_outside_hold || !plan.outside_hold.empty() || !plan.kept_in_hold.empty()) {
+        json["backup_outside_hold"] = plan.backup_outside_hold;
+        json["outside_hold"] = plan.outside_hold;
+        json["kept_in_hold"] = plan.kept_in_hold;
+    }
 }
 
 void from_json(const Json& json, Plan& plan) {
@@ -138,6 +142,7 @@ void from_json(const Json& json, Plan& plan) {
         take(*settings, "gateway_role", plan.settings.gateway_role);
     }
     take(json, "writes", plan.writes);
+    take(json, "backup_outside_hold", plan.backup_outside_hold);
     take(json, "outside_hold", plan.outside_hold);
     take(json, "kept_in_hold", plan.kept_in_hold);
     take(json, "heads_text", plan.heads_text);

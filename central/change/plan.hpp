@@ -62,6 +62,7 @@ struct Plan {
     std::int64_t database_bytes = 0;
     PlannedSettings settings;
     Writes writes;
+    bool backup_outside_hold = false;
     OpenStatements outside_hold;
     std::vector<std::string> kept_in_hold;  ///< why other long statements aren't among them
     std::string heads_text;                 ///< where it begins, as a backup's manifest has it

@@ -85,7 +85,7 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
 }
 
 BatchPages::Page BatchPages::run(const std::string& after) {
-    const pg::Result found = after.empty()
+    const pg::Result found = after.empty() || any_order_
                                  ? session_.query(any_order_ ? any_page_sql_ : first_page_sql_)
                                  : session_.query(next_page_sql_, after);
     Page page;

@@ -424,7 +424,7 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at, bool beside_writers
         options_.company->after_page(
             std::chrono::duration_cast<std::chrono::microseconds>(steady_clock::now() - begun)
         );
-        if (rows == 0) {
+        if (!late_pages && rows < piece.batch->rows) {
             late_pages = 0;
             pages->take_in_any_order();
         }

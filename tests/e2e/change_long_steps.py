@@ -13,7 +13,7 @@ from lab.kept import begins_with
 
 # Each row notes whether taps were on hold when it was filled.
 FILL = """ALTER TABLE {0} ADD COLUMN held boolean;
--- tapline: batch table={0} key={1} rows=10 pause=20ms while="held IS NULL"
+-- tapline: batch table={0} key={1} rows=10 pause=150ms while="held IS NULL"
 UPDATE {0} SET held = tapline_hold() WHERE {1} = ANY(:keys);
 """
 ASK = """CREATE FUNCTION tapline_hold() RETURNS boolean LANGUAGE plpgsql AS $$
@@ -111,6 +111,16 @@ class LongSteps(ChangeCase):
             plan = self.good("change", "plan", "--title", "three", "--dir", self.files)
             self.assertEqual(plan["outside_hold"], outside, first)
             self.good("change", "abandon", "--reason", "the next one")
+
+    @begins_with(ChangeCase.is_backed_up)
+    def test_a_restore_leaves_no_pour_as_the_change_has_rewritten_it(self):
+        self.commit(aaaa=fill("pours", "pour_id").replace("() WHERE", '(),\n"amount_charged"=amount_charged*100 WHERE'))
+        self.approved()
+        self.pouring()
+        self.good("change", "run", "--confirm", WORD)
+        self.assertEqual(self.order(), "held backup aaaa released")
+        self.good("change", "recover", "--restore", "--confirm", WORD)
+        self.all_arrives()
 
     def tabs_and_fill_are_approved(self):
         waits = ASK.replace("BEGIN", "BEGIN PERFORM pg_advisory_xact_lock(7);")
