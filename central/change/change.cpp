@@ -63,6 +63,14 @@ std::string Change::several_roles() const {
     return text;
 }
 
+std::size_t Change::persons() const {
+    std::set<std::string> all;
+    for (const auto& [role, person] : people) {
+        all.insert(person_of(person.who));
+    }
+    return all.size();
+}
+
 std::string person_of(const std::string& who) {
     const std::size_t open = who.find('(');
     if (who.starts_with("root@") && open != std::string::npos) {

@@ -65,6 +65,8 @@ struct Change {
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;
     [[nodiscard]] std::vector<std::string> missing_roles() const;
+    /// How many different people hold its roles.
+    [[nodiscard]] std::size_t persons() const;
     /// "anna is author, operator": a line for each who has several roles.
     [[nodiscard]] std::string several_roles() const;
 };

@@ -203,19 +203,15 @@ class Measuring {
                     "another person must run `change approve {} --as reviewer`", input_.change.id
                 )};
         }
-        std::set<std::string> persons;
-        for (const auto& [role, person] : people) {
-            persons.insert(person_of(person.who));
-        }
         const auto wanted = static_cast<std::size_t>(settings_.people);
-        if (missing.empty() && persons.size() < wanted) {
+        if (missing.empty() && input_.change.persons() < wanted) {
             return {
                 "roles",
                 false,
                 fmt::format(
                     "{}: {} people, and {} are required (setting: people)",
                     named,
-                    persons.size(),
+                    input_.change.persons(),
                     wanted
                 ),
                 fmt::format(

@@ -14,6 +14,15 @@
 
 namespace tapline::change {
 
+namespace {
+
+std::string on_one_line(std::string text) {
+    std::ranges::replace(text, '\n', ' ');
+    return text;
+}
+
+}  // namespace
+
 void Losses::go_on_from(const std::string& heads) {
     const Json* last = nullptr;
     for (const Event& event : record_.events()) {
@@ -229,7 +238,7 @@ void Losses::show(const Loss& loss) {
         rows.doubt = "the change wrote there too, so some of these differences may be its own";
     }
     for (std::size_t i = 0; i < std::min(lines.size(), most_shown); ++i) {
-        std::cerr << fmt::format("  {}\n", printable(lines[i]));
+        std::cerr << fmt::format("  {}\n", printable(on_one_line(lines[i])));
     }
     if (lines.size() > most_shown) {
         std::cerr << fmt::format(

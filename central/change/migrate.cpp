@@ -78,9 +78,16 @@ class Migration final : private revision::Company {
         }
     }
 
+    void say(const std::string& line) const {
+        if (run_.say) {
+            run_.say(line);
+        }
+    }
+
     void hold_taps() {
         if (!hold_) {
             hold_.emplace(run_.connect, record_, settings_.freeze_role, options_.hold);
+            say("taps are on hold and keep their pours");
         }
     }
 
@@ -88,6 +95,7 @@ class Migration final : private revision::Company {
         if (hold_) {
             hold_->release();
             hold_.reset();
+            say("the hold has ended");
         } else {
             end_hold(run_.connect, "change " + change_.id);  // of a run that was killed
         }
@@ -245,6 +253,7 @@ class Migration final : private revision::Company {
     }
 
     void take_backup(bool from_the_start) {
+        say("taking the backup for a rollback");
         const backup::Store store(site_.backups);
         pg::Session session(run_.connect);
         const Columns columns = read_columns(session);

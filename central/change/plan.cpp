@@ -65,6 +65,12 @@ bool is_outside_hold(const Plan& plan, const std::string& step, std::size_t stat
     return open != plan.outside_hold.end() && open->second.contains(statement);
 }
 
+bool is_blocked_by_lint(const Plan& plan) {
+    return std::ranges::any_of(plan.findings, [](const Json& finding) {
+        return finding.value("severity", "") == "block";
+    });
+}
+
 bool brings_tapline(const Plan& plan) {
     return plan.begins_at.size() > 1 && plan.begins_at.back().empty();
 }

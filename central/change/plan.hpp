@@ -81,6 +81,8 @@ struct Plan {
     const Plan& plan, const std::string& step, std::size_t statement
 );
 
+[[nodiscard]] bool is_blocked_by_lint(const Plan& plan);
+
 /// Whether the change creates the schema tapline. A downgrade would drop the receipts, so such a
 /// change is always rolled back by a restore.
 [[nodiscard]] bool brings_tapline(const Plan& plan);

@@ -56,7 +56,7 @@ struct Kept {
         };
         tell("nobody can use", out);
         tell("nobody can write to", readers);
-        tell("nobody can change what is written in", written);
+        tell("only the rows being written are locked in", written);
         if (!large.empty()) {
             text += fmt::format("    it takes longer with a larger {}\n", fmt::join(large, ", "));
         } else if (written.empty() && !text.empty()) {
@@ -128,6 +128,36 @@ std::map<std::string, std::int64_t> rehearsed_ms(const Change& found) {
     return times;
 }
 
+std::string stamp_text(const Plan& plan) {
+    std::string text;
+    if (!plan.stamp.empty()) {
+        text = fmt::format("stamp {}\n", fmt::join(plan.stamp, " "));
+    }
+    for (const std::string& one : plan.accept) {
+        text += fmt::format("accept {}\n", printable(one));
+    }
+    return text;
+}
+
+std::string grants_and_lint_text(const Plan& plan) {
+    std::string text;
+    for (const std::string& role : {plan.settings.app_role, plan.settings.gateway_role}) {
+        text += role.empty()
+                    ? ""
+                    : fmt::format("afterwards, the role {} gets its grants\n", printable(role));
+    }
+    for (const Json& finding : plan.findings) {
+        text += fmt::format(
+            "lint {}: {} line {}: {}\n",
+            finding.at("severity").get<std::string>(),
+            finding.at("file").get<std::string>(),
+            finding.at("line").get<int>(),
+            finding.at("message").get<std::string>()
+        );
+    }
+    return text;
+}
+
 std::string way_back_text(const Change& found) {
     if (!found.rehearsal) {
         return "rollback: known once a rehearsal has passed\n";
@@ -167,19 +197,31 @@ std::string review_text(const Record& record, const Change& found) {
         return {};
     }
     const auto times = rehearsed_ms(found);
-    std::string text;
+    std::string text = stamp_text(found.planned());
+    std::vector<std::string> own;
+    std::int64_t own_ms = 0;
     for (const Json& step : planned.at("steps")) {
         const auto id = step.at("id").get<std::string>();
         const auto time = times.find(id);
         const std::string took =
             time == times.end() ? "" : fmt::format(", {} ms in the rehearsal", time->second);
         if (step.at("lineage") == "tapline") {
-            text += fmt::format("{}: tapline's own tables{}\n", id, took);
+            own.push_back(id);
+            own_ms += time == times.end() ? 0 : time->second;
             continue;
         }
         text += fmt::format("{}{}\n", id, took);
         text += statements_text(step.at("statements"), found.planned(), id);
     }
+    if (!own.empty()) {
+        text += fmt::format(
+            "{}{}: tapline's own tables{}\n",
+            own.size() > 1 ? own.front() + " to " : "",
+            own.back(),
+            found.rehearsal ? fmt::format(", {} ms in the rehearsal", own_ms) : ""
+        );
+    }
+    text += grants_and_lint_text(found.planned());
     for (const std::string& line : found.planned().kept_in_hold) {
         text += printable(line) + "\n";
     }

@@ -43,6 +43,21 @@ std::string place_of(const Connect& connect, const Plan& plan) {
     }
 }
 
+std::string activity_text(const Record& record) {
+    std::string text;
+    for (const Event& event : record.events()) {
+        const std::string what = event.kind == "started"    ? "the backup"
+                                 : event.kind == "step"     ? "step " + event.data.value("id", "")
+                                 : event.kind == "migrated" ? "the checks"
+                                 : event.kind == "left"     ? "monitoring"
+                                                            : "";
+        text = what.empty()
+                   ? text
+                   : fmt::format("{} began {} at {}\n", printable(event.who), what, event.at);
+    }
+    return text;
+}
+
 /// Taps wait, perhaps for nobody any more.
 std::string hold_of(const Connect& connect) {
     try {
@@ -59,6 +74,16 @@ std::string hold_of(const Connect& connect) {
         return reason;
     } catch (const Error&) {
         return {};
+    }
+}
+
+void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& standing) {
+    const std::string place = place_of(connect, plan);
+    standing.json["database_is"] = place;
+    standing.text += fmt::format("the database is {}\n", place);
+    if (const std::string hold = hold_of(connect); !hold.empty()) {
+        standing.json["hold"] = hold;
+        standing.text += fmt::format("taps are on hold ({}); `hold close` releases them\n", hold);
     }
 }
 
@@ -101,6 +126,9 @@ std::string next_of(const Change& found, bool cut) {
             "`change run {0}` resumes from there, and `change recover {0}` rolls it back", found.id
         );
     }
+    if (found.state < State::running && found.plan && is_blocked_by_lint(*found.plan)) {
+        return blocked_advice;
+    }
     switch (found.state) {
         case State::planned:
             return fmt::format("`change rehearse {}`", found.id);
@@ -118,8 +146,11 @@ std::string next_of(const Change& found, bool cut) {
         case State::failed:
             return fmt::format(
                 "`change recover {0}` rolls it back; after you fix the cause, `change run {0}` "
-                "resumes it (--despite 'STATEMENT' lets that smoke check fail)",
-                found.id
+                "resumes it{1}",
+                found.id,
+                found.failure.starts_with("every step ran")
+                    ? " (--despite 'STATEMENT' lets a smoke check fail)"
+                    : ""
             );
         case State::closed:
             return fmt::format(
@@ -195,19 +226,15 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
     if (found.state < State::running) {
         standing.text += window_text(plan) + review_text(record, found);
     }
+    if (begun && held) {
+        standing.text += activity_text(record);
+    }
     if (!found.failure.empty()) {
         standing.json["failure"] = found.failure;
         standing.text += fmt::format("it failed: {}\n", found.failure);
     }
     if (standing.attention) {
-        const std::string place = place_of(connect, plan);
-        standing.json["database_is"] = place;
-        standing.text += fmt::format("the database is {}\n", place);
-        if (const std::string hold = hold_of(connect); !hold.empty()) {
-            standing.json["hold"] = hold;
-            standing.text +=
-                fmt::format("taps are on hold ({}); `hold close` releases them\n", hold);
-        }
+        add_place_and_hold(connect, plan, standing);
     }
     if (is_over(found.state)) {
         add_kept_databases(connect, plan, standing);

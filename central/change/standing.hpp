@@ -25,6 +25,10 @@ struct Standing {
     const Connect& connect, const std::string& directory, const Record& record
 );
 
+inline constexpr const char* blocked_advice =
+    "lint will stop the run: use the safe form that `lint` shows, run `change abandon --reason "
+    "WHY`, and plan again";
+
 /// What to do now. cut: whoever ran it is gone.
 [[nodiscard]] std::string next_of(const Change& found, bool cut);
 

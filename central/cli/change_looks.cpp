@@ -36,6 +36,20 @@ void require_waiting(const change::Change& found) {
     }
 }
 
+/// The gate would say so only at night.
+std::string too_few_people(const Context& context, const change::Change& found) {
+    const auto wanted = static_cast<std::size_t>(context.settings().change.people);
+    return found.state != change::State::approved || found.persons() >= wanted
+               ? ""
+               : fmt::format(
+                     "the run needs {} people in its roles and has {}: another person must first "
+                     "run `change approve {} --as ROLE`\n",
+                     wanted,
+                     found.persons(),
+                     found.id
+                 );
+}
+
 void approve_change(const Context& context, const LookOptions& options) {
     const change::Lock lock(options.common.changes(context));
     change::Record record = options.common.record(context);
@@ -76,7 +90,7 @@ void approve_change(const Context& context, const LookOptions& options) {
             options.role,
             missing.empty() ? "all roles are named"
                             : fmt::format("missing: {}", fmt::join(missing, ", "))
-        )
+        ) + too_few_people(context, found)
     );
 }
 
@@ -128,7 +142,8 @@ void status(Context& context, const LookOptions& options) {
     print(
         context,
         standing.json,
-        standing.text + (standing.attention ? change::contacts_text(context.settings().change) : "")
+        standing.text + too_few_people(context, change::fold(record.id(), record.events())) +
+            (standing.attention ? change::contacts_text(context.settings().change) : "")
     );
     context.exit_code = standing.attention ? 1 : 0;
 }

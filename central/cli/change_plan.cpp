@@ -21,36 +21,21 @@ struct PlanOptions : change::PlanRequest {
 };
 
 std::string plan_text(const std::string& id, const change::Plan& plan, std::string text) {
-    if (!plan.stamp.empty()) {
-        text = fmt::format("stamp {}\n", fmt::join(plan.stamp, " ")) + text;
-    }
-    for (const std::string& one : plan.accept) {
-        text += fmt::format("accept {}\n", printable(one));
-    }
-    for (const Json& finding : plan.findings) {
-        text += fmt::format(
-            "lint {}: {} line {}: {}\n",
-            finding.at("severity").get<std::string>(),
-            finding.at("file").get<std::string>(),
-            finding.at("line").get<int>(),
-            finding.at("message").get<std::string>()
-        );
-    }
     if (const change::Gate files = change::files_gate(plan.files); !files.open) {
         text += "this gate would stop the run:\n" + change::gates_text({files});
     }
     if (!plan.blockers.empty()) {
         text += fmt::format("{} journals block it: see `fleet compat`\n", plan.blockers.size());
     }
-    return text +
-           fmt::format(
-               "{}{} is planned: {} steps, digest {}\nnext: tapline-central change rehearse {}\n",
-               change::window_text(plan),
-               id,
-               plan.steps.size(),
-               plan.digest.substr(0, 12),
-               id
-           );
+    return text + fmt::format(
+                      "{}{} is planned: {} steps, digest {}\nnext: {}\n",
+                      change::window_text(plan),
+                      id,
+                      plan.steps.size(),
+                      plan.digest.substr(0, 12),
+                      change::is_blocked_by_lint(plan) ? change::blocked_advice
+                                                       : "tapline-central change rehearse " + id
+                  );
 }
 
 void run_plan(const Context& context, const PlanOptions& options) {

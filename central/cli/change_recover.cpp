@@ -206,7 +206,8 @@ void recover(const Context& context, const RecoverOptions& options) {
 void add_change_recover(CLI::App& family, Context& context) {
     const auto options = std::make_shared<RecoverOptions>();
     CLI::App* verb = family.add_subcommand(
-        "recover", "roll back a failed change: by downgrade if proven, otherwise by restore"
+        "recover",
+        "roll back a failed or closed change: by downgrade if proven, otherwise by restore"
     );
     add_common_options(*verb, context);
     options->common.add_to(*verb);

@@ -63,6 +63,14 @@ class Guidance(ChangeCase):
         self.assertRegex(said, "(?s)backup take.*secret")
         self.assertNotIn("secret", self.text("report"))
 
+    @begins_with(ChangeCase.is_backed_up)
+    def test_approvers_see_blocking_lint_and_a_lack_of_people_before_the_night(self):
+        self.settings(self.SETTINGS + "people = 3\n")
+        self.commit(aaaa=NOTE.replace("ADD COLUMN note text", "ALTER COLUMN initial_volume_ml TYPE bigint"))
+        self.approved()
+        self.shown_everywhere("lint block: ", "change abandon")
+        self.assertIn("needs 3 people", self.text("status"))
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)
