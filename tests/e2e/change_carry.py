@@ -129,7 +129,7 @@ class CarriedPours(CarryCase):
     def test_the_bar_waits_only_for_what_comes_while_most_is_taken_along(self):
         """With TAPLINE_LONG 200,000 pours."""
         count = 200_000 if os.environ.get("TAPLINE_LONG") else 2_000
-        self.stage.add_tap(self.journal, 1, count=count, rate=20_000).run(timeout_s=1800)
+        self.stage.add_tap(self.journal, 1, count=count, rate=20_000, connection="persistent").run(timeout_s=1800)
         wait_until(lambda: self.stage.settled() == count + 10, 600, lambda: f"{self.stage.settled()} settled")
         self.stage.add_tap(self.journal, 2, rate=50).start()
         said = self.good(*BACK)
