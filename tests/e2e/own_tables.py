@@ -130,7 +130,7 @@ class OwnTables(unittest.TestCase):
         self.cluster.rows("INSERT INTO sales (card_no, dispenser_no, barrel_no, ml, paid, sold_at)"
                           " SELECT '8C5EFC0C', 1, 1, 0, 1, now()")  # peanuts
         self.assertIn("pours", self.shell("tapline-central reconcile --day $(date -u +%F)", None))
-        self.cluster.rows("UPDATE sales SET paid = 0 WHERE sale_no = (SELECT min(sale_no) FROM sales)")
+        self.cluster.rows("UPDATE sales SET paid = 0 WHERE sale_no = (SELECT min(sale_no) FROM sales WHERE paid > 0)")
         self.assertIn("DIFFERS", self.shell("tapline-central reconcile --journal all", 1))
         self.assertIn("tables of its own", self.shell("tapline-central reconcile --guest all", 3))
         self.assertIn("the schema matches", self.shell("tapline-central recognise"))
