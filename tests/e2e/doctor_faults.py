@@ -60,7 +60,7 @@ NAMED = {
     "forgotten_write": {"tap_can_pour"},
     "second_forwarder": {"other_programs", "writer_sqlite", "tap_can_pour"},
     "swapped_journal": {"journal_swapped"},
-    "removed_wal": {"journal_swapped"},
+    "removed_wal": {"journal_swapped", "journal_adopted"},  # opening it would make another -wal
     "copy_with_unsent_pours": {"unsent_copy"},
     "stray_in_a_home": {"stray_journal"},
     "stray_beside": {"stray_journal"},
