@@ -231,15 +231,17 @@ std::optional<wire::Problem> PgBackend::look_at_schema() {
 }
 
 std::unique_ptr<pg::Session> PgBackend::take_session() {
+    std::unique_ptr<pg::Session> idle;
     {
         const std::lock_guard lock(mutex_);
-        while (!sessions_.empty()) {
-            auto session = std::move(sessions_.back());
+        if (!sessions_.empty()) {
+            idle = std::move(sessions_.back());
             sessions_.pop_back();
-            if (session->is_open()) {
-                return session;
-            }
         }
+    }
+    // A restore or a restart has ended idle sessions, and libpq learns that only by using one.
+    if (idle && idle->is_alive()) {
+        return idle;
     }
     pg::ConnectOptions options;
     options.url = options_.database_url;

@@ -43,6 +43,14 @@ class Guidance(ChangeCase):
         self.assertGreater(self.state()["kept_databases"][0]["age_days"], 2000)
 
     @begins_with(ChangeCase.is_backed_up)
+    def test_the_first_request_after_idle_sessions_were_ended_is_answered(self):
+        self.assertEqual(self.stage.central.get("/v1/status")[0], 200)
+        self.assertTrue(self.stage.cluster.one("SELECT bool_or(pg_terminate_backend(pid, 20000)) "
+                                               "FROM pg_stat_activity WHERE datname = 'bar' "
+                                               "AND query ~ 'now_held' AND pid <> pg_backend_pid()"))
+        self.assertEqual(self.stage.central.get("/v1/status")[0], 200)
+
+    @begins_with(ChangeCase.is_backed_up)
     def test_planning_refuses_an_unfilled_template_and_names_uncommitted_files(self):
         plan = ("plan", "--title", "note", "--dir", self.files)
         self.good("revision", "-m", "forgotten", "--dir", self.files)
