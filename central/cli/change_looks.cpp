@@ -160,6 +160,9 @@ void print_changes(const Context& context, const LookOptions& options) {
             text += fmt::format("{}  damaged: `tapline-central audit verify`\n", id);
             continue;
         }
+        const bool cut =
+            (found.state == change::State::running || found.state == change::State::verifying) &&
+            !change::Lock::is_held(directory);
         json.push_back(
             {{"change", id},
              {"state", change::to_string(found.state)},
@@ -168,12 +171,13 @@ void print_changes(const Context& context, const LookOptions& options) {
              {"planned_at", record.events().front().at}}
         );
         text += fmt::format(
-            "{}  {:<10} {}  {}: {}\n",
+            "{}  {:<10} {}  {}: {}{}\n",
             id,
             change::to_string(found.state),
             record.events().front().at.substr(0, 10),
             found.planned().database,
-            found.planned().title
+            found.planned().title,
+            cut ? " (the run was interrupted: see `change status`)" : ""
         );
     }
     print(context, {{"changes", json}}, text.empty() ? "no changes\n" : text);
