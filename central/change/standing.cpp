@@ -87,13 +87,14 @@ void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& stan
     }
 }
 
-/// Failed ones that a restore has left; nothing removes them.
+/// A restore leaves the failed database, a refused restore its copy. Nothing removes them.
 void add_kept_databases(const Connect& connect, const Plan& plan, Standing& standing) {
     constexpr std::string_view kept_sql =
         "SELECT datname, pg_size_pretty(pg_database_size(oid)), format('DROP DATABASE %I', "
         "datname), current_date - to_date(substring(datname FROM "
         "'_failed_([0-9]{4}_[01][0-9]_[0-3][0-9])_'), 'YYYY_MM_DD') "
-        "FROM pg_database WHERE starts_with(datname, $1 || '_failed_') ORDER BY 1";
+        "FROM pg_database WHERE starts_with(datname, $1 || '_failed_') OR "
+        "regexp_replace(datname, '_c[0-9]+_restored$', '') = $1 AND datname <> $1 ORDER BY 1";
     Json kept = Json::array();
     try {
         pg::Session session(connect());

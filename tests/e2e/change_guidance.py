@@ -42,6 +42,8 @@ class Guidance(ChangeCase):
         self.shown_everywhere("[!] verify - [x] roll back")
         self.stage.cluster.rows(f"ALTER DATABASE {kept} RENAME TO bar_failed_2020_01_01_c0001")
         self.assertGreater(self.state()["kept_databases"][0]["age_days"], 2000)
+        self.stage.cluster.rows("ALTER DATABASE bar_failed_2020_01_01_c0001 RENAME TO bar_c0001_restored")
+        self.assertEqual([one["database"] for one in self.state()["kept_databases"]], ["bar_c0001_restored"])
 
     @begins_with(ChangeCase.is_backed_up)
     def test_the_first_request_after_idle_sessions_were_ended_is_answered(self):
