@@ -247,7 +247,7 @@ class Measuring {
             "rehearsal",
             young && same,
             fmt::format(
-                "passed {} h ago on backup {}, {} steps",
+                "passed {} h ago on backup {}; steps: {}",
                 age[0].integer(0),
                 change.rehearsal->backup,
                 change.rehearsal->steps.size()

@@ -64,7 +64,7 @@ std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
         take_down(copy.plan, copy.plan.begins_at, copy.run);
         const auto lost = backup::differences(before.rows, bar_sums(copy.run.connect), true);
         if (!lost.empty()) {
-            why = "it changes rows: " + lost.front();
+            why = "the rows differ after the downgrade: " + lost.front();
         } else if (settling_rules(copy.run.connect) != before.rules) {
             why = "it doesn't restore the previous settling rules";
         }

@@ -28,10 +28,11 @@ std::string plan_text(const std::string& id, const change::Plan& plan, std::stri
         text += fmt::format("{} journals block it: see `fleet compat`\n", plan.blockers.size());
     }
     return text + fmt::format(
-                      "{}{} is planned: {} steps, digest {}\nnext: {}\n",
+                      "{}{} is planned: {} step{}, digest {}\nnext: {}\n",
                       change::window_text(plan),
                       id,
                       plan.steps.size(),
+                      plan.steps.size() == 1 ? "" : "s",
                       plan.digest.substr(0, 12),
                       change::is_blocked_by_lint(plan) ? change::blocked_advice
                                                        : "tapline-central change rehearse " + id

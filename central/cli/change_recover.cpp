@@ -57,7 +57,7 @@ std::string outcome_text(
         pours = "taps send again what it lacks";
     }
     std::string text = fmt::format(
-        "{} is the backup of {}; {}. The failed one is kept as {}\n",
+        "{} was restored from the backup of {}; {}. The replaced database is kept as {}\n",
         database,
         change,
         pours,

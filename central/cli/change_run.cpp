@@ -105,9 +105,10 @@ void run_change(Context& context, const RunOptions& options) {
         plan.database,
         options.common.confirm,
         fmt::format(
-            "{}: {} steps on {}, with taps on hold for at most {} min",
+            "{}: {} step{} on {}, with taps on hold for at most {} min",
             found.id,
             plan.steps.size(),
+            plan.steps.size() == 1 ? "" : "s",
             plan.database,
             options.hold.minutes
         )
@@ -138,9 +139,10 @@ void run_change(Context& context, const RunOptions& options) {
          {"gates", change::gates_json(gates)}},
         good ? fmt::format("{} is closed: every step ran, and the checks passed\n", found.id)
              : fmt::format(
-                   "{} FAILED: {}\n{}{}taps are served again; next: tapline-central change status "
+                   "{} {}: {}\n{}{}taps are served again; next: tapline-central change status "
                    "{}\n",
                    found.id,
+                   *site.run.stop ? "was interrupted" : "FAILED",
                    found.failure,
                    *site.run.stop ? "you stopped it: the open transaction was rolled back, and "
                                     "what was committed before stays; `change run` resumes there\n"

@@ -224,7 +224,7 @@ HalfDone StepRunner::begin_or_resume() {
             }
         }
         known->digest = at.digest;
-        say(fmt::format("  goes on after piece {} of {}", known->pieces, pieces_.size()));
+        say(fmt::format("  resuming: {} of {} pieces are done", known->pieces, pieces_.size()));
         return *known;
     }
     pg::Transaction transaction(session_, settings());
