@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "central/access/environment.hpp"
-#include "central/access/grants.hpp"
 #include "central/backup/take.hpp"
 #include "central/change/cancel.hpp"
 #include "central/change/carry.hpp"
@@ -84,6 +83,15 @@ class Migration final : private revision::Company {
         }
     }
 
+    /// For reading whole tables. Parallel workers would take the cores that settling needs.
+    [[nodiscard]] pg::Session scanning_session() const {
+        pg::Session session(run_.connect);
+        if (!hold_) {
+            session.run("SET max_parallel_workers_per_gather = 0");
+        }
+        return session;
+    }
+
     void hold_taps() {
         if (!hold_) {
             hold_.emplace(run_.connect, record_, settings_.freeze_role, options_.hold);
@@ -130,7 +138,7 @@ class Migration final : private revision::Company {
 
     void end_piece() {
         if (std::exchange(in_pieces_, false)) {
-            pg::Session session(run_.connect);
+            pg::Session session = scanning_session();
             others_->look_at_new(session);
         }
     }
@@ -142,7 +150,7 @@ class Migration final : private revision::Company {
             return false;
         }
         if (!is_at_the_start()) {
-            give_grants();
+            give_grants(change_.planned(), run_.connect);
         }
         serve_taps();
         return true;
@@ -172,7 +180,7 @@ class Migration final : private revision::Company {
         bool good = false;
         try {
             run_steps(others);
-            give_grants();
+            give_grants(change_.planned(), run_.connect);
             if (!has_one_hold()) {
                 serve_taps();  // the checks read the large tables once more
             }
@@ -195,7 +203,7 @@ class Migration final : private revision::Company {
             return;
         }
         try {
-            pg::Session session(run_.connect);
+            pg::Session session = scanning_session();
             const pg::Transaction one_moment(
                 session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"
             );
@@ -241,7 +249,7 @@ class Migration final : private revision::Company {
     }
 
     OthersWatch watch_others(bool from_the_start) {
-        pg::Session session(run_.connect);
+        pg::Session session = scanning_session();
         const bool goes_on = !from_the_start && !change_.columns.is_null();
         OthersWatch others(
             change_.planned().writes,
@@ -255,7 +263,7 @@ class Migration final : private revision::Company {
     void take_backup(bool from_the_start) {
         say("taking the backup for a rollback");
         const backup::Store store(site_.backups);
-        pg::Session session(run_.connect);
+        pg::Session session = scanning_session();
         const Columns columns = read_columns(session);
         const auto rows = from_the_start ? fingerprint(session, columns) : Fingerprint();
         const backup::Manifest made = backup::take(
@@ -282,7 +290,7 @@ class Migration final : private revision::Company {
         }
         write_stamp(change_.planned(), set_, run_);
         {
-            pg::Session session(run_.connect);
+            pg::Session session = scanning_session();
             others.look(session);
         }
         run.inside = [&](pg::Session& session, const std::string& step, bool done) {
@@ -329,21 +337,6 @@ class Migration final : private revision::Company {
         static_cast<void>(access::set_environment(
             runner.session(), access::environment_of(runner.session()).environment
         ));
-    }
-
-    /// New tables have none yet.
-    void give_grants() {
-        pg::Session session(run_.connect);
-        if (!settings_.app_role.empty()) {
-            access::run_grants(
-                session, access::plan_app_grants(session, settings_.app_role, false), false
-            );
-        }
-        if (!settings_.gateway_role.empty()) {
-            access::run_grants(
-                session, access::plan_gateway_grants(session, settings_.gateway_role, false), false
-            );
-        }
     }
 
     bool check() {

@@ -71,12 +71,14 @@ void OthersWatch::compare(const Fingerprint& now) {
 
 void OthersWatch::look(pg::Session& session) {
     compare(fingerprint(session, base_, [this](const std::string& name) {
-        return is_written(writes_, name) || is_new(name);
+        return !wrote_.contains(name) && (is_written(writes_, name) || is_new(name));
     }));
 }
 
 void OthersWatch::look_at_new(pg::Session& session) {
-    compare(fingerprint(session, base_, [this](const std::string& name) { return is_new(name); }));
+    compare(fingerprint(session, base_, [this](const std::string& name) {
+        return !wrote_.contains(name) && is_new(name);
+    }));
 }
 
 void OthersWatch::in_pieces(const std::string& table) {

@@ -21,7 +21,8 @@ class OthersWatch {
     /// killed everything does: nobody can tell any more.
     OthersWatch(const Writes& writes, Columns base, const std::vector<Event>& earlier);
 
-    /// Outside the steps: what differs from the last look was written by others.
+    /// Outside the steps: what differs from the last look was written by others. What is known
+    /// to be written by others isn't read again.
     void look(pg::Session& session);
 
     /// The same for the tables and columns that the change has added.

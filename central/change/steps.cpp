@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/access/grants.hpp"
 #include "central/catalog/finding_json.hpp"
 #include "central/preflight/parity.hpp"
 #include "common/error.hpp"
@@ -140,6 +141,20 @@ void refuse_other_plan(const Change& change) {
             change.id
         )
     );
+}
+
+void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
+    pg::Session session(connect);
+    if (!plan.settings.app_role.empty()) {
+        access::run_grants(
+            session, access::plan_app_grants(session, plan.settings.app_role, false), false
+        );
+    }
+    if (!plan.settings.gateway_role.empty()) {
+        access::run_grants(
+            session, access::plan_gateway_grants(session, plan.settings.gateway_role, false), false
+        );
+    }
 }
 
 }  // namespace tapline::change

@@ -39,4 +39,7 @@ Tried try_down(
 /// Throws Error{refused, "plan_changed"}: files or database aren't what was planned.
 [[noreturn]] void refuse_other_plan(const Change& change);
 
+/// Grants the plan's roles their rights, which new tables don't have yet.
+void give_grants(const Plan& plan, const pg::ConnectOptions& connect);
+
 }  // namespace tapline::change

@@ -28,6 +28,8 @@ constexpr const char* batch_failed = "batch failed";
 constexpr milliseconds report_pause{1'000};
 /// Writers may add rows faster than a batch step catches up with them.
 constexpr int most_late_pages = 100;
+// Beside writers, parallel workers would take the cores that those need.
+constexpr const char* one_core_sql = "; SET LOCAL max_parallel_workers_per_gather = 0";
 
 /// Settings for a statement that runs outside a transaction; back to the session's own at the end.
 class SessionSettings {
@@ -359,7 +361,7 @@ std::int64_t StepRunner::run_page(
     BatchPages& pages, std::size_t index, HalfDone& at, bool may_end
 ) {
     HalfDone next = at;
-    pg::Transaction transaction(session_, settings());
+    pg::Transaction transaction(session_, settings() + (may_end ? "" : one_core_sql));
     const BatchPages::Page page = pages.run(at.last_key);
     next.rows += page.rows;
     next.last_key = page.last_key;
@@ -382,7 +384,7 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at, bool beside_writers
     std::optional<BatchPages> pages;
     std::int64_t to_do = 0;
     {
-        pg::Transaction transaction(session_, settings());
+        pg::Transaction transaction(session_, settings() + (beside_writers ? one_core_sql : ""));
         pages.emplace(session_, *piece.batch, one);
         to_do = pages->remaining();
     }
