@@ -258,10 +258,17 @@ void Pace::note(const Health& now) {
     const double mean_s = (now.settling_s - last_.settling_s) / static_cast<double>(count);
     const double usual_s = usual_.settling_s / static_cast<double>(batches(usual_));
     const auto usual_p99 = p99({}, usual_);
-    const bool slower = mean_s * 100 > usual_s * static_cast<double>(100 + slower_percent_) ||
-                        (usual_p99 && p99(last_, now) > usual_p99);
-    rest_percent_ =
-        std::clamp<std::int64_t>(slower ? rest_percent_ * 2 : rest_percent_ * 9 / 10, 25, 800);
+    if (usual_p99 && now.settled_within.contains(*usual_p99)) {
+        const std::int64_t within =
+            now.settled_within.at(*usual_p99) - last_.settled_within[*usual_p99];
+        tail_debt_ = std::max<std::int64_t>(0, tail_debt_ + (count - within) * 100 - count);
+    }
+    if (mean_s * 100 > usual_s * static_cast<double>(100 + slower_percent_) || tail_debt_ >= 100) {
+        rest_percent_ = std::min<std::int64_t>(rest_percent_ * 2, 800);
+        tail_debt_ = 0;
+    } else if (tail_debt_ == 0) {
+        rest_percent_ = std::max<std::int64_t>(rest_percent_ * 9 / 10, 25);
+    }
     last_ = now;
 }
 

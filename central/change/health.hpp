@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "central/pg/session.hpp"
@@ -58,8 +59,8 @@ struct Judgement {
 class Pace {
   public:
     /// usual: before the change. slower_percent: how much slower settling may become.
-    Pace(const Health& usual, std::int64_t slower_percent)
-        : usual_(usual), last_(usual), slower_percent_(slower_percent) {}
+    Pace(Health usual, Health now, std::int64_t slower_percent)
+        : usual_(std::move(usual)), last_(std::move(now)), slower_percent_(slower_percent) {}
 
     /// Judges the batches since the last call that had enough of them.
     void note(const Health& now);
@@ -72,6 +73,9 @@ class Pace {
     Health last_;
     std::int64_t slower_percent_;
     std::int64_t rest_percent_ = 100;
+    /// One call has too few batches for a p99. So a batch above the usual p99 adds 100 here, and
+    /// every batch takes 1 away.
+    std::int64_t tail_debt_ = 0;
 };
 
 }  // namespace tapline::change

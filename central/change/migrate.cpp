@@ -277,6 +277,7 @@ class Migration final : private revision::Company {
              {"from_the_start", from_the_start},
              {"columns", columns},
              {"rows", rows},
+             {"settling", watch_.baseline()},
              {"directory", store.directory().string()}}
         );
     }

@@ -50,7 +50,20 @@ ChangeWatch::ChangeWatch(const Site& site, Record& record)
         site.settings.slower_ask_percent,
         site.settings.slower_warn_percent};
     before_ = measure();
-    pace_.emplace(before_, policy_.slower_warn);
+    // The counters of a resumed run include the slowdown that the earlier runs have caused.
+    Health usual = before_;
+    for (const Event& event : record.events()) {
+        if (event.kind == "backup" && event.data.contains("settling")) {
+            event.data.at("settling").at("within").get_to(usual.settled_within);
+            event.data.at("settling").at("sum_s").get_to(usual.settling_s);
+            break;
+        }
+    }
+    pace_.emplace(usual, before_, policy_.slower_warn);
+}
+
+Json ChangeWatch::baseline() const {
+    return {{"within", before_.settled_within}, {"sum_s", before_.settling_s}};
 }
 
 void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<bool>* stop) {

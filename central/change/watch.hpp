@@ -16,6 +16,9 @@ class ChangeWatch {
     /// Measures how it was: since the server started.
     ChangeWatch(const Site& site, Record& record);
 
+    /// How long settling took before this run, for the member `settling` of the backup's event.
+    [[nodiscard]] Json baseline() const;
+
     /// What is broken that wasn't before.
     [[nodiscard]] Judgement look();
 

@@ -41,7 +41,8 @@ TEST_CASE("Pace.RestsLongerWhileSettlingIsSlowerAndStaysWithinItsLimits") {
         );
         return health;
     };
-    Pace pace(after(1'000, 0.010), 20);
+    const Health usual = after(1'000, 0.010);
+    Pace pace(usual, usual, 20);
     pace.note(after(19, 0.013));
     CHECK(pace.rest_percent() == 100);
     pace.note(after(1, 0.013));
@@ -56,6 +57,23 @@ TEST_CASE("Pace.RestsLongerWhileSettlingIsSlowerAndStaysWithinItsLimits") {
         pace.note(after(50, 0.011));
     }
     CHECK(pace.rest_percent() == 25);
+}
+
+TEST_CASE("Pace.SeesASlowTailThatNeitherTheMeanNorOneLookShows") {
+    const auto rest_with_one_slow_batch_in = [](std::int64_t so_many) {
+        Health health;
+        health.settled_within = {{0.01, 1'000}, {30, 1'000}};
+        health.settling_s = 5;
+        Pace pace(health, health, 20);
+        for (std::int64_t more = 25; more <= 2'000; more += 25) {
+            health.settled_within = {{0.01, 1'000 + more - more / so_many}, {30, 1'000 + more}};
+            health.settling_s += 0.125;
+            pace.note(health);
+        }
+        return pace.rest_percent();
+    };
+    CHECK(rest_with_one_slow_batch_in(50) >= 700);
+    CHECK(rest_with_one_slow_batch_in(200) == 25);
 }
 
 TEST_CASE("Health: a tenth of all transactions that fail says recover, a few that do say nothing") {
