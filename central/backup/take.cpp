@@ -214,9 +214,9 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     manifest.taken_at = shot.text(1);
     const Part part(store.directory() / (manifest.id + ".part"));
     // The name that pg_dump has everywhere: a change doesn't begin beside one.
-    pg::ConnectOptions dumper = work.connect;
-    dumper.application_name = "pg_dump";
-    Child child = pg::client_child(programs / "pg_dump", dumper);
+    Work dumper = work;
+    dumper.connect.application_name = "pg_dump";
+    Child child = pg::client_child(programs / "pg_dump", dumper.connect);
     child.arguments.insert(
         child.arguments.end(),
         {"--format=custom",
@@ -229,7 +229,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     const std::int64_t rows = shot.optional_integer(2).value_or(0);
     Summing summing(session);
     try {
-        run_watched(work, child, rows, "pg_dump");
+        run_watched(dumper, child, rows, "pg_dump");
     } catch (const Error&) {
         // Its snapshot ends with them, and pg_dump would only say that it is gone.
         summing.throw_if_failed();

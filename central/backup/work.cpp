@@ -148,15 +148,19 @@ void run_watched(
     std::optional<Copied> copied;
     while (running.wait_for(look_every) != std::future_status::ready) {
         const auto now = steady_clock::now();
-        if (!work.say || now - told < tell_every) {
+        if (!work.say || now - begun < tell_every / 2) {
             continue;
         }
-        told = now;
         try {
             if (!copied) {
                 copied.emplace(work, application);
             }
-            work.say(line(doing, copied->look(), total, now - begun));
+            // More often than it is told: a table counts only with the rows that were seen.
+            const std::int64_t rows = copied->look();
+            if (now - told >= tell_every) {
+                told = now;
+                work.say(line(doing, rows, total, now - begun));
+            }
         } catch (const Error&) {  // the program itself will say what is wrong
             copied.reset();
         }

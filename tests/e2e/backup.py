@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import stat
 import time
 import unittest
@@ -32,6 +33,24 @@ class Backup(unittest.TestCase):
 
     def databases(self):
         return [name for (name,) in self.stage.cluster.rows("SELECT datname FROM pg_database ORDER BY 1")]
+
+    def test_a_slow_dump_tells_how_far_it_is_and_how_long_it_will_take(self):
+        cluster = self.stage.cluster
+        cluster.rows("CREATE TABLE notes (note text); ALTER TABLE notes ALTER note SET STORAGE EXTERNAL; "
+                     "INSERT INTO notes SELECT repeat('x', CASE n WHEN 5500 THEN 9000 ELSE 1 END) "
+                     "FROM generate_series(1, 10000) AS n; ANALYZE notes")
+        toast = cluster.one("SELECT reltoastrelid::regclass::text FROM pg_class WHERE relname = 'notes'")
+        blocker = cluster.connect()
+        self.addCleanup(blocker.close)
+        blocker.cursor().execute(f"BEGIN; REINDEX TABLE {toast}")  # pg_dump stops at the one long note
+        taking = Program("take", self.stage.directory,
+                         [program("tapline-central"), "backup", "take", "--dir", self.directory],
+                         env={"DATABASE_URL": self.stage.database_url})
+        taking.start()
+        self.addCleanup(taking.stop)
+        wait_until(lambda: re.search(r"pg_dump: \d\d % .* s to go", taking.log_text()), 40, "it tells its progress")
+        blocker.close()
+        self.assertEqual(taking.wait(120), 0)
 
     def test_taken_of_a_working_bar_it_is_verified_and_devices_may_prune_by_it(self):
         stage = self.stage
