@@ -55,9 +55,12 @@ constexpr std::string_view sql_shrink = "PRAGMA shrink_memory";
 constexpr std::string_view sql_page_size = "PRAGMA page_size";
 constexpr std::string_view sql_page_count = "PRAGMA page_count";
 constexpr std::string_view sql_free_pages = "PRAGMA freelist_count";
+// A number with less than a tenth of the busiest tap's pours is a stray row, not one of our taps.
 constexpr std::string_view sql_newest_taps =
-    "SELECT DISTINCT tap_id FROM (SELECT tap_id, card_uid FROM pours ORDER BY seq DESC LIMIT 200) "
-    "WHERE typeof(tap_id) = 'integer' AND card_uid IS NOT ?1 ORDER BY tap_id";
+    "WITH newest AS (SELECT tap_id, card_uid FROM pours ORDER BY seq DESC LIMIT 200), "
+    "poured AS (SELECT tap_id, count(*) AS n FROM newest "
+    "WHERE typeof(tap_id) = 'integer' AND card_uid IS NOT ?1 GROUP BY tap_id) "
+    "SELECT tap_id FROM poured WHERE n * 10 >= (SELECT max(n) FROM poured) ORDER BY tap_id";
 constexpr std::string_view sql_journal_mode_now = "PRAGMA journal_mode";
 constexpr std::string_view sql_use_wal = "PRAGMA journal_mode=WAL";
 

@@ -330,6 +330,20 @@ class Trust(unittest.TestCase):
             stage.verb("quarantine", "retry", str(number))
         self.agree()
 
+    def test_the_doctor_fails_a_journal_of_another_tap_but_not_one_with_a_stray_row(self):
+        stage = self.stage_with()
+        agent, state = self.agent("bar-1", 1)
+
+        def verdict_after(tap, count):
+            stage.add_tap(agent.journals[0], tap, count=count).run()
+            done = run_command("tapline-agent", ["doctor", "--json", "--journal", agent.journals[0],
+                                                 "--state-dir", state], timeout_s=120)
+            return {one["id"]: one["verdict"] for one in json.loads(done.stdout)["checks"]}["central_accepts"]
+
+        stage.add_tap(agent.journals[0], 1, count=20).run()
+        self.assertEqual(verdict_after(99, 1), "ok")
+        self.assertEqual(verdict_after(99, 1), "fail")
+
     def test_a_new_server_certificate_comes_without_a_restart(self):
         stage = self.stage_with()
         state = stage.enroll("bar-1")
