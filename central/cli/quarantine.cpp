@@ -123,7 +123,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
     filter.code = options.code;
     filter.journal_id = options.journal_id;
     filter.dismissed = options.dismissed;
-    filter.newest_first = true;
+    filter.newest_first = !context.json;  // scripts rely on the order by id
     filter.limit = options.limit;
     const auto items = settle::list_quarantine(session, filter);
     if (context.json) {
@@ -267,7 +267,7 @@ void add_looking_verbs(CLI::App& family, Context& context) {
         family,
         context,
         "list",
-        "list the pours that wait in quarantine, newest first",
+        "list the pours that wait in quarantine, newest first; with --json oldest first",
         "Example:\n  tapline-central quarantine list --code unknown_card"
     );
     verb->add_option("--code", options->code, "only this code");

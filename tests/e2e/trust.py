@@ -325,6 +325,10 @@ class Trust(unittest.TestCase):
         stage.finish_taps()
         waiting = "SELECT count(*) FROM tapline.quarantine WHERE code = 'tap_not_yours' AND state = 'waiting'"
         wait_until(lambda: stage.cluster.one(waiting) == 5, 20, "five pours in quarantine")
+        listing = ["quarantine", "list", "--limit", "2"]
+        self.assertEqual([one["seq"] for one in stage.verb(*listing)["quarantine"]], [1, 2])
+        text = must("tapline-central", listing, env={"DATABASE_URL": stage.database_url}).stdout
+        self.assertEqual([line.split()[3] for line in text.splitlines()[1:3]], ["5", "4"])
         stage.verb("controllers", "taps", "bar-1", "--tap", "1", "--tap", "2")
         for (number,) in stage.cluster.rows("SELECT quarantine_id FROM tapline.quarantine"):
             stage.verb("quarantine", "retry", str(number))
