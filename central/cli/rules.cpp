@@ -15,6 +15,7 @@
 #include "central/offline/rules_trial.hpp"
 #include "central/revision/own_tables.hpp"
 #include "common/error.hpp"
+#include "common/revision/syntax.hpp"
 
 namespace tapline::cli {
 
@@ -111,6 +112,16 @@ bar::StoredRules read_file(const std::string& path) {
                 body.size()
             ),
             "is it the right file?"
+        );
+    }
+    try {
+        static_cast<void>(revision::normalise({path}, body));
+    } catch (const Error& error) {
+        throw Error(
+            ErrorKind::usage,
+            "rules_file",
+            error.what(),
+            "save it as UTF-8 with LF or CRLF line ends"
         );
     }
     const bar::RulesFile read{path, body};

@@ -103,6 +103,14 @@ class OwnTables(unittest.TestCase):
         tap = TapSim(self.directory, agent.journals[0], f"tap{seed}", cards=cards, seed=seed, count=POURS, rate=200)
         tap.run()
 
+    def test_a_rules_file_in_another_encoding_is_refused_with_its_name_and_line(self):
+        self.connect_by_the_page()
+        for encoding, line_end, line in (("utf-16", "\n", 1), ("cp1252", "\n", 2), ("utf-8", "\r", 1)):
+            with open(os.path.join(self.directory, "saved.sql"), "w", encoding=encoding, newline=line_end) as file:
+                file.write("-- Rules: saved\n-- Gäste\n")
+            said = self.shell("tapline-central rules check saved.sql --card 8C5EFC0C --tap 1", code=2)
+            self.assertIn(f"saved.sql:{line}:", said)
+
     def test_a_tap_pours_into_tables_that_the_page_has_connected(self):
         self.connect_by_the_page()
         self.assertEqual(self.cluster.one("SELECT count(*) FROM sales"), 0)
