@@ -70,6 +70,7 @@ void refuse_without_rules(
     for (const auto& [column, needed] : before) {
         if (!after.contains(column)) {
             there.schema.columns.erase(column);
+            there.schema.columns.erase("public." + column);  // rules may name it either way
         }
     }
     for (const auto& [column, needed] : after) {
@@ -78,7 +79,17 @@ void refuse_without_rules(
             there.schema.columns[column] = needed;
         }
     }
-    const auto fit = bar::fitting(there.rules, there.schema);
+    auto fit = bar::fitting(there.rules, there.schema);
+    if (const auto* rules = std::get_if<const bar::Rules*>(&fit)) {
+        // `Needs` names only the columns that tell one schema from another.
+        const bar::Target target = bar::target_of(**rules);
+        for (const std::string& column : target.columns) {
+            const std::string name = target.table + "." + column;
+            if (before.contains(name) && !after.contains(name)) {
+                fit = fmt::format("the settling rules write to {}, which would be gone", name);
+            }
+        }
+    }
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         throw Error(
             ErrorKind::refused,

@@ -85,6 +85,13 @@ class Settling(ChangeCase):
                 self.assertIn("without their visit", said["replayed"][0]["refused"])
                 self.good("change", "abandon", "--reason", "its rules")
 
+    def test_dropping_a_column_that_the_rules_need_or_write_is_refused_at_the_plan(self):
+        self.good("environment", "production")
+        for column in ("price_per_ml_at_pour", "volume_ml"):
+            self.commit(drop=revision("drop", "0001_m1_baseline", f"ALTER TABLE pours DROP {column};", "SELECT 1;"))
+            error = self.refused("no_rules", "change", "plan", "--title", "test", "--dir", self.files)
+            self.assertEqual(error["message"].count(f"pours.{column}"), 1, error)
+
     def test_such_rules_fail_also_without_ddl_and_when_all_visits_are_closed(self):
         tables, rows = VISITS.split("INSERT")
         self.commit(**{"0002_visits": revision("0002_visits", "0001_m1_baseline", tables, NO_VISITS)})
