@@ -81,9 +81,18 @@ void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& stan
     const std::string place = place_of(connect, plan);
     standing.json["database_is"] = place;
     standing.text += fmt::format("the database is {}\n", place);
+    if (!plan.files.empty()) {
+        standing.text +=
+            fmt::format("its revision files (--dir) are in {}\n", printable(plan.files));
+    }
     if (const std::string hold = hold_of(connect); !hold.empty()) {
         standing.json["hold"] = hold;
-        standing.text += fmt::format("taps are on hold ({}); `hold close` releases them\n", hold);
+        standing.text += fmt::format(
+            "taps are on hold ({}) until the change is resumed or rolled back, or the hold "
+            "expires; `hold close` releases them now, but pours may then be settled with "
+            "half-changed data\n",
+            hold
+        );
     }
 }
 
@@ -221,7 +230,7 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
         found.id,
         plan.title,
         to_string(found.state),
-        cut ? ", and whoever ran it is gone" : "",
+        cut ? ", but its process has ended" : "",
         way
     );
     if (found.state < State::running) {

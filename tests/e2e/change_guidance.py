@@ -34,6 +34,7 @@ class Guidance(ChangeCase):
         self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.step:1"})[0], -9)
         self.shown_everywhere("[x] backup - [!] migrate - [ ] verify", "change run c0001")
         self.assertIn("+49 30 1", self.text("status"))
+        self.assertIn(self.files, self.text("status"))
         self.assertIn("interrupted", self.text("list"))
         self.stage.cluster.rows("INSERT INTO system_states (key, value) VALUES ('trap', 'x')")
         self.assertIn("call Anna, +49 30 1", self.text("run", "--confirm", WORD))

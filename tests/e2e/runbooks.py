@@ -216,7 +216,7 @@ class Runbooks(AtTerminal):
     @begins_with(two_steps_are_approved)
     def test_partial_state_is_resumed(self):
         self.kill_between_steps()
-        self.assertIn("whoever ran it is gone", self.follow())
+        self.assertIn("[!] migrate", self.follow())
         self.assertEqual(self.heads(), ["bbbb"])
 
     @follows("partial-state.md", without="Either resume")
