@@ -98,7 +98,9 @@ std::vector<std::string> differences(
                 "{}: {} rows were expected, {} are there", name, sum.rows, other->second.rows
             ));
         } else if (hashes && other->second.hash != sum.hash) {
-            lines.push_back(fmt::format("{}: {} rows, but not the same ones", name, sum.rows));
+            lines.push_back(
+                fmt::format("{}: {} rows in both, but their values differ", name, sum.rows)
+            );
         }
     }
     for (const auto& [name, sum] : found) {

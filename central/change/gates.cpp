@@ -329,7 +329,9 @@ class Measuring {
             blocking.empty(),
             blocking.empty() ? fmt::format("{} notes, nothing blocks", report.findings.size())
                              : few(blocking),
-            blocking.empty() ? "" : "use the safe form that `lint` shows, then plan again"};
+            blocking.empty()
+                ? ""
+                : "use the safe form that `lint REVISION --dir DIR` shows, then plan again"};
     }
 
     Gate drift() {

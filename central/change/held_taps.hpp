@@ -41,6 +41,8 @@ class ChangeHold {
 
     void release();
 
+    [[nodiscard]] bool is_held() const noexcept { return held_; }
+
   private:
     void keep();
 

@@ -95,15 +95,18 @@ class Migration final : private revision::Company {
     void hold_taps() {
         if (!hold_) {
             hold_.emplace(run_.connect, record_, settings_.freeze_role, options_.hold);
-            say("taps are on hold and keep their pours");
+            say(hold_->is_held() ? "taps are on hold and keep their pours" : no_holds_yet);
         }
     }
 
     void serve_taps() {
         if (hold_) {
+            const bool was_held = hold_->is_held();
             hold_->release();
             hold_.reset();
-            say("the hold has ended");
+            if (was_held) {
+                say("the hold has ended");
+            }
         } else {
             end_hold(run_.connect, "change " + change_.id);  // of a run that was killed
         }
@@ -261,7 +264,9 @@ class Migration final : private revision::Company {
     }
 
     void take_backup(bool from_the_start) {
-        say("taking the backup for a rollback");
+        say(from_the_start
+                ? "taking the backup for a rollback"
+                : "taking a backup of the current state; a rollback uses the first run's");
         const backup::Store store(site_.backups);
         pg::Session session = scanning_session();
         const Columns columns = read_columns(session);

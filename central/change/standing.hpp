@@ -26,7 +26,8 @@ struct Standing {
 );
 
 inline constexpr const char* blocked_advice =
-    "lint will stop the run: use the safe form that `lint` shows, run `change abandon --reason "
+    "lint will stop the run: use the safe form that `lint REVISION --dir DIR` shows, run `change "
+    "abandon --reason "
     "WHY`, and plan again";
 
 /// What to do now. cut: whoever ran it is gone.

@@ -191,6 +191,9 @@ void recover(const Context& context, const RecoverOptions& options) {
          {"lost_rows_files", lost_files},
          {"settled_from_quarantine", settled}},
         outcome_text(plan.database, found.id, restored) +
+            (restored.kept.empty() && !(plan.settings.app_role + plan.settings.gateway_role).empty()
+                 ? "rights that it granted to app_role or gateway_role remain\n"
+                 : "") +
             (lost_files.empty()
                  ? ""
                  : fmt::format(

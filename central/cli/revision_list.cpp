@@ -165,7 +165,8 @@ void tell_half_done(
                  {"began_at", half.began_at}}
             );
             text += fmt::format(
-                "half way through the {} of {} since {}; the same command resumes it\n",
+                "half way through the {} of {} since {}; repeat the interrupted command to resume "
+                "it\n",
                 revision::to_string(half.direction),
                 half.id,
                 half.began_at

@@ -107,7 +107,7 @@ class Backup(unittest.TestCase):
             text = json.load(file)
         true_hash = text["tables"]["public.guests"]["hash"]
         for table, change, words in (
-            ("public.guests", {"hash": "1"}, "public.guests: 4 rows, but not the same ones"),
+            ("public.guests", {"hash": "1"}, "public.guests: 4 rows in both, but their values differ"),
             ("public.guests", {"rows": 5}, "public.guests: 5 rows were expected, 4 are there"),
         ):
             wrong = json.loads(json.dumps(text))
