@@ -5,10 +5,23 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/file_key.hpp"
 #include "agent/journal/file/opened_files.hpp"
+#include "agent/journal/file/restored.hpp"
 #include "common/error.hpp"
 
 namespace tapline::service {
+
+namespace {
+
+sync::SyncOptions with_reopening(sync::SyncOptions options, Served& served) {
+    options.reopening.is_missing = [&served] { return !journal::key_of(served.file); };
+    options.reopening.is_whole_copy = [&served] { return journal::is_whole_copy(served.file); };
+    options.reopening.abandon_request = [&served] { served.transport.abandon(); };
+    return options;
+}
+
+}  // namespace
 
 Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions options)
     : file(named),
@@ -22,7 +35,10 @@ Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions option
               return opened;
           }
       ),
-      syncer(std::move(options), sync::Syncer::Seams{wiring.clock, transport, store}) {}
+      syncer(
+          with_reopening(std::move(options), *this),
+          sync::Syncer::Seams{wiring.clock, transport, store}
+      ) {}
 
 Trust::Trust(
     const std::string& state_dir,

@@ -170,6 +170,13 @@ HttpsTransport::HttpsTransport(CentralAddress address, TransportLimits limits, T
 
 HttpsTransport::~HttpsTransport() = default;
 
+void HttpsTransport::abandon() {
+    if (const auto connection = latest_.lock()) {
+        boost::system::error_code not_connected;
+        connection->tcp().socket().shutdown(asio::socket_base::shutdown_both, not_connected);
+    }
+}
+
 std::shared_ptr<const Credentials> HttpsTransport::credentials() const {
     return address_.tls && trust_.credentials ? trust_.credentials() : nullptr;
 }
@@ -192,7 +199,8 @@ asio::awaitable<void> HttpsTransport::connect(std::chrono::milliseconds deadline
         check.pin = shown->pin;
         check.dates_count = !trust_.dates_count || trust_.dates_count();
     }
-    auto connection = std::make_unique<Connection>(executor, shown, std::move(check));
+    auto connection = std::make_shared<Connection>(executor, shown, std::move(check));
+    latest_ = connection;
     boost::system::error_code failure;
     auto token = asio::redirect_error(asio::use_awaitable, failure);
     std::vector<asio::ip::tcp::endpoint> endpoints;
@@ -243,7 +251,7 @@ asio::awaitable<http::Response> HttpsTransport::send(
         co_await connect(deadline);
     }
     // Only a whole exchange gives the connection back: after anything else it is unusable.
-    std::unique_ptr<Connection> connection = std::move(connection_);
+    std::shared_ptr<Connection> connection = std::move(connection_);
     HttpStream& stream = connection->stream();
     connection->tcp().expires_at(until);
 

@@ -48,6 +48,10 @@ class HttpsTransport final : public Transport {
         http::Request request, std::chrono::milliseconds deadline
     ) override;
 
+    /// Breaks the connection, so that a request in flight fails now instead of at its deadline.
+    /// A name lookup isn't interrupted.
+    void abandon();
+
   private:
     class Connection;
     [[nodiscard]] boost::asio::awaitable<void> connect(std::chrono::milliseconds deadline);
@@ -57,7 +61,8 @@ class HttpsTransport final : public Transport {
     CentralAddress address_;
     TransportLimits limits_;
     TransportTrust trust_;
-    std::unique_ptr<Connection> connection_;
+    std::shared_ptr<Connection> connection_;  ///< between requests
+    std::weak_ptr<Connection> latest_;        ///< also while a request owns it
 };
 
 }  // namespace tapline::sync

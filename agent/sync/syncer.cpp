@@ -28,6 +28,9 @@ constexpr std::chrono::milliseconds card_look_period = 60s;
 /// Who removes the -wal removes the -shm next. An agent that had opened the journal in between
 /// would have an index of the -wal of its own, and write over what the tap pours.
 constexpr std::chrono::milliseconds swap_pause = 500ms;
+constexpr std::chrono::milliseconds copy_look_period = 100ms;
+/// `cp -p` sets the owner and the mode after the last byte.
+constexpr int looks_at_whole_copy = 2;
 constexpr std::chrono::milliseconds shut_out_patience = 5min;
 /// Some 30 s: the tap is closed meanwhile.
 constexpr int most_keep_tries = 5;
@@ -128,6 +131,7 @@ void Syncer::swapped() {
     states_.on(SyncEvent::swapped);
     rows_.notify();
     stop_.notify();  // pours may be in the old file only: no pause is worth them
+    check_.notify();
 }
 
 void Syncer::locked(const std::string& who) {
@@ -290,6 +294,8 @@ asio::awaitable<void> Syncer::wait_for_file(Error failure) {
     if (failure.kind() == ErrorKind::storage_full) {
         status_.room = Room::alarm;
     }
+    // The switch to WAL mode fails while the tap writes to the copy.
+    awaits_copy_ = awaits_copy_ || (was_missing_ && failure.kind() == ErrorKind::storage_busy);
     complain(state_without_journal(failure), failure);
     // A directory that was read-only when the service started may be writable again. Only a new
     // process sees that, but one that was shut out from its start must not restart in a loop.
@@ -304,6 +310,10 @@ asio::awaitable<void> Syncer::wait_for_file(Error failure) {
 
 asio::awaitable<void> Syncer::wait_for_central(Error failure) {
     states_.on(SyncEvent::hello_needed);
+    if (states_.is(FileState::replaced)) {
+        status_.asked_at.reset();
+        co_return;  // the new file is opened first
+    }
     if (clock_.now_mono() >= look_at_card_at_) {
         co_await look_at_card();
     }
@@ -324,6 +334,11 @@ void Syncer::forget_file() {
 }
 
 asio::awaitable<void> Syncer::open() {
+    if (options_.reopening.is_missing) {
+        auto look = [this] { return options_.reopening.is_missing(); };
+        awaits_copy_ = co_await run_on(store_.executor(), look);
+        was_missing_ = was_missing_ || awaits_copy_;
+    }
     co_await store_.open();
     auto work = [](journal::Journal& journal) {
         return Opened{journal.identity(), journal.needs_check(), journal.left_wal_mode()};
@@ -344,6 +359,8 @@ asio::awaitable<void> Syncer::open() {
     if (status_.left_wal_mode) {
         spdlog::error("{}: {} ({})", options_.file, left_wal_text, left_wal_advice);
     }
+    was_missing_ = false;
+    awaits_copy_ = false;
     check_.notify();
     position_ = Position{identity.acked_through, identity.acked_hash};
     ready_.reset();
@@ -445,10 +462,25 @@ asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
     if (on_change_) {
         on_change_();
     }
-    while (states_.running() && states_.is(before) && clock_.now_mono() < until) {
-        static_cast<void>(co_await stop_.wait(until - clock_.now_mono()));
+    if (awaits_copy_) {
+        co_await wait_for_copy(until);
+    } else {
+        while (states_.running() && states_.is(before) && clock_.now_mono() < until) {
+            static_cast<void>(co_await stop_.wait(until - clock_.now_mono()));
+        }
     }
     status_.next_try.reset();
+}
+
+asio::awaitable<void> Syncer::wait_for_copy(MonoTime until) {
+    // Closing a second descriptor of an open journal would drop SQLite's locks.
+    auto look = [this] { return store_.peek() == nullptr && options_.reopening.is_whole_copy(); };
+    int looks = 0;
+    while (states_.running() && looks < looks_at_whole_copy && clock_.now_mono() < until) {
+        static_cast<void>(co_await stop_.wait(copy_look_period));
+        const bool whole = co_await run_on(store_.executor(), look);
+        looks = whole ? looks + 1 : 0;
+    }
 }
 
 void Syncer::enter(SyncState state) {

@@ -63,6 +63,17 @@ struct Mending {
     std::chrono::milliseconds limit{3'600'000};        ///< a large file takes long
 };
 
+/// How a journal that was put back is opened without delay. Until it is open, a second removal
+/// would lose its new pours. All empty: it is opened after the usual pauses.
+struct Reopening {
+    /// Whether the path names no file; on the storage thread.
+    std::function<bool()> is_missing;
+    /// Whether it names a completely written copy; on the storage thread, while nothing is open.
+    std::function<bool()> is_whole_copy;
+    /// Makes the request in flight fail.
+    std::function<void()> abandon_request;
+};
+
 struct SyncOptions {
     std::string file;  ///< for people; the Store knows how to open it
     std::string controller;
@@ -86,6 +97,7 @@ struct SyncOptions {
     std::function<void(std::int64_t)> central_time;
     Raising raising;
     Mending mending;
+    Reopening reopening;
 };
 
 class Syncer {
@@ -184,6 +196,7 @@ class Syncer {
     boost::asio::awaitable<void> note_prunable(Seq through);
     /// Beside the rounds.
     boost::asio::awaitable<void> run_checks();
+    boost::asio::awaitable<void> end_request_of_old_file();
     boost::asio::awaitable<void> mend(Error damage);
     void take_directives(const wire::Directives& directives);
 
@@ -214,6 +227,7 @@ class Syncer {
     boost::asio::awaitable<void> wait_for_rows();
     boost::asio::awaitable<void> look_at_card();
     boost::asio::awaitable<void> pause(std::chrono::milliseconds duration);
+    boost::asio::awaitable<void> wait_for_copy(MonoTime until);
     void enter(SyncState state);
     void complain(SyncState state, const Error& failure);
     void schedule_heartbeat(std::int64_t heartbeat_s);
@@ -258,6 +272,8 @@ class Syncer {
     Attempt salvage_;
     Attempt migration_;
     int keep_tries_ = 0;
+    bool was_missing_ = false;  ///< at some time since it was last open
+    bool awaits_copy_ = false;  ///< a copy at the path ends the next pause
     /// From when on a new process may get into a directory that our sandbox keeps us out of.
     MonoTime fresh_start_at_ = MonoTime::max();
 };

@@ -337,7 +337,9 @@ asio::awaitable<void> Syncer::back_off(SyncState state, Error why, std::chrono::
     complain(state, why);
     upkeep_.expect_ack(false);
     co_await write_down();
-    co_await pause(rest);
+    if (!states_.is(FileState::replaced)) {
+        co_await pause(rest);
+    }
 }
 
 /// Halves the batch; false when it can't become smaller.

@@ -20,6 +20,8 @@ namespace {
 
 /// The room is looked at before anything is written.
 constexpr std::chrono::milliseconds look_for_room = 60s;
+/// How long central may still answer for a file that was replaced. Its ack spares a copy.
+constexpr std::chrono::milliseconds last_answer_patience = 1s;
 
 }  // namespace
 
@@ -56,8 +58,19 @@ asio::awaitable<std::string> Syncer::look_for_damage() {
     co_return found;
 }
 
+asio::awaitable<void> Syncer::end_request_of_old_file() {
+    static_cast<void>(co_await check_.wait(last_answer_patience));
+    if (states_.running() && states_.is(FileState::replaced)) {
+        options_.reopening.abandon_request();
+    }
+}
+
 asio::awaitable<void> Syncer::run_checks() {
     while (states_.running()) {
+        if (states_.is(FileState::replaced) && options_.reopening.abandon_request) {
+            co_await end_request_of_old_file();
+            continue;
+        }
         const auto now = clock_.now_mono();
         if (!states_.has_file() || !options_.mending.check || now < check_at_) {
             auto pause = forever;

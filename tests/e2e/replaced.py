@@ -275,6 +275,28 @@ class Replaced(unittest.TestCase):
         self.assertNotIn(": away", self.agent.log_text())
         self.assertEqual(sql(kept, "SELECT count(*) FROM pours"), [(40,)])
 
+    def remove_and_put_back(self):
+        pattern = f"{self.journal}.tapline-backup-*[0-9Z]"
+        before = set(glob.glob(pattern))
+        for suffix in ("", "-wal", "-shm"):
+            os.remove(self.journal + suffix)
+        kept, = wait_until(lambda: set(glob.glob(pattern)) - before, 60, "it saves them")
+        shutil.copy(kept, self.stage.path("back.db"))
+        os.rename(self.stage.path("back.db"), self.journal)
+
+    def test_a_copy_that_was_put_back_is_opened_while_central_hangs_and_survives_another_removal(self):
+        os.kill(self.stage.central.pid, signal.SIGSTOP)
+        try:
+            for openings in (2, 3):
+                self.pour(5)
+                wait_until(lambda: self.new_rows() == 0, 30, "the agent asks central, and keeps them meanwhile")
+                self.remove_and_put_back()
+                wait_until(lambda: self.agent.log_text().count(", acked through ") >= openings, 90, "it opens the copy")
+                self.assertNotIn("due to a timeout", self.agent.log_text())
+        finally:
+            os.kill(self.stage.central.pid, signal.SIGCONT)
+        self.all_arrives()
+
     def test_an_agent_that_stops_while_central_hangs_keeps_the_pours_of_a_removed_file(self):
         os.kill(self.stage.central.pid, signal.SIGSTOP)
         try:

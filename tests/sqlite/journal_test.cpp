@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "agent/journal/file/restored.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "tests/sqlite/files.hpp"
 
@@ -422,4 +423,17 @@ TEST_CASE("only an adopted journal can be opened, and only by one agent") {
     journal::adopt(file);
     const auto first = Journal::open(file);
     CHECK(code() == "locked");
+}
+
+TEST_CASE("a copy is whole when it has all its pages and needs no -wal") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    const auto copy = dir / "copy.db";
+    make(file, 0, 3).reset();
+    CHECK_FALSE(journal::is_whole_copy(file));
+    CHECK_FALSE(journal::is_whole_copy(copy));
+    Plain(file).exec(fmt::format("VACUUM INTO '{}'", copy.string()));
+    CHECK(journal::is_whole_copy(copy));
+    fs::resize_file(copy, fs::file_size(copy) - 1);
+    CHECK_FALSE(journal::is_whole_copy(copy));
 }

@@ -111,3 +111,19 @@ TEST_CASE("Syncer: a sandbox that shuts it out is a reason to start anew once th
         CHECK(asked == 1);
     }
 }
+
+TEST_CASE("Syncer: a copy that is put back is opened as soon as it is whole") {
+    bool whole = false;
+    auto with = tapline::test::options();
+    with.reopening.is_missing = [&whole] { return !whole; };
+    with.reopening.is_whole_copy = [&whole] { return whole; };
+    Bar bar(with);
+    bar.file.open_failure.emplace(ErrorKind::refused, "not_adopted", "no such journal", "");
+    bar.start();
+    bar.file.open_failure.reset();
+    bar.run(1s);
+    CHECK(bar.file.opens == 0);
+    whole = true;
+    bar.run(250ms);
+    CHECK(bar.file.opens == 1);
+}
