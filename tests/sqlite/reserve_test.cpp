@@ -3,6 +3,8 @@
 #include <chrono>
 #include <optional>
 
+#include <sys/stat.h>
+
 #include <catch2/catch.hpp>
 #include <sqlite3.h>
 
@@ -125,4 +127,30 @@ TEST_CASE("a -wal that somebody's reading made long gives its room back") {
     CHECK(fs::file_size(wal) <= usual_bytes);
     CHECK(tap.one("SELECT count(*) FROM pours") == std::to_string(3 + number - 100));
     REQUIRE(tap.insert(release("gen8").insert, id_of(number + 1), 250) == SQLITE_OK);
+}
+
+TEST_CASE("the -wal has blocks for further pours, however long it is at a start or grows later") {
+    const TempDir dir;
+    const auto file = served_journal(dir);
+    const auto wal = file.string() + "-wal";
+    Plain tap(file);
+    int number = 100;
+    const auto pour_until = [&](std::uintmax_t frames) {
+        do {
+            REQUIRE(tap.insert(release("gen8").insert, id_of(++number), 250) == SQLITE_OK);
+        } while (fs::file_size(wal) < frames * 4120);
+    };
+    const auto spare_bytes = [&] {
+        struct stat status {};
+
+        REQUIRE(::stat(wal.c_str(), &status) == 0);
+        return status.st_blocks * 512 - status.st_size;
+    };
+    auto served = Journal::open(file);
+    pour_until(250);  // where a checkpoint becomes due
+    CHECK(spare_bytes() >= 500'000);
+    served.reset();
+    pour_until(700);
+    served = Journal::open(file);
+    CHECK(spare_bytes() >= 500'000);
 }

@@ -9,6 +9,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agent/journal/file/wal_file.hpp"
+
 namespace tapline::journal {
 
 namespace {
@@ -18,6 +20,10 @@ constexpr std::int64_t part_of_card = 8;
 /// Less isn't worth a write.
 constexpr std::int64_t least_bytes = std::int64_t{64} << 10U;
 constexpr std::int64_t little_room = std::int64_t{16} << 20U;
+/// The card may fill when the WAL is at its longest (longest_wal_frames), and the tap goes on
+/// writing until the checkpoint has ended.
+constexpr std::int64_t roomy_wal_bytes = std::int64_t{2} << 20U;
+constexpr std::int64_t usual_frame_bytes = 4096 + 24;
 constexpr std::int64_t least_free_pages = 64;
 constexpr std::int64_t new_free_pages = 128;
 constexpr std::int64_t full_auto_vacuum = 1;   // gives free pages back at once
@@ -80,7 +86,10 @@ std::int64_t Reserve::keep() noexcept {
     // Others have use for their room, too.
     take(std::min(whole - size_and_blocks_of(file_).bytes, card.free / 2));
     const auto missing = whole - size_and_blocks_of(file_).bytes;
-    return missing < least_bytes ? 0 : missing;
+    // Cutting the -wal for the file's sake would give up its blocks, which are the safer reserve.
+    const bool spare_wal =
+        card.all > little_room && size_and_blocks_of(wal_).bytes <= roomy_wal_bytes;
+    return missing < least_bytes || spare_wal ? 0 : missing;
 }
 
 bool Reserve::is_there() const noexcept {
@@ -107,7 +116,11 @@ void Reserve::take(std::int64_t bytes) noexcept {
 }
 
 void Reserve::hold_wal() noexcept {
-    const auto missing = least_wal_bytes - size_and_blocks_of(wal_).on_card;
+    // A restart continues the WAL behind the frames of the last run.
+    const auto used = wal_position(wal_).frames * usual_frame_bytes;
+    const auto wanted =
+        needed() ? least_wal_bytes : std::max(roomy_wal_bytes, used + least_wal_bytes);
+    const auto missing = wanted - size_and_blocks_of(wal_).on_card;
     const auto free = card_of(wal_).free;
     if (missing <= 0 || missing > free + size_and_blocks_of(file_).bytes) {
         return;
@@ -118,7 +131,7 @@ void Reserve::hold_wal() noexcept {
     }
     const int wal = open_to_write(wal_, 0);
     // Where the file system can't, the -wal grows as it always did.
-    [[maybe_unused]] const auto held = ::fallocate(wal, FALLOC_FL_KEEP_SIZE, 0, least_wal_bytes);
+    [[maybe_unused]] const auto held = ::fallocate(wal, FALLOC_FL_KEEP_SIZE, 0, wanted);
     ::close(wal);
 }
 

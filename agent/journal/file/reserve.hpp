@@ -29,7 +29,7 @@ class Reserve {
     [[nodiscard]] bool needed() const noexcept;
 
     /// The blocks and the file, which leaves as much room to others. Writes nothing while all is as
-    /// it should be. Returns bytes that are missing.
+    /// it should be. Returns bytes that the file lacks and the -wal should give up.
     std::int64_t keep() noexcept;
     /// The file grows by so much, or by as much as there is.
     void take(std::int64_t bytes) noexcept;
