@@ -22,6 +22,7 @@
 #include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/reserve.hpp"
+#include "agent/journal/file/restored.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/pours/backlog.hpp"
 #include "agent/journal/pours/batch_builder.hpp"
@@ -104,10 +105,11 @@ class SqliteJournal final : public Journal {
     enum class Access { look, work };
 
     SqliteJournal(const std::filesystem::path& file, Access access)
-        : lock_(access == Access::work ? std::make_unique<FileLock>(file) : nullptr),
+        : restored_(is_newer_than_its_lock(file)),
+          lock_(access == Access::work ? std::make_unique<FileLock>(file) : nullptr),
           main_(key_of(file)),
           database_(lock_ ? Database(after_last_stop(file, *lock_)) : open_to_look(file)),
-          left_wal_mode_(database_.text(sql_journal_mode_now) != "wal"),
+          left_wal_mode_(database_.text(sql_journal_mode_now) != "wal" && !restored_),
           revisions_(check_revision(database_, access)),
           rows_(database_),
           cursor_(database_),
@@ -285,6 +287,7 @@ class SqliteJournal final : public Journal {
     void confirm_in_steps(Seq after, Seq through, Manners manners);
     [[nodiscard]] std::pair<std::string, Seq> revision_of(Seq seq) const;
 
+    bool restored_;                   ///< a copy was put here; copies aren't in WAL mode
     std::unique_ptr<FileLock> lock_;  ///< nullptr: for looking only
     std::optional<FileKey> main_;
     std::filesystem::path spare_directory_;

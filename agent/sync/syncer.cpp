@@ -355,7 +355,7 @@ asio::awaitable<void> Syncer::open() {
         check_at_ += options_.mending.first_check;
     }
     // A backup that was put back isn't in WAL mode either.
-    status_.left_wal_mode = opened.left_wal_mode && !put_there;
+    status_.left_wal_mode = opened.left_wal_mode && !put_there && !was_missing_;
     if (status_.left_wal_mode) {
         spdlog::error("{}: {} ({})", options_.file, left_wal_text, left_wal_advice);
     }

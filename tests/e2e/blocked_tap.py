@@ -149,6 +149,17 @@ class BlockedTap(unittest.TestCase):
         self.assertTrue(self.pour())
         wait_until(lambda: self.status(agent)[1] == 0, 20, "status is content again")
 
+    def test_a_copy_that_was_put_back_while_the_agent_was_stopped_is_not_blamed_on_the_tap(self):
+        if subprocess.check_output(["stat", "-c", "%W", self.journal]).strip() == b"0":
+            self.skipTest("this file system keeps no creation times")
+        self.assertTrue(self.pour())
+        os.utime(self.journal + ".tapline.lock", (time.time() - 60,) * 2)  # file times are coarse
+        sql(self.journal, "VACUUM INTO ?", (self.stage.path("copy.db"),))
+        os.rename(self.stage.path("copy.db"), self.journal)
+        agent = self.stage.add_agent(self.journal).start()
+        wait_until(self.stage.settled, 30, "its pour arrives")
+        self.assertNotIn("journal_mode", agent.log_text())
+
     def test_the_simulated_tap_is_found_between_its_pours(self):
         agent = self.stage.add_agent(self.journal).start()
         tap = self.stage.add_tap(self.journal, seconds=600, rate=1).start()
@@ -185,6 +196,7 @@ class BlockedTap(unittest.TestCase):
         self.stage.central.start()
         self.stage.central.wait_ready()
         wait_until(lambda: self.stage.settled() == 4, 30, "all four arrive")
+        self.assertNotIn("journal_mode", agent.log_text())
 
     def test_pours_of_a_removed_journal_are_saved_at_once(self):
         agent = self.stage.add_agent(self.journal).start()

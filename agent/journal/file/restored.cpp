@@ -4,6 +4,10 @@
 #include <cstdint>
 #include <fstream>
 #include <system_error>
+#include <tuple>
+
+#include <fcntl.h>
+#include <sys/stat.h>
 
 #include "agent/journal/file/wal_file.hpp"
 
@@ -26,6 +30,20 @@ bool is_whole_copy(const std::filesystem::path& file) {
     }
     return header[write_version_at] == without_wal &&
            bytes >= pages * static_cast<std::uintmax_t>(page_size_of(file));
+}
+
+bool is_newer_than_its_lock(const std::filesystem::path& real_journal) {
+    const auto lock_path = real_journal.string() + ".tapline.lock";
+
+    struct statx file {};
+
+    struct statx lock {};
+
+    return ::statx(AT_FDCWD, real_journal.c_str(), 0, STATX_BTIME, &file) == 0 &&
+           (file.stx_mask & STATX_BTIME) != 0 &&
+           ::statx(AT_FDCWD, lock_path.c_str(), 0, STATX_MTIME, &lock) == 0 &&
+           std::tie(file.stx_btime.tv_sec, file.stx_btime.tv_nsec) >
+               std::tie(lock.stx_mtime.tv_sec, lock.stx_mtime.tv_nsec);
 }
 
 }  // namespace tapline::journal
