@@ -177,6 +177,9 @@ void take_quarantine(Line& line) {
         wrong_tap ? "central has other taps registered for this machine: run `tapline-central "
                     "controllers taps NAME --tap N`, then `tapline-central quarantine retry --all`"
                   : "tell central's operator: tapline-central quarantine list";
+    line.what_to_do +=
+        ". If that is done already, wait: this message ends with the agent's next heartbeat "
+        "(usually within a minute) after the pour has left quarantine";
     line.exit_code = attention;
 }
 

@@ -318,7 +318,7 @@ class Trust(unittest.TestCase):
         self.agree()
 
     def test_a_pour_for_somebody_elses_tap_waits_until_the_list_says_otherwise(self):
-        stage = self.stage_with()
+        stage = self.stage_with(central_toml="[fleet]\nheartbeat_s = 5\n")
         agent, _ = self.agent("bar-1", 2)
         agent.start()
         stage.add_tap(agent.journals[0], 1, count=5, rate=100).start()
@@ -329,9 +329,15 @@ class Trust(unittest.TestCase):
         self.assertEqual([one["seq"] for one in stage.verb(*listing)["quarantine"]], [1, 2])
         text = must("tapline-central", listing, env={"DATABASE_URL": stage.database_url}).stdout
         self.assertEqual([line.split()[3] for line in text.splitlines()[1:3]], ["5", "4"])
+
+        def said():
+            return run_command("tapline-agent", ["status", "--status-file", agent.status_file]).stdout
+
+        wait_until(lambda: "next heartbeat" in said(), 20, said)
         stage.verb("controllers", "taps", "bar-1", "--tap", "1", "--tap", "2")
         for (number,) in stage.cluster.rows("SELECT quarantine_id FROM tapline.quarantine"):
             stage.verb("quarantine", "retry", str(number))
+        wait_until(lambda: "what to do   nothing" in said(), 60, said)
         self.agree()
 
     def test_the_doctor_fails_a_journal_of_another_tap_but_not_one_with_a_stray_row(self):
