@@ -131,5 +131,17 @@ class Manual(unittest.TestCase):
             self.assertFalse(os.path.exists(self.page("odd")))
 
 
+class RemovalWarning(unittest.TestCase):
+    def test_it_says_to_install_the_agent_before_it_names_a_command_of_the_agent(self):
+        root = self.enterContext(tempfile.TemporaryDirectory())
+        drop_ins = f"{root}/etc/systemd/system/tapline-agent.service.d"
+        os.makedirs(drop_ins)
+        open(f"{drop_ins}/journal.conf", "wb").close()
+        with open(f"{ROOT}/cmake/packages/agent/prerm", encoding="utf-8") as file:
+            script = re.sub(" /(etc|run)/", rf" {root}/\1/", file.read())
+        done = subprocess.run(["sh", "-c", script, "prerm", "remove"], capture_output=True, text=True, check=True)
+        self.assertRegex(done.stderr, "(?s)for good.*Install this package again.*journal downgrade")
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)
