@@ -36,6 +36,16 @@ void check_mode(const std::string& state_dir, const Tell& tell) {
     );
 }
 
+/// A clock that is ahead makes a good certificate look old, and a new one wouldn't help.
+std::string date_first(UtcTime now, std::string_view otherwise) {
+    return fmt::format(
+        "This device's clock says {}. If that is wrong, set the clock (timedatectl, or sudo date "
+        "-s); nothing else is needed. If it is right, {}",
+        format_utc(now),
+        otherwise
+    );
+}
+
 /// The agent renews at half of its life, so one that is older than three quarters isn't renewed.
 void check_dates(const identity::Identity& identity, UtcTime now, const Tell& tell) {
     const auto life = identity.not_after - identity.not_before;
@@ -50,15 +60,20 @@ void check_dates(const identity::Identity& identity, UtcTime now, const Tell& te
         check.verdict = Verdict::unknown;
     } else if (now > identity.not_after) {
         check.verdict = Verdict::fail;
-        check.what_to_do =
-            "A running agent renews it by itself: see central_reachable; else enrol it again: "
-            "tapline-agent enroll URL --again.";
+        check.what_to_do = date_first(
+            now,
+            "a running agent renews the certificate by itself: see central_reachable; else enrol "
+            "it again: "
+            "tapline-agent enroll URL --again."
+        );
     } else if (now < identity.not_before) {
         check.verdict = Verdict::warn;
         check.what_to_do = "The certificate is not valid yet. Check the date of this device.";
     } else if (now > identity.not_after - life / 4) {
         check.verdict = Verdict::warn;
-        check.what_to_do = "It should have been renewed: see the agent's log for \"renew\".";
+        check.what_to_do = date_first(
+            now, "the certificate should have been renewed: see the agent's log for \"renew\"."
+        );
     }
     tell(check);
 }
@@ -75,7 +90,11 @@ void check_authority(const identity::Identity& identity, UtcTime now, const Tell
         {"authority_dates",
          soon ? bad : Verdict::ok,
          "until " + format_utc(last),
-         soon ? "Central's operator must create a new one: tapline-central tls rotate." : "",
+         soon ? date_first(
+                    now,
+                    "central's operator must create a new authority: tapline-central tls rotate."
+                )
+              : "",
          ""}
     );
 }

@@ -114,6 +114,8 @@ class PlantedFaults(DoctorCase):
                         self.assertIn(f"process {said['pid']} ", found[check]["measured"])
                         self.assertIn("holder.py", found[check]["measured"])
                         self.assertNotIn("Kanarienvogel7", json.dumps(found))
+                for check in {"certificate_dates", "authority_dates"} & NAMED[name]:
+                    self.assertRegex(found[check]["what_to_do"], "^This device's clock says .* set the clock")
                 if name == "second_forwarder":
                     self.assertIn(f"process {said['pid']}: SQLite 3.", found["writer_sqlite"]["measured"])
                     self.assertEqual(found["other_programs"]["measured"].count("holder.py"), 2)
