@@ -108,6 +108,9 @@ class DoctorAndCentral(unittest.TestCase):
             cluster.start()
             cluster.keep = before
         self.assertEqual(self.named(checks), {"central_reachable"})
+        # An idle lane notices its dead session up to 2 s later, which would fall into the next case.
+        self.stage.central.stop()
+        self.stage.central.start()
         self.stage.central.wait_ready()
 
 
