@@ -8,6 +8,7 @@ import signal
 import ssl
 import subprocess
 
+from .long_run import PATIENCE
 from .waiting import TimedOut, free_port, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
@@ -247,7 +248,7 @@ def run_command(name, arguments, timeout_s=60, env=None, user=None, stdin=None, 
         stderr=subprocess.PIPE,
         env=clean_environment(env),
         **as_user(user),
-        timeout=timeout_s,
+        timeout=timeout_s * PATIENCE,
         check=False,
         encoding="utf-8",
         errors="replace",

@@ -8,6 +8,8 @@ import tempfile
 import threading
 import time
 
+from .long_run import PATIENCE
+
 
 class TimedOut(Exception):
     pass
@@ -25,6 +27,7 @@ kept_open = KeptOpen()
 
 def wait_until(condition, timeout_s, what, pause_s=0.05):
     """Returns the condition's first true result; TimedOut names what didn't happen (text or a function)."""
+    timeout_s *= PATIENCE
     deadline = time.monotonic() + timeout_s
     outer, kept_open.connections = kept_open.connections, {}
     try:
