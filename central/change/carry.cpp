@@ -22,7 +22,10 @@ WHERE c.relkind = 'r' AND n.nspname !~ '^pg_' AND n.nspname NOT IN ('information
     AND c.relname <> 'alembic_version'
 ORDER BY 1, a.attnum
 )sql";
-constexpr std::string_view has_receipts_sql = "SELECT to_regclass('tapline.receipt') IS NOT NULL";
+// Beside a bar's own tables the receipts hold texts, and a table `pours` isn't the one we know.
+constexpr std::string_view has_receipts_sql =
+    "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('tapline.receipt') "
+    "AND attname = 'pour_id' AND atttypid = 'uuid'::regtype)";
 constexpr std::string_view has_cursors_sql =
     "SELECT to_regclass('tapline.cursor') IS NOT NULL AND to_regclass('tapline.backup') IS NOT "
     "NULL";
