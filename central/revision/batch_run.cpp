@@ -10,12 +10,12 @@ namespace tapline::revision {
 
 namespace {
 
-// As SQL reads the names, else as they are written: a directive has no quotes of its own to tell.
+// As SQL reads the names, else as they are written: a directive needn't quote them.
 // The last two are how SQL has to write them.
 constexpr std::string_view key_type_sql = R"sql(
 SELECT format_type(a.atttypid, a.atttypmod), a.attnotnull, t.relation::text, quote_ident(a.attname)
 FROM (SELECT coalesce(to_regclass($1), to_regclass('"' || replace($1, '.', '"."') || '"')) AS relation) t
-JOIN pg_attribute a ON a.attrelid = t.relation AND a.attname IN (lower($2), $2)
+JOIN pg_attribute a ON a.attrelid = t.relation AND a.attname IN (lower($2), $2, (parse_ident($2))[1])
 WHERE a.attnum > 0 AND NOT a.attisdropped
 ORDER BY a.attname = lower($2) DESC LIMIT 1
 )sql";

@@ -10,6 +10,7 @@
 #include "central/revision/rules_table.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/test_hook.hpp"
 
 namespace tapline::revision {
 
@@ -64,6 +65,7 @@ void StepRunner::say(const std::string& line) const {
 }
 
 void StepRunner::tell(std::size_t index, bool executed) const {
+    test_stop_at("revision.statement");
     if (options_.progress) {
         options_.progress({revision_, step_.direction, index, section_.statements.size(), executed}
         );
@@ -77,7 +79,8 @@ bool StepRunner::announce(const Piece& piece) const {
 void StepRunner::run() {
     refuse_cluster_wide(session_, revision_, step_.direction);
     const bool whole = pieces_.size() == 1 && pieces_.front().kind == Piece::Kind::together;
-    if (whole) {
+    // Even a single piece has a row in the ledger where a half-done upgrade was turned around.
+    if (whole && (section_.transaction || !half_done_.find(lineage_.name, step_.id))) {
         announce(pieces_.front());
         run_whole();
     } else {

@@ -148,10 +148,15 @@ void check_batch_statement(
 ) {
     const Token& first = tokens[range.first];
     bool keys = false;
+    bool writes = false;
+    bool deletes = false;
     for (std::size_t i = range.first + 1; i <= range.last; ++i) {
         keys = keys || is_keys(tokens[i], tokens[i - 1]);
+        writes = writes || is_word(tokens[i], "SET") || is_word(tokens[i], "INSERT");
+        deletes = deletes || is_word(tokens[i], "DELETE");
     }
-    if (keys && (is_word(first, "UPDATE") || is_word(first, "INSERT"))) {
+    const bool with_writes = is_word(first, "WITH") && writes && !deletes;
+    if (keys && (is_word(first, "UPDATE") || is_word(first, "INSERT") || with_writes)) {
         return;
     }
     syntax_error(
@@ -162,13 +167,22 @@ void check_batch_statement(
     );
 }
 
+/// A plain name, or any name in double quotes.
+bool is_one_name(std::string_view text) {
+    const std::vector<Token> tokens = tokenize(text, Dialect::postgres);
+    return is_plain_name(text) ||
+           (text.size() > 2 && text.front() == '"' && tokens.size() == 1 && tokens[0].terminated);
+}
+
 /// name or schema.name
 bool is_table_name(std::string_view text) {
-    const std::size_t dot = text.find('.');
-    if (dot == std::string_view::npos) {
-        return is_plain_name(text);
+    for (const Token& token : tokenize(text, Dialect::postgres)) {
+        if (token.text == ".") {
+            return is_one_name(text.substr(0, token.offset)) &&
+                   is_one_name(text.substr(token.offset + 1));
+        }
     }
-    return is_plain_name(text.substr(0, dot)) && is_plain_name(text.substr(dot + 1));
+    return is_one_name(text);
 }
 
 int read_rows(const Source& source, int line, std::string_view text) {
@@ -209,7 +223,7 @@ BatchStep read_batch(const Source& source, const Directive& directive) {
     if (const auto pause = arguments.find("pause"); pause != arguments.end()) {
         step.pause = required_duration(source, directive.line, *pause, 0);
     }
-    if (!is_table_name(step.table) || !is_plain_name(step.key)) {
+    if (!is_table_name(step.table) || !is_one_name(step.key)) {
         syntax_error(
             source,
             directive.line,
