@@ -139,7 +139,8 @@ bool take_run(Change& change, const Event& event) {
         std::tie(change.state, change.failure) = change.before_recovering;
     } else if (event.kind == "migrated") {
         change.state = State::verifying;
-    } else if (event.kind == "failed") {
+    } else if (event.kind == "failed" || event.kind == "stepped_back") {
+        change.taken_back_by = {};
         change.state = State::failed;
         change.failure = event.data.at("message").get<std::string>();
     } else if (event.kind == "closed") {

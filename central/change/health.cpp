@@ -182,7 +182,7 @@ void read_metrics(const std::string& text, Health& health) {
     }
 }
 
-Health measure_health(pg::Session& session, const std::string& metrics) {
+Health measure_counters(pg::Session& session, const std::string& metrics) {
     Health health;
     const pg::Result transactions = session.run(transactions_sql);
     health.transactions = transactions[0].integer(0);
@@ -193,6 +193,11 @@ Health measure_health(pg::Session& session, const std::string& metrics) {
         health.calls_ms = static_cast<double>(statements[0].integer(1));
     }
     read_metrics(metrics, health);
+    return health;
+}
+
+Health measure_health(pg::Session& session, const std::string& metrics) {
+    Health health = measure_counters(session, metrics);
     add_lines(session, invalid_sql, health.broken);
     add_lines(session, unproven_sql, health.unproven);
     const pg::Result keys = session.run(doubtful_keys_sql);

@@ -29,6 +29,9 @@ struct Health {
 /// metrics: the text of the gateway's /metrics; empty: there is none.
 [[nodiscard]] Health measure_health(pg::Session& session, const std::string& metrics);
 
+/// The same without `broken` and `unproven`, so it reads no table of the bar.
+[[nodiscard]] Health measure_counters(pg::Session& session, const std::string& metrics);
+
 /// Of the text alone. Pure.
 void read_metrics(const std::string& text, Health& health);
 

@@ -12,6 +12,7 @@
 #include "central/change/carry.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/others.hpp"
+#include "central/change/phase_watch.hpp"
 #include "central/change/restore.hpp"
 #include "central/change/steps.hpp"
 #include "central/change/watch.hpp"
@@ -44,6 +45,9 @@ class Migration final : private revision::Company {
     /// false: it failed, and the record says how.
     bool go() {
         try {
+            if (!change_.planned().conversion.empty()) {
+                phases_.emplace(site_, record_);
+            }
             if (!apply() || !watch_on()) {
                 notify(site_.settings, record_, "failed", change_now().failure);
                 return false;
@@ -55,13 +59,24 @@ class Migration final : private revision::Company {
             return true;
         } catch (const Error& error) {
             hold_.reset();
-            fail(error);
+            fail(phases_ ? phases_->objection().value_or(error) : error);
+            obey_watch();
             return false;
         }
     }
 
   private:
     [[nodiscard]] Change change_now() const { return fold(record_.id(), record_.events()); }
+
+    void obey_watch() {
+        try {
+            if (phases_) {
+                phases_->react(options_.lock_wait);
+            }
+        } catch (const Error& error) {
+            fail(error);
+        }
+    }
 
     /// Of a way back that was refused before this run.
     void drop_old_copy() {
@@ -147,6 +162,9 @@ class Migration final : private revision::Company {
     }
 
     bool before_piece(const std::string& step, std::size_t statement) override {
+        if (phases_) {
+            return !has_one_hold();
+        }
         end_piece();
         if (has_one_hold() || !is_outside_hold(change_.planned(), step, statement)) {
             hold_taps();
@@ -161,7 +179,11 @@ class Migration final : private revision::Company {
 
     void after_page(std::chrono::microseconds took) override { watch_.rest_after(took, run_.stop); }
 
-    void before_last_pages() override { hold_taps(); }
+    void before_last_pages() override {
+        if (!phases_) {  // a conversion's triggers fill the new rows
+            hold_taps();
+        }
+    }
 
     /// The backup, the steps and the checks.
     bool apply() {
@@ -183,6 +205,9 @@ class Migration final : private revision::Company {
         bool good = false;
         try {
             run_steps(others);
+            if (phases_) {
+                phases_->look_at_everything();
+            }
             give_grants(change_.planned(), run_.connect);
             if (!has_one_hold()) {
                 serve_taps();  // the checks read the large tables once more
@@ -225,6 +250,10 @@ class Migration final : private revision::Company {
     /// false: it isn't as good as it was, and a person decides.
     bool watch_on() {
         if (options_.watch.count() == 0) {
+            return true;
+        }
+        if (phases_) {
+            phases_->watch(options_.watch);
             return true;
         }
         const Judgement seen = watch_.watch(options_.watch, run_.stop);
@@ -290,6 +319,7 @@ class Migration final : private revision::Company {
     void run_steps(OthersWatch& others) {
         revision::RunOptions run = run_;
         run.company = this;
+        run.stop = phases_ ? &phases_->halt() : run_.stop;
         others_ = &others;
         if (has_one_hold()) {
             hold_taps();
@@ -308,7 +338,12 @@ class Migration final : private revision::Company {
         run.progress = [&](const revision::StatementProgress& progress) {
             if (progress.revision.id != current) {
                 current = progress.revision.id;
+                const auto lock = phases_ ? std::unique_lock(phases_->record_mutex())
+                                          : std::unique_lock<std::mutex>();
                 record_.add("step", {{"id", current}, {"statements", progress.statements}});
+            }
+            if (phases_) {
+                return;
             }
             if (!progress.revision.upgrade.batches.empty() && !in_pieces_) {
                 tell_of_piece(progress);
@@ -330,7 +365,8 @@ class Migration final : private revision::Company {
         };
         revision::Runner runner(set_, run);
         const revision::RunReport report = [&] {
-            const CancelOnStop cancel(run_.connect, runner.session().backend_pid(), *run_.stop);
+            const CancelOnStop cancel(run_.connect, runner.session().backend_pid(), *run.stop);
+            const std::jthread watching = phases_ ? phases_->beside_steps() : std::jthread();
             return runner.upgrade(change_.planned().target);
         }();
         end_piece();
@@ -396,6 +432,7 @@ class Migration final : private revision::Company {
     const PlannedSettings& settings_;  ///< as they were approved
     revision::RunOptions run_;
     ChangeWatch watch_;
+    std::optional<PhaseWatch> phases_;  ///< of a key conversion
     Hourly hourly_;
     OthersWatch* others_ = nullptr;  ///< while the steps run
     bool in_pieces_ = false;

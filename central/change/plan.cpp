@@ -116,6 +116,9 @@ void to_json(Json& json, const Plan& plan) {
         json["outside_hold"] = plan.outside_hold;
         json["kept_in_hold"] = plan.kept_in_hold;
     }
+    if (!plan.conversion.empty()) {
+        json["conversion"] = plan.conversion;
+    }
 }
 
 void from_json(const Json& json, Plan& plan) {
@@ -147,6 +150,7 @@ void from_json(const Json& json, Plan& plan) {
         take(*settings, "app_role", plan.settings.app_role);
         take(*settings, "gateway_role", plan.settings.gateway_role);
     }
+    take(json, "conversion", plan.conversion);
     take(json, "writes", plan.writes);
     take(json, "backup_outside_hold", plan.backup_outside_hold);
     take(json, "outside_hold", plan.outside_hold);

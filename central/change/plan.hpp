@@ -67,6 +67,7 @@ struct Plan {
     std::vector<std::string> kept_in_hold;  ///< why other long statements aren't among them
     std::string heads_text;                 ///< where it begins, as a backup's manifest has it
     std::string digest;
+    std::string conversion;  ///< "rekey1" if all steps are its generated phases (phases.hpp)
 };
 
 /// SHA-256 over database, stamp, where it begins and the steps: what is run later is this or

@@ -12,6 +12,7 @@
 #include "central/catalog/finding_json.hpp"
 #include "central/change/carrier.hpp"
 #include "central/change/long_steps.hpp"
+#include "central/change/phases.hpp"
 #include "central/hold/hold.hpp"
 #include "central/preflight/blockers.hpp"
 #include "central/preflight/dry_run.hpp"
@@ -328,6 +329,7 @@ Planned make_plan(
         settings.smoke, settings.freeze_role, settings.app_role, settings.gateway_role};
     plan.writes = written_tables(session, made.statements);
     place_long_steps(session, set, steps, made.statements, plan);
+    place_phases(set, steps, plan);
     plan.heads_text = backup::heads_of(session);
     plan.digest = digest_of(plan);
     made.sql = plan_sql(set, steps);

@@ -8,6 +8,7 @@
 #include "central/bar/choose.hpp"
 #include "central/change/steps.hpp"
 #include "central/offline/replay.hpp"
+#include "central/rekey/status.hpp"
 #include "central/revision/ledger.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -16,9 +17,29 @@ namespace tapline::change {
 
 namespace {
 
+/// The downgrade of a conversion's fill leaves the new keys and the maps as they are.
+void leave_out_new_keys(
+    pg::Session& session, const rekey::Conversion& conversion, backup::TableSums& sums
+) {
+    constexpr std::string_view sum_sql =
+        "SELECT sum(hashtextextended((to_jsonb(t.*) - $1::text[])::text, 0)) FROM {} t";
+    std::erase_if(sums, [&](const auto& table) {
+        return table.first.starts_with(conversion.schema() + ".");
+    });
+    for (const rekey::Member& member : conversion.members) {
+        pg::ArrayBuilder added;
+        for (const std::string& column : member.new_columns()) {
+            added.text(rekey::bare(column));
+        }
+        sums[member.name].hash = session.query(fmt::format(sum_sql, member.name), added)[0].text(0);
+    }
+}
+
 /// Of the bar, in one snapshot. Ours tell of the rehearsal itself.
-backup::TableSums bar_sums(const pg::ConnectOptions& connect) {
-    pg::Session session(connect);
+backup::TableSums bar_sums(const RehearsedCopy& copy) {
+    pg::Session session(copy.run.connect);
+    const auto position =
+        copy.plan.conversion.empty() ? std::nullopt : rekey::find_position(session);
     pg::Transaction transaction(
         session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY"
     );
@@ -26,6 +47,9 @@ backup::TableSums bar_sums(const pg::ConnectOptions& connect) {
     std::erase_if(sums, [](const auto& table) {
         return table.first.starts_with("tapline.") || table.first == "public.alembic_version";
     });
+    if (position && !position->has_done(rekey::Stage::fill)) {
+        leave_out_new_keys(session, position->conversion, sums);
+    }
     return sums;
 }
 
@@ -61,8 +85,10 @@ void must_settle(const pg::ConnectOptions& connect) {
 std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
     std::string why;
     try {
-        take_down(copy.plan, copy.plan.begins_at, copy.run);
-        const auto lost = backup::differences(before.rows, bar_sums(copy.run.connect), true);
+        revision::RunOptions down = copy.run;
+        down.discard_rows |= !copy.plan.conversion.empty();  // those of its own maps
+        take_down(copy.plan, copy.plan.begins_at, down);
+        const auto lost = backup::differences(before.rows, bar_sums(copy), true);
         if (!lost.empty()) {
             why = "the rows differ after the downgrade: " + lost.front();
         } else if (settling_rules(copy.run.connect) != before.rules) {
@@ -114,7 +140,7 @@ std::vector<ReplayedPours> replay(const pg::ConnectOptions& connect) {
 Rehearsal rehearse(const RehearsedCopy& copy) {
     Rehearsal result;
     write_stamp(copy.plan, copy.set, copy.run);
-    const Before before{bar_sums(copy.run.connect), settling_rules(copy.run.connect)};
+    const Before before{bar_sums(copy), settling_rules(copy.run.connect)};
     const revision::RunReport report =
         revision::Runner(copy.set, copy.run).upgrade(copy.plan.target);
     for (const auto& step : report.steps) {

@@ -12,7 +12,23 @@ inline constexpr const char* default_directory = "/var/lib/tapline-central/chang
 
 /// What notices tell of.
 inline constexpr const char* notice_events[] = {
-    "planned", "soon", "started", "progress", "finished", "failed", "recovered"};
+    "planned", "ahead", "soon", "started", "progress", "watch", "finished", "failed", "recovered"};
+
+/// What the watch of a key conversion does about an observation, the mildest first.
+enum class Reaction { none, warn, ask, back_phase, back_all };
+inline constexpr const char* reaction_words[] = {"fine", "warn", "ask", "back_phase", "back_all"};
+
+/// The table [change.rekey] (docs/rekey.md).
+struct RekeyMatrix {
+    Reaction broken = Reaction::back_all;
+    Reaction refused = Reaction::back_all;
+    Reaction failing = Reaction::back_phase;
+    Reaction much_slower = Reaction::ask;
+    Reaction slower = Reaction::warn;
+    Reaction large_index = Reaction::warn;
+    std::int64_t index_times = 4;
+    std::int64_t every_s = 60;
+};
 
 struct Settings {
     std::string directory = default_directory;
@@ -42,6 +58,7 @@ struct Settings {
     std::int64_t failing_percent = 10;         ///< of what --watch looks at: take it back
     std::int64_t slower_ask_percent = 50;      ///< a person decides
     std::int64_t slower_warn_percent = 20;
+    RekeyMatrix rekey;
 };
 
 }  // namespace tapline::change

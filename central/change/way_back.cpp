@@ -55,7 +55,7 @@ WayBack choose(pg::Session& session, const Change& found) {
     if (half.empty() && backup::heads_of(session) == found.planned().heads_text) {
         return {Way::nothing, "no step is done: the schema is as it was"};
     }
-    if (!half.empty()) {
+    if (!half.empty() && found.planned().conversion.empty()) {
         return {Way::restore, half + " is half done; `change run` could finish it"};
     }
     if (brings_tapline(found.planned())) {

@@ -108,7 +108,8 @@ void abandon(const Context& context, const LookOptions& options) {
     );
 }
 
-/// For a timer: each change is told of once, when its window opens within a day.
+/// For a timer: each change is told of once, when its window opens within a day. A key
+/// conversion is also announced a week ahead.
 void remind(const Context& context, const LookOptions& options) {
     const change::Lock lock(options.common.changes(context));
     if (options.common.id.empty() &&
@@ -118,19 +119,18 @@ void remind(const Context& context, const LookOptions& options) {
     change::Record record = options.common.record(context);
     const change::Change found = change::fold(record.id(), record.events());
     const std::string& from = found.planned().window.from;
-    const bool told =
-        std::any_of(record.events().begin(), record.events().end(), [](const change::Event& event) {
-            return event.kind == "soon";
-        });
-    if (found.state > change::State::approved || from.empty() || told) {
+    // Both are ISO 8601 in UTC, which sorts by time.
+    const auto opens_within = [&from](int hours) {
+        return from < format_utc(system_clock().now_utc() + std::chrono::hours(hours));
+    };
+    const int lead_hours = found.planned().conversion.empty() ? 24 : 7 * 24;
+    if (found.state > change::State::approved || opens_within(0) || !opens_within(lead_hours)) {
         return;
     }
-    // Both are ISO 8601 in UTC, which sorts by time.
-    const std::string now = format_utc(system_clock().now_utc());
-    const std::string tomorrow = format_utc(system_clock().now_utc() + std::chrono::hours(24));
-    if (from > now && from < tomorrow) {
-        record.add("soon", {{"from", from}});
-        change::notify(context.settings().change, record, "soon", "At " + from + ".");
+    const std::string event = opens_within(24) ? "soon" : "ahead";
+    if (std::ranges::count(record.events(), event, &change::Event::kind) == 0) {
+        record.add(event, {{"from", from}});
+        change::notify(context.settings().change, record, event, "At " + from + ".");
     }
 }
 

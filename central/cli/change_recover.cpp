@@ -8,6 +8,7 @@
 
 #include "central/backup/take.hpp"
 #include "central/change/notice.hpp"
+#include "central/change/phases.hpp"
 #include "central/change/way_back.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/operator_name.hpp"
@@ -28,6 +29,7 @@ struct RecoverOptions {
     bool by_restore = false;
     bool charge_again = false;
     std::vector<std::string> lose;
+    std::string phases;
 };
 
 void tell_of_copy(pg::Session& session, const std::string& copy) {
@@ -118,7 +120,9 @@ change::Restored take_back(
         change::Losses losses(change, record, options.lose);
         losses.go_on_from(heads);
         change::Site site = options.common.site(context);
-        if (choice.way == change::Way::downgrade) {
+        if (choice.way == change::Way::downgrade && !change.planned().conversion.empty()) {
+            change::take_conversion_back(site, change, options.lose);
+        } else if (choice.way == change::Way::downgrade) {
             change::step_back(site, options.hold, record, change, losses);
         } else {
             // Where its run put the backup: that may have been told by a flag.
@@ -140,6 +144,40 @@ change::Restored take_back(
     }
 }
 
+void recover_phases(
+    const Context& context,
+    const RecoverOptions& options,
+    pg::Session& session,
+    change::Record& record
+) {
+    const auto back = change::find_phases(session, record, options.phases == "current" ? 1 : 2);
+    const std::string database = change::identify(session).name;
+    require_word(database, options.common.confirm, database + " goes back to " + back.target);
+    const change::Site site = options.common.site(context);
+    const std::string why = "asked for by --phases " + options.phases;
+    change::take_phases_back(site, record, back.target, why);
+    if (!back.earlier_change.empty()) {
+        ChangeOptions earlier = options.common;
+        earlier.id = back.earlier_change;
+        change::Record other = earlier.record(context, change::Record::Trust::any);
+        change::take_phases_back(site, other, back.target, why);
+    }
+    print(
+        context,
+        {{"change", record.id()},
+         {"way", "downgrade"},
+         {"why", why},
+         {"revision", back.target},
+         {"settled_from_quarantine", settle_refused(context, record.id())}},
+        fmt::format(
+            "{} is at {}; next: tapline-central change status {}\n",
+            database,
+            back.target,
+            back.earlier_change.empty() ? record.id() : back.earlier_change
+        )
+    );
+}
+
 void recover(const Context& context, const RecoverOptions& options) {
     const std::string directory = options.common.changes(context);
     const change::Lock lock(directory);
@@ -151,6 +189,9 @@ void recover(const Context& context, const RecoverOptions& options) {
     change::require_planned_database(session, plan);
     const change::DatabaseLock alone(context.connect_options());
     change::require_own_heads(session, found);
+    if (!options.phases.empty()) {
+        return recover_phases(context, options, session, record);
+    }
     const change::WayBack choice = change::choose_way_back(session, record, options.by_restore);
     const std::string way = change::name_of(choice.way);
     std::cerr << fmt::format("{}: {} ({})\n", found.id, way, choice.why);
@@ -230,6 +271,9 @@ void add_change_recover(CLI::App& family, Context& context) {
     );
     verb->add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
         ->type_name("NAME");
+    verb->add_option("--phases", options->phases, "of a key conversion: take back only these")
+        ->check(CLI::IsMember({"current", "current-and-previous"}))
+        ->excludes("--restore");
     verb->footer(
         "No data written by taps is lost.\n"
         "Example:\n"

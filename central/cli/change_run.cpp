@@ -143,7 +143,8 @@ void run_change(Context& context, const RunOptions& options) {
                    "{}\n",
                    found.id,
                    *site.run.stop ? "was interrupted" : "FAILED",
-                   found.failure,
+                   found.state == change::State::recovered ? "the watch took it back"
+                                                           : found.failure,
                    *site.run.stop ? "you stopped it: the open transaction was rolled back, and "
                                     "what was committed before stays; `change run` resumes there\n"
                                   : "",

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/credentials.hpp"
+#include "central/cli/rekey_verbs.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -148,6 +149,7 @@ change::Settings read_change(ConfigFile& file) {
                                     .value_or(change.slower_ask_percent);
     change.slower_warn_percent = file.integer("change.watch.slower_warn_percent", 1, 10'000)
                                      .value_or(change.slower_warn_percent);
+    change.rekey = read_rekey_matrix(file);
     return change;
 }
 

@@ -10,6 +10,7 @@
 #include "central/cli/context.hpp"
 #include "central/cli/fleet_text.hpp"
 #include "central/cli/production_hints.hpp"
+#include "central/cli/rekey_verbs.hpp"
 #include "central/compat/contract.hpp"
 #include "central/preflight/blockers.hpp"
 #include "common/error.hpp"
@@ -45,7 +46,7 @@ constexpr VerbGroup verb_groups[] = {
      "ensure-version "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
-    {"Commands to migrate and back up", " upgrade downgrade change backup audit "},
+    {"Commands to migrate and back up", " upgrade downgrade change rekey backup audit "},
 };
 
 /// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
@@ -163,6 +164,7 @@ int run_program(int argc, char** argv) {
     add_fleet_verbs(app, context);
     add_backup_verbs(app, context);
     add_change_verbs(app, context);
+    add_rekey_verbs(app, context);
     add_audit_verbs(app, context);
     group_verbs(app);
     app.footer(examples);  // after the verbs, which would inherit it

@@ -1,0 +1,436 @@
+#include "central/cli/rekey_verbs.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <thread>
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+
+#include "central/access/environment.hpp"
+#include "central/access/maintainers.hpp"
+#include "central/cli/duration.hpp"
+#include "central/cli/interrupt.hpp"
+#include "central/cli/rekey_output.hpp"
+#include "central/cli/revision_file.hpp"
+#include "central/cli/revision_options.hpp"
+#include "central/cli/typed_word.hpp"
+#include "central/rekey/contract.hpp"
+#include "central/rekey/files.hpp"
+#include "central/rekey/phases.hpp"
+#include "central/rekey/retreat.hpp"
+#include "central/rekey/verify.hpp"
+#include "common/clock.hpp"
+#include "common/error.hpp"
+#include "common/shell.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct RekeyOptions {
+    rekey::Names tables;
+    std::string to = "uuid";
+    std::string directory;
+    rekey::Paging paging;
+    bool contract = false;
+    std::string quiet = "24h";
+    rekey::Names ignored;
+    std::string listen;
+    bool complete = false;
+    bool back = false;
+    bool rows = false;
+    std::string confirm;
+};
+
+/// One run of one verb.
+class Rekey {
+  public:
+    Rekey(Context& context, const RekeyOptions& options)
+        : context_(context), options_(options), session_(context.connect_options()) {}
+
+    void plan() {
+        const rekey::Schema schema = rekey::read_schema(session_);
+        const rekey::Plan made = plan_of(schema);
+        out_.add_plan(session_, schema, made);
+        rekey::Names keys;
+        for (const rekey::Member& member : made.conversion.members) {
+            if (member.has_key) {
+                keys.push_back(member.name);
+            }
+        }
+        if (!keys.empty()) {
+            out_.add_command(
+                "next",
+                "next",
+                fmt::format(
+                    "rekey write {} --to {}{}",
+                    in_shell_quotes(rekey::joined(keys, ",")),
+                    options_.to,
+                    dir_option()
+                )
+            );
+        }
+        context_.exit_code = options_.tables.empty() || made.refused.empty() ? 0 : 1;
+    }
+
+    void write() {
+        const revision::Lineage lineage = files().front().lineage;
+        const auto phases = options_.contract ? std::vector{contract()} : first_phases();
+        require_at_head(lineage);
+        const auto directory = lineage_directory(options_.directory, revision::LineageName::app);
+        const std::string today = format_utc(system_clock().now_utc()).substr(0, 10);
+        auto made = rekey::files_of(phases, lineage, today);
+        // The first file comes last: what a kill leaves lacks its parent, and so can't be applied.
+        for (auto file = made.rbegin(); file != made.rend(); ++file) {
+            write_new_file(directory, file->name, file->bytes);
+        }
+        for (std::size_t i = 0; i < made.size(); ++i) {
+            const std::string path = (directory / made[i].name).string();
+            out_.json["revisions"].push_back({{"id", phases[i].id}, {"file", path}});
+            out_.text += path + "\n";
+        }
+        const std::string name = rekey::read_step_name(phases.front().id)->conversion;
+        out_.add_command(
+            "next",
+            "review and commit, then",
+            upgrade_to(name + (options_.contract ? "_contract" : "_dual"))
+        );
+    }
+
+    void status() {
+        if (!options_.listen.empty()) {
+            listen(
+                read_duration(options_.listen, std::chrono::seconds(1), std::chrono::hours(24 * 7))
+            );
+        }
+        const auto position = rekey::find_position(session_);
+        if (!position) {
+            out_.json["conversion"] = nullptr;
+            out_.text = "no key conversion has begun in this database\n";
+            return;
+        }
+        out_.add_tables(session_, *position);
+        out_.add_old_uses(session_, *position);
+        if (!position->running && !position->has_done(rekey::Stage::contract)) {
+            out_.add_command("next", "next", next_step(*position));
+        }
+    }
+
+    void verify() {
+        const rekey::Position position = rekey::position_of(session_);
+        out_.json["revision"] = position.last_whole();
+        add_findings(position);
+    }
+
+    void repair() {
+        rekey::Position position = rekey::position_of(session_);
+        if (position.half && (options_.complete || options_.back)) {
+            end_half_done(position);
+            position = rekey::position_of(session_);
+        }
+        if (options_.rows) {
+            access::require_maintainer(session_, "repair rows");
+            if (is_production()) {
+                const std::string database(session_.run("SELECT current_database()")[0].text(0));
+                require_word(
+                    database, options_.confirm, "new keys, maps and receipts will be mended"
+                );
+            }
+            rekey::mend_rows(session_, position);
+        }
+        out_.add_tables(session_, position);
+        add_findings(position);
+    }
+
+    [[nodiscard]] const RekeyOutput& output() const { return out_; }
+
+  private:
+    [[nodiscard]] revision::LineageSet files() const {
+        return revision::load_lineages({options_.directory, revision::LineageName::app, true});
+    }
+
+    [[nodiscard]] std::string dir_option() const {
+        return revision::directory_option(options_.directory.empty() ? "DIR" : options_.directory);
+    }
+
+    bool is_production() {
+        return access::environment_of(session_).environment == access::Environment::production;
+    }
+
+    std::string upgrade_to(const std::string& id) {
+        return (is_production() ? fmt::format("change plan --title {0} --to {0}", id)
+                                : "upgrade " + id) +
+               dir_option();
+    }
+
+    std::string next_step(const rekey::Position& position) {
+        const std::string& name = position.conversion.name;
+        if (position.half) {
+            return "rekey repair";
+        }
+        if (position.last_whole() == name + "_promote") {
+            return "rekey write --contract" + dir_option();
+        }
+        return upgrade_to(name + (position.has_done(rekey::Stage::dual) ? "_promote" : "_dual"));
+    }
+
+    rekey::Plan plan_of(const rekey::Schema& schema) {
+        const auto last = rekey::find_position(session_);
+        if (last && !last->has_done(rekey::Stage::contract)) {
+            throw Error(
+                ErrorKind::refused,
+                "conversion_open",
+                fmt::format(
+                    "the conversion {} is under way in this database", last->conversion.name
+                ),
+                "finish it or take it back first; `tapline-central rekey status` shows where it is"
+            );
+        }
+        rekey::Names wanted;
+        for (const std::string& typed : options_.tables) {
+            wanted.push_back(rekey::find_table(schema, typed));
+        }
+        const std::string word = "rekey";
+        const int number = last ? std::stoi(last->conversion.name.substr(word.size())) + 1 : 1;
+        return rekey::make_plan(schema, wanted, options_.to, word + std::to_string(number));
+    }
+
+    std::vector<revision::NewRevision> first_phases() {
+        if (options_.tables.empty()) {
+            throw Error(
+                ErrorKind::usage,
+                "no_tables",
+                "no table is named",
+                "name the tables whose keys to convert, as `rekey plan` lists them, or pass "
+                "--contract"
+            );
+        }
+        const rekey::Schema schema = rekey::read_schema(session_);
+        const rekey::Plan made = plan_of(schema);
+        if (!made.refused.empty()) {
+            const rekey::Remark& first = made.refused.front();
+            throw Error(
+                ErrorKind::refused,
+                "key_refused",
+                fmt::format("the key of {} can't be converted: {}", first.table, first.message),
+                "nothing was written; remove the cause or leave this table out"
+            );
+        }
+        return rekey::phases_of(made, schema, options_.paging);
+    }
+
+    revision::NewRevision contract() {
+        const auto quiet =
+            read_duration(options_.quiet, std::chrono::minutes(1), std::chrono::hours(24 * 365));
+        return rekey::contract_of(
+            session_, rekey::position_of(session_), {quiet, options_.ignored}
+        );
+    }
+
+    /// The SQL comes from the live schema, so that has to be the schema that the new files revise.
+    void require_at_head(const revision::Lineage& lineage) {
+        const auto heads = revision::Ledger(session_).heads(revision::LineageName::app);
+        if (heads.size() != 1 || heads != lineage.heads()) {
+            throw Error(
+                ErrorKind::refused,
+                "not_at_head",
+                fmt::format(
+                    "the database is at {}, and the files end at {}",
+                    heads.empty() ? "base" : rekey::joined(heads),
+                    rekey::joined(lineage.heads())
+                ),
+                "nothing was written; bring the database to one head of the files by upgrade or "
+                "stamp, or delete the unapplied files of an earlier `rekey write`"
+            );
+        }
+    }
+
+    void listen(std::chrono::seconds length) {
+        const rekey::Position position = rekey::position_of(session_);
+        const auto end = std::chrono::steady_clock::now() + length;
+        do {
+            rekey::note_old_sessions(session_, position);
+            std::this_thread::sleep_for(std::chrono::milliseconds(100));
+        } while (std::chrono::steady_clock::now() < end && !stop_requested());
+    }
+
+    void end_half_done(const rekey::Position& position) {
+        access::refuse_in_production(
+            session_,
+            "rekey repair",
+            "`tapline-central rekey repair` without flags names the commands"
+        );
+        const revision::LineageSet set = files();
+        revision::RunOptions run = run_options(context_);
+        run.stop = &stop_requested();
+        if (options_.back || position.half->direction == revision::Direction::downgrade) {
+            rekey::retreat(set, run, position.last_whole());
+        }
+        if (options_.complete) {
+            revision::Runner(set, run).upgrade(position.half->id);
+        }
+    }
+
+    void add_findings(const rekey::Position& position) {
+        const rekey::Verified found = rekey::verify(session_, position);
+        out_.add_remarks("findings", "findings (docs/rekey.md has the remedies)", found.findings);
+        out_.json["functions_checked"] = found.functions_checked;
+        out_.text += found.findings.empty() ? "rows, keys and indexes are in order\n" : "";
+        out_.text += found.functions_checked ? ""
+                                             : "functions weren't checked, because the extension "
+                                               "plpgsql_check isn't installed\n";
+        context_.exit_code = found.findings.empty() ? 0 : 1;
+        if (std::ranges::any_of(found.findings, rekey::is_mendable)) {
+            out_.add_command("mend", "to mend the rows", "rekey repair --rows");
+        }
+        if (!position.half || position.running) {
+            return;
+        }
+        const bool live = is_production();
+        if (!live || position.half->direction == revision::Direction::upgrade) {
+            out_.add_command(
+                "complete",
+                "to complete the phase",
+                live ? "change run" : "rekey repair --complete" + dir_option()
+            );
+        }
+        out_.add_command(
+            "back",
+            "to take the phase back",
+            live ? "change recover --phases current" : "rekey repair --back" + dir_option()
+        );
+    }
+
+    Context& context_;
+    const RekeyOptions& options_;
+    pg::Session session_;
+    RekeyOutput out_;
+};
+
+CLI::Option* add_rekey_type(CLI::App& verb, RekeyOptions& options) {
+    return verb.add_option("--to", options.to, "the new type; default: uuid")
+        ->check(CLI::IsMember({"uuid", "bigint"}));
+}
+
+CLI::Option* add_rekey_directory(CLI::App& verb, RekeyOptions& options) {
+    return verb.add_option("--dir", options.directory, "directory of the revision files")
+        ->type_name("DIR");
+}
+
+void add_rekey_write_options(CLI::App& verb, RekeyOptions& options) {
+    auto* tables = verb.add_option("tables", options.tables, "the tables whose keys to convert")
+                       ->delimiter(',');
+    add_rekey_type(verb, options);
+    add_rekey_directory(verb, options)->required();
+    verb.add_option("--rows", options.paging.rows, "keys in a page of the fill; default: 1000")
+        ->check(CLI::Range(1, revision::max_batch_rows));
+    verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed rest after each page")
+        ->check(CLI::Range(0, 60'000));
+    auto* contract =
+        verb.add_flag(
+                "--contract", options.contract, "write the revision that drops the old columns"
+        )
+            ->excludes(tables);
+    verb.add_option("--quiet", options.quiet, "how long the old columns must have been unused")
+        ->type_name("24h")
+        ->needs(contract);
+    verb.add_option("--ignore", options.ignored, "a program or function that doesn't block it")
+        ->type_name("NAME")
+        ->needs(contract);
+}
+
+void add_rekey_repair_options(CLI::App& verb, RekeyOptions& options) {
+    auto* directory = add_rekey_directory(verb, options);
+    auto* complete = verb.add_flag("--complete", options.complete, "complete the interrupted phase")
+                         ->needs(directory);
+    verb.add_flag("--back", options.back, "take the interrupted phase back")
+        ->needs(directory)
+        ->excludes(complete);
+    verb.add_flag("--rows", options.rows, "mend missing keys, the maps and tapline's receipts");
+    verb.add_option("--confirm", options.confirm, "the confirmation word, for non-interactive use")
+        ->type_name("WORD");
+}
+
+}  // namespace
+
+change::RekeyMatrix read_rekey_matrix(ConfigFile& file) {
+    const auto read = [&file](const std::string& key, change::Reaction& reaction) {
+        const auto& words = change::reaction_words;
+        const std::string word =
+            file.text("change.rekey." + key).value_or(words[static_cast<int>(reaction)]);
+        const auto* found = std::find(std::next(words), std::end(words), word);
+        if (found == std::end(words)) {
+            throw Error(
+                ErrorKind::usage,
+                "config",
+                fmt::format("change.rekey.{} can't be '{}'", key, word),
+                "write warn, ask, back_phase or back_all"
+            );
+        }
+        reaction = static_cast<change::Reaction>(found - words);
+    };
+    change::RekeyMatrix matrix;
+    read("broken", matrix.broken);
+    read("refused", matrix.refused);
+    read("failing", matrix.failing);
+    read("much_slower", matrix.much_slower);
+    read("slower", matrix.slower);
+    read("large_index", matrix.large_index);
+    matrix.index_times =
+        file.integer("change.rekey.index_times", 2, 1'000).value_or(matrix.index_times);
+    matrix.every_s = file.integer("change.rekey.every_s", 1, 3'600).value_or(matrix.every_s);
+    return matrix;
+}
+
+void add_rekey_verbs(CLI::App& app, Context& context) {
+    CLI::App* family =
+        app.add_subcommand("rekey", "convert integer keys to uuid or bigint while the bar is open");
+    family->require_subcommand(1);
+    const auto options = std::make_shared<RekeyOptions>();
+    const auto add =
+        [&](const char* name, const char* help, const char* example, void (Rekey::*work)()
+        ) -> CLI::App& {
+        CLI::App* verb = family->add_subcommand(name, help);
+        add_common_options(*verb, context);
+        verb->footer(fmt::format("Example:\n  tapline-central rekey {} {}", name, example));
+        verb->callback([&context, options, work] {
+            Rekey run(context, *options);
+            (run.*work)();
+            print(context, run.output().json, run.output().text);
+        });
+        return *verb;
+    };
+    CLI::App& plan =
+        add("plan",
+            "show what a conversion would touch, need and refuse",
+            "--table guests,kegs",
+            &Rekey::plan);
+    plan.add_option("--table", options->tables, "only the keys of these tables")->delimiter(',');
+    add_rekey_type(plan, *options);
+    add_rekey_write_options(
+        add("write",
+            "write the revision files of a conversion",
+            "guests,kegs --dir migrations",
+            &Rekey::write),
+        *options
+    );
+    add("status",
+        "show each table's phase and who uses the old keys",
+        "--listen 10m",
+        &Rekey::status)
+        .add_option(
+            "--listen", options->listen, "first record readers of old columns for this long"
+        )
+        ->type_name("10m");
+    add("verify", "check rows, maps, keys, indexes and functions", "--json", &Rekey::verify);
+    add_rekey_repair_options(
+        add("repair",
+            "name an interrupted phase and the commands that end it",
+            "--back --dir migrations",
+            &Rekey::repair),
+        *options
+    );
+}
+
+}  // namespace tapline::cli

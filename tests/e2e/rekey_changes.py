@@ -1,0 +1,170 @@
+"""A key conversion in production: its runbook, its ways back, its watch and its notices."""
+
+import datetime
+import http.server
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import threading
+import unittest
+
+from lab import wait_until
+from lab.change_case import WORD
+from lab.long_run import only_long
+from lab.programs import ROOT, clean_environment, program
+from lab.rekey_case import EXAMPLE, TRIGGERS_OFF, RekeyCase
+
+RECOVER = "change", "recover", "--confirm", WORD
+UNPAIR = TRIGGERS_OFF + "UPDATE guests SET invited_by_uuid = gen_random_uuid()"
+
+
+class Changes(RekeyCase):
+    def ready(self, target, *paging, start=None, matrix="", plan=()):
+        heard = self.heard = []
+
+        class Hook(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                heard.append(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["event"])
+                self.send_response_only(204)
+                self.end_headers()
+
+        server = http.server.HTTPServer(("127.0.0.1", 0), Hook)
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        self.settings(f'webhooks = ["http://127.0.0.1:{server.server_port}"]\n[change.rekey]\nevery_s = 1\n{matrix}')
+        self.create()
+        self.write_phases("guests", *paging)
+        self.commit()
+        if start:
+            self.up(start)
+        self.prepared("--to", target, *plan)
+
+    def events(self, *change):
+        return [event["event"] for event in self.good("change", "report", *change)["events"]]
+
+    def watching(self):
+        run = self.spawn("change", "run", "--confirm", WORD, "--watch", "10m")
+        log = pathlib.Path(self.directory, "spawned.log")
+        wait_until(lambda: "monitoring" in log.read_text() or run.poll() is not None, 120, "the watch begins")
+        self.assertIsNone(run.poll(), log.read_text())
+        return run
+
+    def filling(self, matrix=""):
+        self.ready("rekey1_dual", "--rows", "100", matrix=matrix, start="rekey1_expand")
+        # A baseline of a bar that works, and a row that keeps the fill from ending.
+        self.blocker = self.session("blocker")
+        self.blocker.execute("BEGIN; COMMIT;" * 5_000 + "SELECT pg_stat_force_next_flush()")
+        self.blocker.execute("BEGIN; SELECT FROM pours WHERE pour_id = 350 FOR UPDATE")
+        run = self.spawn("change", "run", "--confirm", WORD)
+        wait_until(lambda: self.one("SELECT count(guest_uuid) FROM pours") == 300, 120, "the fill meets the row")
+        return run
+
+    def test_the_runbook_converts_the_example_while_a_tap_pours(self):
+        shutil.copytree(EXAMPLE, self.directory, dirs_exist_ok=True)
+        blocks = re.findall(r"^```sh\n(.*?)^```$", pathlib.Path(ROOT, "docs/rekey.md").read_text(), re.S | re.M)
+        environment = clean_environment({"DATABASE_URL": self.url, "EMAIL": "x@x", "GIT_AUTHOR_NAME": "x",
+                                         "GIT_COMMITTER_NAME": "x"})
+        environment["PATH"] = f"{os.path.dirname(program('tapline-central'))}:{os.environ['PATH']}"
+        for block in blocks:
+            if block is blocks[1]:
+                tap = self.pouring(self.serve().url)
+            if block is blocks[-1]:
+                self.refused("old_key_in_use", "rekey", "write", "--contract", "--dir", self.files)
+                self.a_day_passes()
+            done = subprocess.run(["sh", "-ec", block], cwd=self.directory, env=environment, timeout=300,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+            self.assertEqual(done.returncode, 0, done.stdout[-3_000:])
+        self.assertEqual(self.head(), "rekey1_contract")
+        online = self.events("c0001") + self.events("c0002")
+        self.assertEqual((online.count("held"), online.count("baseline")), (0, 1))
+        self.assert_each_pour_is_charged_once(tap)
+
+    def test_phases_go_back_across_changes_and_keep_what_was_written_since(self):
+        self.ready("rekey1_dual")
+        self.assertEqual(self.run_it()[0], 0)
+        self.prepared("--to", "rekey1_promote")
+        self.assertEqual(self.run_it()[0], 0)
+        self.rows("INSERT INTO guests (name, guest_uuid) VALUES ('Cem', gen_random_uuid())")
+        two = *RECOVER, "--phases", "current-and-previous"
+        self.assertEqual(self.verb(*two, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
+        self.good(*two)
+        tap = self.pouring(self.serve().url)
+        wait_until(lambda: self.one("SELECT count(*) FROM tapline.receipt"), 60, "a pour is settled")
+        tap.stop()
+        self.rows("UPDATE tapline.receipt r SET guest_id = guest_uuid FROM guests g "
+                  "WHERE g.guest_id::text = r.guest_id")  # as rules by uuid leave them
+        self.refused("receipts_untranslated", *RECOVER, "c0001", "--phases", "current")
+        self.good("rekey", "repair", "--rows", "--confirm", WORD)
+        states = [self.verb("change", "status", change)[1]["state"] for change in ("c0001", "c0002")]
+        self.assertEqual((self.head(), states), ("rekey1_indexes", ["failed", "recovered"]))
+        self.good(*RECOVER, "c0001", "--phases", "current")
+        self.refused("would_be_lost", *RECOVER, "c0001")
+        self.assertEqual(self.head(), "rekey1_fill")
+        self.good(*RECOVER, "c0001", "--lose", "tapline_rekey1")
+        self.assertEqual((self.head(), self.one("SELECT count(*) FROM guests WHERE name = 'Cem'")), ("start", 1))
+        self.good("audit", "verify")
+
+    def test_broken_integrity_takes_back_every_phase_of_the_change(self):
+        self.ready("rekey1_promote")
+        run = self.watching()
+        self.rows(UNPAIR)
+        self.assertEqual((run.wait(120), self.head(), self.findings()), (5, "rekey1_map", set()))
+        self.assertEqual(self.heard, ["planned", "started", "watch", "failed", "failed"])
+
+    @only_long("rekey_changes.broken_integrity_takes_back_every_phase_of_the_change")
+    def test_failing_transactions_take_back_the_phase_that_is_under_way(self):
+        run = self.filling()
+        till = self.session("till")
+        fail = "BEGIN; SELECT FROM taps; ROLLBACK;" * 50  # a session that reads no table reports no statistics
+        wait_until(lambda: till.execute(fail) or "failed" in self.heard, 60, "the watch objects")
+        self.blocker.execute("COMMIT")
+        self.assertEqual((run.wait(120), self.head(), self.findings()), (5, "rekey1_expand", set()))
+        self.assertEqual(self.heard[-1], "recovered")
+
+    @only_long("rekey_changes.broken_integrity_takes_back_every_phase_of_the_change")
+    def test_refused_connections_take_the_promotion_back_as_soon_as_that_is_possible(self):
+        self.ready("rekey1_promote", start="rekey1_dual")
+        run = self.watching()
+        self.rows("ALTER DATABASE bar ALLOW_CONNECTIONS false", database="postgres")
+        wait_until(lambda: "failed" in self.heard, 60, "the watch objects")
+        self.rows("ALTER DATABASE bar ALLOW_CONNECTIONS true", database="postgres")
+        self.assertEqual((run.wait(120), self.head(), self.state()["state"]), (5, "rekey1_dual", "recovered"))
+
+    @only_long("rekey_changes.broken_integrity_takes_back_every_phase_of_the_change")
+    def test_a_run_that_the_matrix_stops_to_ask_can_be_resumed(self):
+        run = self.filling('broken = "ask"\n')
+        self.rows(UNPAIR)
+        self.assertEqual(run.wait(120), 5)
+        self.blocker.execute("COMMIT; UPDATE guests SET invited_by_uuid = NULL")
+        self.assertEqual(self.verb("rekey", "repair")[1]["complete"], "tapline-central change run")
+        self.refused("production", "rekey", "repair", "--back", "--dir", self.files)
+        self.assertEqual((self.run_it()[0], self.head()), (0, "rekey1_dual"))
+
+    @only_long("rekey_changes.broken_integrity_takes_back_every_phase_of_the_change")
+    def test_a_killed_fill_goes_back_by_downgrade(self):
+        self.filling().kill()
+        self.blocker.execute("COMMIT")
+        wait_until(lambda: not self.good("rekey", "status")["running"], 30, "its sessions end")
+        self.assertEqual((self.good(*RECOVER)["way"], self.findings()), ("downgrade", set()))
+
+    def test_a_conversion_is_announced_a_week_ahead_and_an_edited_one_is_an_ordinary_change(self):
+        window = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=6)
+        self.ready("rekey1_map", plan=("--from", window.isoformat()))
+        for _ in range(2):
+            self.good("change", "remind")
+        self.assertEqual(self.heard, ["planned", "ahead"])
+        self.good("change", "abandon", "--reason", "edited")
+        fill, = pathlib.Path(self.files).glob("app/rekey1_fill*")
+        fill.write_text(fill.read_text().replace("guests t SET", "guests t SET balance = 0,"))
+        plan = self.good("change", "plan", "--title", "x", "--dir", self.files)
+        self.assertEqual(("conversion" in plan, bool(plan["kept_in_hold"])), (False, True))
+        self.settings('[change.rekey]\nbroken = "shrug"\n')
+        self.assertEqual(self.verb("change", "list")[1]["error"]["kind"], "config")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
