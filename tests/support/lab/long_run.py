@@ -6,8 +6,6 @@ from collections.abc import Callable
 from typing import TypeVar
 
 LONG = bool(os.environ.get("TAPLINE_LONG"))
-# The long run has more data, and storms beside it. Its limits for commands and waits are this many times as long.
-PATIENCE = 5 if LONG else 1
 
 Case = TypeVar("Case", bound=Callable[..., None])
 

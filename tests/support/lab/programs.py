@@ -8,8 +8,7 @@ import signal
 import ssl
 import subprocess
 
-from .long_run import PATIENCE
-from .waiting import TimedOut, free_port, wait_until
+from .waiting import PATIENCE, TimedOut, free_port, wait_until
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
 

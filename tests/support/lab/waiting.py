@@ -8,7 +8,8 @@ import tempfile
 import threading
 import time
 
-from .long_run import PATIENCE
+# The long run has more data, and storms beside it. Its limits for commands and waits are this many times as long.
+PATIENCE = 5 if os.environ.get("TAPLINE_LONG") else 1
 
 
 class TimedOut(Exception):
