@@ -218,11 +218,11 @@ Lock::~Lock() {
 }
 
 bool Lock::is_held(const fs::path& directory) {
-    const int handle = ::open((directory / "lock").c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+    const int handle = ::open((directory / "lock").c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (handle < 0) {
         return false;
     }
-    const bool held = ::flock(handle, LOCK_EX | LOCK_NB) != 0;
+    const bool held = ::flock(handle, LOCK_SH | LOCK_NB) != 0;
     ::close(handle);
     return held;
 }
