@@ -10,6 +10,7 @@
 #include "central/offline/replay.hpp"
 #include "central/rekey/status.hpp"
 #include "central/revision/ledger.hpp"
+#include "central/revision/settling_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -105,13 +106,13 @@ std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
     return why;
 }
 
-/// This program settles into the newest schema only; a change of the bar's own may leave ours
-/// below.
+/// A change of the bar's own may leave our schema below those that this program settles into.
 bool settles_here(pg::Session& session) {
     using revision::LineageName;
     const revision::LineageSet ours = revision::load_lineages({std::nullopt, LineageName::tapline});
-    return revision::Ledger(session).heads(LineageName::tapline) ==
-           ours.front().lineage.real_heads();
+    return revision::suffices_for_settling(
+        revision::Ledger(session).heads(LineageName::tapline), ours.front().lineage.real_heads()
+    );
 }
 
 std::vector<ReplayedPours> replay(const pg::ConnectOptions& connect) {

@@ -7,6 +7,7 @@
 
 #include "central/bar/choose.hpp"
 #include "central/revision/ledger.hpp"
+#include "central/revision/settling_heads.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -27,6 +28,10 @@ const std::string* unknown_id(
     return found == applied.end() ? nullptr : &*found;
 }
 
+bool suffices(const revision::DatabaseLineage& one, const std::vector<std::string>& applied) {
+    return revision::suffices_for_settling(applied, one.lineage.real_heads());
+}
+
 std::string behind(const revision::DatabaseLineage& one, const std::vector<std::string>& applied) {
     return fmt::format(
         "the lineage {} of this database is at {} and has to be at {}",
@@ -40,7 +45,7 @@ std::string behind(const revision::DatabaseLineage& one, const std::vector<std::
 
 void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
     for (std::size_t i = 0; i < set.size(); ++i) {
-        if (applied[i] == set[i].lineage.real_heads()) {
+        if (suffices(set[i], applied[i])) {
             continue;
         }
         const std::string* unknown = unknown_id(set[i], applied[i]);
@@ -76,7 +81,7 @@ std::optional<std::string> obstacle_in_schema(
     revision::Ledger ledger(session);
     for (const revision::DatabaseLineage& one : set) {
         const std::vector<std::string> applied = ledger.heads(one.name);
-        if (applied != one.lineage.real_heads() && unknown_id(one, applied) == nullptr) {
+        if (!suffices(one, applied) && unknown_id(one, applied) == nullptr) {
             return behind(one, applied);
         }
     }
