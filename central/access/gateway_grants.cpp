@@ -1,4 +1,5 @@
 #include <set>
+#include <span>
 
 #include <fmt/format.h>
 
@@ -48,6 +49,33 @@ constexpr Right rights[] = {
     {"tapline.settling_rules", "SELECT (place, name, body)"},
 };
 
+/// What the page reads, and what the verbs behind its forms write. It can't create an account, or
+/// remove a line of its record. tests/e2e/page_people.py runs every form as this role.
+constexpr Right page_rights[] = {
+    {"tapline.revision_log, tapline.setting, tapline.hold, tapline.backup", "SELECT"},
+    {"tapline.certificate, tapline.cursor, tapline.journal_side, tapline.epoch_grant", "SELECT"},
+    {"tapline.tap_keg_history, tapline.card_guest_history, tapline.price_history", "SELECT"},
+    {"tapline.settling_rules, tapline.page_account", "SELECT"},
+    // Locking a row needs UPDATE of some column.
+    {"tapline.controller", "SELECT, INSERT, UPDATE (status_at)"},
+    {"tapline.controller_tap, tapline.page_session", "SELECT, INSERT, DELETE"},
+    {"tapline.enrollment", "SELECT, INSERT, UPDATE (cancelled_at)"},
+    {"tapline.journal", "SELECT, UPDATE (last_release)"},
+    {"tapline.quarantine", "SELECT, UPDATE (code, detail, state), DELETE"},
+    {"tapline.receipt, tapline.quarantine_decision", "SELECT, INSERT"},
+    {"tapline.release, tapline.controller_event", "SELECT, INSERT"},
+    {"tapline.page_event", "SELECT, INSERT, UPDATE (outcome)"},
+    {"tapline.change_copy", "SELECT, INSERT, UPDATE"},
+};
+
+constexpr std::string_view columns_read_sql = R"sql(
+SELECT c.relnamespace::regnamespace::text, quote_ident(c.relname), string_agg(DISTINCT quote_ident(a.attname), ', ')
+FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
+JOIN pg_class c ON d.refclassid = 'pg_class'::regclass AND c.oid = d.refobjid
+JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = d.refobjsubid
+WHERE r.ev_class = 'pg_temp.tapline_section'::regclass GROUP BY 1, 2 ORDER BY 1, 2
+)sql";
+constexpr std::string_view has_page_sql = "SELECT to_regclass('tapline.page_account') IS NOT NULL";
 constexpr std::string_view version_table_sql =
     "SELECT to_regclass('public.alembic_version') IS NOT NULL";
 // $1 role; whatever rules it was given rights by
@@ -85,9 +113,18 @@ void refuse_without_schema(pg::Session& session, const std::string& table) {
     );
 }
 
-void refuse_other_kind(pg::Session& session, const std::string& role) {
-    if (session.query(kind_sql, role, gateway_kind).empty()) {
+void refuse_other_kind(pg::Session& session, const std::string& role, std::string_view kind) {
+    const pg::Result other = session.query(kind_sql, role, kind);
+    if (other.empty()) {
         return;
+    }
+    if (other[0].text(0) != app_kind) {
+        throw Error(
+            ErrorKind::refused,
+            "role_in_use",
+            fmt::format("{} is the role of the {}", role, other[0].text(0)),
+            "give the gateway and the page a role each"
+        );
     }
     throw Error(
         ErrorKind::refused,
@@ -98,12 +135,36 @@ void refuse_other_kind(pg::Session& session, const std::string& role) {
     );
 }
 
-}  // namespace
+/// The rules name only the rights of settling. PostgreSQL tells what another section reads: the
+/// columns on which a view of it depends. The view is rolled back.
+void add_rights_to_read(
+    pg::Session& session, const bar::Text& section, std::vector<bar::Right>& to
+) {
+    if (section.empty()) {
+        return;
+    }
+    const pg::Transaction undone(session);
+    session.query(
+        fmt::format("CREATE TEMP VIEW tapline_section AS SELECT FROM ({}\n) s", section.sql)
+    );
+    for (const pg::Row row : session.run(columns_read_sql)) {
+        to.push_back(
+            {fmt::format("{}.{}", row.text(0), row.text(1)),
+             fmt::format("SELECT ({})", row.text(2))}
+        );
+    }
+}
 
-GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, bool revoke) {
-    const Names names = check_role(session, role, gateway_kind);
-    refuse_other_kind(session, role);
-    GrantPlan plan{role, gateway_kind, {}};
+GrantPlan plan_settling_grants(
+    pg::Session& session,
+    const std::string& role,
+    bool revoke,
+    std::string_view kind,
+    std::span<const Right> ours
+) {
+    const Names names = check_role(session, role, kind);
+    refuse_other_kind(session, role, kind);
+    GrantPlan plan{role, kind, {}};
     auto& out = plan.statements;
     // Of a column alone is taken with it (PostgreSQL, REVOKE, Notes).
     std::set<std::string> schemas{"public", "tapline"};
@@ -123,8 +184,13 @@ GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, boo
         return plan;
     }
     const bar::Rules& rules = *bar::choose_rules(session).rules;
+    std::vector<bar::Right> theirs = rules.rights;
+    if (kind == page_kind) {
+        add_rights_to_read(session, rules.pours, theirs);
+        add_rights_to_read(session, rules.on_tap, theirs);
+    }
     schemas = {"public", "tapline"};
-    for (const auto& [table, right] : rules.rights) {
+    for (const auto& [table, right] : theirs) {
         schemas.insert(schema_of(table));
         if (table.find('.') == std::string::npos) {
             refuse_without_schema(session, table);
@@ -143,14 +209,33 @@ GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, boo
     if (session.run(version_table_sql)[0].boolean(0)) {
         out.push_back(fmt::format("GRANT SELECT ON public.alembic_version TO {}", names.role));
     }
-    for (const auto& right : rights) {
+    for (const auto& right : ours) {
         out.push_back(fmt::format("GRANT {} ON {} TO {}", right.rights, right.table, names.role));
     }
-    for (const auto& [table, right] : rules.rights) {
+    for (const auto& [table, right] : theirs) {
         const bool qualified = table.find('.') != std::string::npos;
         out.push_back(fmt::format(
             "GRANT {} ON {}{} TO {}", right, qualified ? "" : "public.", table, names.role
         ));
+    }
+    return plan;
+}
+
+}  // namespace
+
+GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, bool revoke) {
+    return plan_settling_grants(session, role, revoke, gateway_kind, rights);
+}
+
+GrantPlan plan_page_grants(pg::Session& session, const std::string& role, bool revoke) {
+    GrantPlan plan = plan_settling_grants(session, role, revoke, page_kind, page_rights);
+    if (!revoke && !session.run(has_page_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "behind_head",
+            "this database lacks the revision t0009_page, which has the page's tables",
+            "run `tapline-central upgrade` first"
+        );
     }
     return plan;
 }

@@ -146,7 +146,7 @@ std::string free_owner_name(pg::Session& session) {
 }  // namespace
 
 Names check_role(pg::Session& session, const std::string& role, std::string_view kind) {
-    const std::string user = kind == gateway_kind ? "`serve`" : "the application";
+    const std::string user = kind != app_kind ? "`serve`" : "the application";
     const pg::Result rows = session.query(role_sql, role);
     if (rows.empty()) {
         throw Error(
@@ -181,7 +181,7 @@ Names check_role(pg::Session& session, const std::string& role, std::string_view
             fmt::format(
                 "`tapline-central maintainers remove {} --reason '{} uses it'`",
                 role,
-                kind == gateway_kind ? "serve" : "the application"
+                kind != app_kind ? "serve" : "the application"
             )
         );
     }

@@ -39,6 +39,12 @@ struct GrantPlan {
     pg::Session& session, const std::string& role, bool revoke = false
 );
 
+/// The same for the role of the page. Outside a transaction only. Throws Error{refused,
+/// "behind_head"} before t0009_page, and Error{refused, "role_in_use"} for the gateway's role.
+[[nodiscard]] GrantPlan plan_page_grants(
+    pg::Session& session, const std::string& role, bool revoke = false
+);
+
 /// In one transaction, with a row in tapline.granted_role. Throws Error{refused, "still_creates"}
 /// and changes nothing when the role could still create tables, by membership in another one.
 void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke = false);

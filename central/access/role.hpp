@@ -10,6 +10,7 @@ namespace tapline::access {
 
 inline constexpr std::string_view app_kind = "app";
 inline constexpr std::string_view gateway_kind = "gateway";
+inline constexpr std::string_view page_kind = "page";
 
 struct Names {
     std::string role;      ///< quoted for SQL
@@ -17,7 +18,7 @@ struct Names {
     bool creates_roles = false;
 };
 
-/// Throws what grants.hpp lists. kind: app_kind or gateway_kind.
+/// Throws what grants.hpp lists. kind: one of those above.
 [[nodiscard]] Names check_role(
     pg::Session& session, const std::string& role, std::string_view kind
 );

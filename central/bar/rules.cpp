@@ -30,7 +30,7 @@ struct Section {
     int at_most = parameters;
 };
 
-constexpr std::array<Section, 22> sections{{
+constexpr std::array<Section, 23> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -53,6 +53,7 @@ constexpr std::array<Section, 22> sections{{
     {"other changes", &Rules::changes},
     {"beers", &Rules::beers},
     {"correct", &Rules::correct, 6},
+    {"on tap", &Rules::on_tap},
 }};
 
 [[noreturn]] void bad_rules(std::string_view file, const std::string& what) {

@@ -63,6 +63,8 @@ struct Rules {
     Text changes;   ///< what else the bar's programs changed in balances and kegs
     Text beers;     ///< what a litre costs
     Text correct;   ///< books what pours cost too much or too little
+
+    Text on_tap;  ///< for the page: the keg on each tap
 };
 
 /// The mark of rules for the bar's own revisions, and of those based on them.

@@ -24,6 +24,7 @@ using Json = nlohmann::ordered_json;
 struct AccessOptions {
     std::string role;
     std::string gateway_role;
+    std::string page_role;
     std::string reason;
     bool dry_run = false;
     bool revoke = false;
@@ -121,6 +122,13 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
         return "Remove the role from [change] in central.toml, put the SQL that --dry-run prints "
                "into a revision, and plan it with `tapline-central change plan`";
     }
+    if (!options.page_role.empty()) {
+        return fmt::format(
+            "Set page_role = {} under [change] in central.toml, then {}",
+            Json(options.page_role).dump(),
+            plan_grants_words(session, "")
+        );
+    }
     const bool gateway = !options.gateway_role.empty();
     return fmt::format(
         "Every change applies the grants of app_role and gateway_role. Set {} = {} under [change] "
@@ -134,9 +142,11 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
 void grant_roles(const Context& context, const AccessOptions& options) {
     pg::Session session(context.connect_options());
     const bool gateway = !options.gateway_role.empty();
+    const bool for_page = !options.page_role.empty();
     const access::GrantPlan plan =
-        gateway ? access::plan_gateway_grants(session, options.gateway_role, options.revoke)
-                : access::plan_app_grants(session, options.role, options.revoke);
+        for_page  ? access::plan_page_grants(session, options.page_role, options.revoke)
+        : gateway ? access::plan_gateway_grants(session, options.gateway_role, options.revoke)
+                  : access::plan_app_grants(session, options.role, options.revoke);
     std::string text;
     for (const std::string& statement : plan.statements) {
         text += statement + ";\n";
@@ -146,9 +156,10 @@ void grant_roles(const Context& context, const AccessOptions& options) {
             access::refuse_in_production(session, "grants", instead_of_grants(session, options));
         }
         access::run_grants(session, plan, options.revoke);
-        const char* given = gateway ? "can serve, and nothing else"
-                                    : "reads and writes rows, and can't create anything in this "
-                                      "database";
+        const char* given = for_page  ? "can serve the page, and nothing else"
+                            : gateway ? "can serve, and nothing else"
+                                      : "reads and writes rows, and can't create anything in this "
+                                        "database";
         text += fmt::format(
             "-- done: {} {}\n", plan.role, options.revoke ? "no longer has these privileges" : given
         );
@@ -218,6 +229,8 @@ void add_grants_verb(CLI::App& app, Context& context) {
         ->type_name("ROLE");
     which
         ->add_option("--gateway-role", options->gateway_role, "the role with which `serve` logs in")
+        ->type_name("ROLE");
+    which->add_option("--page-role", options->page_role, "the role with which the page logs in")
         ->type_name("ROLE");
     which->require_option(1);
     verb->add_flag("--dry-run,--sql", options->dry_run, "print the SQL without running it");

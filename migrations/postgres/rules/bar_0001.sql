@@ -137,3 +137,8 @@ told AS (
     FROM wrong w)
 UPDATE guests g SET balance = g.balance + s.difference, updated_at = now()
 FROM (SELECT guest_id, sum(difference) AS difference FROM wrong GROUP BY guest_id) s WHERE g.guest_id = s.guest_id
+
+-- tapline: on tap
+-- for the page -> tap, its name, the keg on it, the beer's name, ml left
+SELECT t.tap_id, t.display_name, k.keg_id, b.name, k.current_volume_ml
+FROM taps t JOIN kegs k ON k.keg_id = t.keg_id JOIN beverages b ON b.beverage_id = k.beverage_id
