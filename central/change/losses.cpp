@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "central/backup/take.hpp"
+#include "central/change/carry_page.hpp"
 #include "central/change/others.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -187,6 +188,9 @@ void Losses::look_at_restored(
             {"quarantine",
              fmt::format("{} decisions since the backup would have to be made again", decisions)}
         );
+    }
+    if (loses_people(failed, copy)) {
+        all.push_back({"page", "its accounts and its record; the backup is older than t0009_page"});
     }
     refuse(all);
 }

@@ -24,11 +24,15 @@ Json steps_json(const std::vector<PlannedStep>& steps) {
 }
 
 Json settings_json(const PlannedSettings& settings) {
-    return {
+    Json json{
         {"smoke", settings.smoke},
         {"freeze_role", settings.freeze_role},
         {"app_role", settings.app_role},
         {"gateway_role", settings.gateway_role}};
+    if (!settings.page_role.empty()) {
+        json["page_role"] = settings.page_role;
+    }
+    return json;
 }
 
 Json replayed_json(const std::vector<ReplayedPours>& replayed) {
@@ -149,6 +153,7 @@ void from_json(const Json& json, Plan& plan) {
         take(*settings, "freeze_role", plan.settings.freeze_role);
         take(*settings, "app_role", plan.settings.app_role);
         take(*settings, "gateway_role", plan.settings.gateway_role);
+        take(*settings, "page_role", plan.settings.page_role);
     }
     take(json, "conversion", plan.conversion);
     take(json, "writes", plan.writes);

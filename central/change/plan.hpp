@@ -40,6 +40,7 @@ struct PlannedSettings {
     std::string freeze_role;
     std::string app_role;
     std::string gateway_role;
+    std::string page_role{};
 };
 
 struct Plan {

@@ -126,6 +126,15 @@ void check_roles(pg::Session& session, const Settings& settings) {
     if (!settings.freeze_role.empty()) {
         static_cast<void>(hold::plan_freeze(session, settings.freeze_role));
     }
+    if (const std::string& role = settings.page_role;
+        !role.empty() && (role == settings.app_role || role == settings.gateway_role)) {
+        throw Error(
+            ErrorKind::refused,
+            "role_in_use",
+            "under [change], page_role is the same as app_role or gateway_role",
+            "give the page a role of its own"
+        );
+    }
     const auto check = [&session](const std::string& role, auto plan) {
         try {
             if (!role.empty()) {
@@ -133,13 +142,14 @@ void check_roles(pg::Session& session, const Settings& settings) {
             }
         } catch (const Error& error) {
             // The change itself brings tapline's tables.
-            if (error.code() != "no_list") {
+            if (error.code() != "no_list" && error.code() != "behind_head") {
                 throw;
             }
         }
     };
     check(settings.app_role, access::plan_app_grants);
     check(settings.gateway_role, access::plan_gateway_grants);
+    check(settings.page_role, access::plan_page_grants);
 }
 
 /// Heads as they will be once the plan's stamp is written.
@@ -326,7 +336,11 @@ Planned make_plan(
     check_roles(session, settings);
     check_carry(session, settings.carry);
     plan.settings = {
-        settings.smoke, settings.freeze_role, settings.app_role, settings.gateway_role};
+        settings.smoke,
+        settings.freeze_role,
+        settings.app_role,
+        settings.gateway_role,
+        settings.page_role};
     plan.writes = written_tables(session, made.statements);
     place_long_steps(session, set, steps, made.statements, plan);
     place_phases(set, steps, plan);

@@ -12,6 +12,7 @@
 #include "central/backup/properties.hpp"
 #include "central/backup/restore.hpp"
 #include "central/change/carry.hpp"
+#include "central/change/carry_page.hpp"
 #include "central/change/swap.hpp"
 #include "central/fleet/carry.hpp"
 #include "central/pg/row_copy.hpp"
@@ -138,6 +139,7 @@ class Restoring {
 
     void carry(pg::Session& failed, pg::Session& copy) {
         fleet::carry_fleet(failed, copy, carrier_->carry(failed, copy));
+        carry_page(failed, copy);
     }
 
     void carry_ahead(pg::Session& copy) {

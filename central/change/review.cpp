@@ -141,7 +141,8 @@ std::string stamp_text(const Plan& plan) {
 
 std::string grants_and_lint_text(const Plan& plan) {
     std::string text;
-    for (const std::string& role : {plan.settings.app_role, plan.settings.gateway_role}) {
+    for (const std::string& role :
+         {plan.settings.app_role, plan.settings.gateway_role, plan.settings.page_role}) {
         text += role.empty()
                     ? ""
                     : fmt::format("afterwards, the role {} gets its grants\n", printable(role));

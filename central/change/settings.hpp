@@ -52,6 +52,7 @@ struct Settings {
     std::string freeze_role;                   ///< read-only during the hold
     std::string app_role;                      ///< gets its grants anew afterwards
     std::string gateway_role;                  ///< the same
+    std::string page_role;                     ///< the same
     std::vector<std::string> webhooks;         ///< told what happens, as JSON
     std::vector<std::string> slack_webhooks;   ///< told the text alone
     std::map<std::string, std::string> texts;  ///< of notices, by event; see notice.hpp

@@ -4,6 +4,7 @@
 
 #include "central/access/grants.hpp"
 #include "central/catalog/finding_json.hpp"
+#include "central/change/carry_page.hpp"
 #include "central/preflight/parity.hpp"
 #include "common/error.hpp"
 
@@ -154,6 +155,10 @@ void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
         access::run_grants(
             session, access::plan_gateway_grants(session, plan.settings.gateway_role, false), false
         );
+    }
+    // The step that brings the page's tables may still be ahead.
+    if (!plan.settings.page_role.empty() && has_page_tables(session)) {
+        access::run_grants(session, access::plan_page_grants(session, plan.settings.page_role));
     }
 }
 

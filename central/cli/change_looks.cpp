@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "central/change/approve.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
@@ -25,17 +26,6 @@ struct LookOptions {
     bool html = false;
 };
 
-void require_waiting(const change::Change& found) {
-    if (found.state > change::State::approved) {
-        throw Error(
-            ErrorKind::refused,
-            "wrong_state",
-            fmt::format("{} is {}", found.id, change::to_string(found.state)),
-            "`tapline-central change status` shows the possible next steps"
-        );
-    }
-}
-
 /// The gate would say so only at night.
 std::string too_few_people(const Context& context, const change::Change& found) {
     const auto wanted = static_cast<std::size_t>(context.settings().change.people);
@@ -54,30 +44,10 @@ void approve_change(const Context& context, const LookOptions& options) {
     const change::Lock lock(options.common.changes(context));
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record.id(), record.events());
-    require_waiting(found);
     const change::Author me = change::change_author();
-    const std::string& author = found.people.at("author").who;
-    if (options.role == "reviewer" && change::person_of(author) == change::person_of(me.who) &&
-        !context.settings().change.one_person) {
-        throw Error(
-            ErrorKind::refused,
-            "own_review",
-            fmt::format("{} planned {} and can't review their own plan", author, found.id),
-            "another person must approve it; if you work alone, set one_person = true in [change]"
-        );
-    }
-    if (options.role == "reviewer" && !found.rehearsal) {
-        throw Error(
-            ErrorKind::refused,
-            "not_rehearsed",
-            fmt::format(
-                "no rehearsal of {} has passed, so there is nothing to review yet", found.id
-            ),
-            fmt::format("run `tapline-central change rehearse {}` first", found.id)
-        );
-    }
+    change::check_approval(found, options.role, me.who, context.settings().change);
     std::cerr << change::review_text(record, found);
-    record.add("approved", {{"as", options.role}, {"plan", found.planned().digest}});
+    change::approve(record, found, options.role);
     found = change::fold(record.id(), record.events());
     const auto missing = found.missing_roles();
     print(
@@ -98,7 +68,7 @@ void abandon(const Context& context, const LookOptions& options) {
     const change::Lock lock(options.common.changes(context));
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record.id(), record.events());
-    require_waiting(found);
+    change::require_waiting(found);
     record.add("abandoned", {{"reason", printable(options.reason)}});
     change::announce(context.connect_options(), record);
     print(

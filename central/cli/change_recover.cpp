@@ -235,6 +235,9 @@ void recover(const Context& context, const RecoverOptions& options) {
             (restored.kept.empty() && !(plan.settings.app_role + plan.settings.gateway_role).empty()
                  ? "rights that it granted to app_role or gateway_role remain\n"
                  : "") +
+            (restored.kept.empty() && !plan.settings.page_role.empty()
+                 ? "rights that it granted to page_role remain\n"
+                 : "") +
             (lost_files.empty()
                  ? ""
                  : fmt::format(

@@ -26,7 +26,8 @@ bool may_want_grants(const Context& context, const Error& error) {
         return false;
     }
     const change::Settings& settings = context.settings().change;
-    return !settings.app_role.empty() || !settings.gateway_role.empty();
+    return !settings.app_role.empty() || !settings.gateway_role.empty() ||
+           !settings.page_role.empty();
 }
 
 std::string instead_of_stamp(
