@@ -19,6 +19,7 @@ add_subdirectory(rekey)
 add_subdirectory(change)
 add_subdirectory(gateway)
 add_subdirectory(metrics)
+add_subdirectory(page)
 add_subdirectory(cli)
 
 tapline_program(tapline-central SOURCES main.cpp LINK tapline_central_cli)

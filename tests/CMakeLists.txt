@@ -112,7 +112,7 @@ foreach(folder IN ITEMS unit unit/doctor unit/handover unit/revision unit/net sq
     add_subdirectory(${folder})
 endforeach()
 if(TAPLINE_CENTRAL)
-    foreach(folder IN ITEMS unit/lint unit/settle unit/reconcile unit/catalog unit/import unit/backup unit/change unit/rekey pg pg/settle pg/catalog pg/draft sim fuzz)
+    foreach(folder IN ITEMS unit/lint unit/settle unit/reconcile unit/catalog unit/import unit/backup unit/change unit/rekey unit/page pg pg/settle pg/catalog pg/draft sim fuzz)
         add_subdirectory(${folder})
     endforeach()
     # These run programs and scripts, and are there once: not in the second tree.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/credentials.hpp"
+#include "central/cli/page_options.hpp"
 #include "central/cli/rekey_verbs.hpp"
 #include "common/error.hpp"
 
@@ -136,6 +137,7 @@ change::Settings read_change(ConfigFile& file) {
     change.freeze_role = file.text("change.freeze_role").value_or("");
     change.app_role = file.text("change.app_role").value_or("");
     change.gateway_role = file.text("change.gateway_role").value_or("");
+    change.page_role = file.text("change.page_role").value_or("");
     change.webhooks = file.texts("change.webhooks");
     change.slack_webhooks = file.texts("change.slack_webhooks");
     for (const char* event : change::notice_events) {
@@ -170,6 +172,7 @@ Settings read_settings(const std::string& path, bool required) {
     settings.gateway = read_gateway(file);
     settings.backup = read_backup(file);
     settings.change = read_change(file);
+    settings.page = read_page(file);
     file.finish();
     if (price != "beverage" && price != "journal") {
         bad_word(path, "settle.price", "beverage, journal");

@@ -8,6 +8,7 @@
 
 #include "central/change/settings.hpp"
 #include "central/gateway/limits.hpp"
+#include "central/page/settings.hpp"
 #include "central/pg/session.hpp"
 #include "central/pg/url.hpp"
 #include "common/config.hpp"
@@ -56,6 +57,7 @@ struct Settings {
     gateway::ServerLimits gateway;     ///< the table [gateway]
     BackupSettings backup;
     change::Settings change;
+    page::Settings page;
 };
 
 /// Throws as ConfigFile does; Error{usage, "config"} for a value that isn't one of the words.
@@ -111,6 +113,9 @@ void add_controllers_verbs(CLI::App& app, Context& context);
 void add_fleet_verbs(CLI::App& app, Context& context);
 /// Into the family `controllers`.
 void add_forks_verbs(CLI::App& family, Context& context);
+void add_bar_verb(CLI::App& family, Context& context);
+/// people add, role, password, remove, list, log.
+void add_people_verbs(CLI::App& app, Context& context);
 /// backup take, verify, restore, list; begin, mark-verified for other tools' backups.
 void add_backup_verbs(CLI::App& app, Context& context);
 /// change plan, rehearse, approve, run, recover, status, list, report, abandon; audit verify.

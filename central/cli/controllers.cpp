@@ -268,6 +268,7 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
     add_taps(*verb, listed);
     verb->footer("Without --tap the device may report for every tap.");
     verb->callback([&context, listed] { set_taps(context, *listed); });
+    add_bar_verb(*family, context);
     add_forks_verbs(*family, context);
 }
 

@@ -17,13 +17,15 @@ std::optional<std::string> read_given(const fs::path& file) {
 
 }  // namespace
 
-std::optional<pg::DatabaseUrl> credential_database(const Environment& environment) {
+std::optional<pg::DatabaseUrl> credential_database(
+    const Environment& environment, const std::string& name
+) {
     const auto directory = environment("CREDENTIALS_DIRECTORY");
-    const auto url = directory ? read_given(fs::path(*directory) / "database_url") : std::nullopt;
+    const auto url = directory ? read_given(fs::path(*directory) / name) : std::nullopt;
     if (!url) {
         return std::nullopt;
     }
-    return pg::parse_database_url(*url, "the credential database_url");
+    return pg::parse_database_url(*url, "the credential " + name);
 }
 
 std::optional<trust::Paths> credential_tls(const Environment& environment) {

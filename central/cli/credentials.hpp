@@ -10,8 +10,10 @@
 
 namespace tapline::cli {
 
-/// The credential `database_url`. Throws as parse_database_url does.
-[[nodiscard]] std::optional<pg::DatabaseUrl> credential_database(const Environment& environment);
+/// The credential of this name. Throws as parse_database_url does.
+[[nodiscard]] std::optional<pg::DatabaseUrl> credential_database(
+    const Environment& environment, const std::string& name = "database_url"
+);
 
 /// server.pem, ca.pem and ca.key as `tls init` makes them; the last may be missing.
 [[nodiscard]] std::optional<trust::Paths> credential_tls(const Environment& environment);

@@ -63,6 +63,9 @@ GatewayRun::GatewayRun(
             metrics_.batch(rows, outcome, took);
         }
     );
+    if (options_.page) {
+        start_page();
+    }
     if (material) {
         use(*material);
         hangups_.add(SIGHUP);
@@ -93,6 +96,10 @@ void GatewayRun::use(const trust::Material& material) {
     const auto end = pki::Certificate::from_pem(material.server_chain).not_after();
     certificate_end_s_ =
         std::chrono::duration_cast<std::chrono::seconds>(end.time_since_epoch()).count();
+    if (page_) {
+        const auto root = pki::Certificate::all_from_pem(material.server_chain).back();
+        page_->use_fleet(root.fingerprint(), page::When{*certificate_end_s_});
+    }
     const SystemClock clock;
     if (end < clock.now_utc() + warn_before_end) {
         spdlog::warn(
@@ -136,9 +143,35 @@ void GatewayRun::start_metrics() {
         moment.settle_queue = parts_.settler.waiting();
         moment.question_queue = parts_.backend.waiting();
         moment.certificate_end_s = certificate_end_s_;
+        if (page_) {
+            moment.more = page_->gauges();
+        }
         return moment;
     });
     spdlog::info("metrics at http://{}:{}/metrics", at.host, listener_->port());
+}
+
+void GatewayRun::start_page() {
+    page::Options options = *options_.page;
+    options.gauges = options_.metrics.has_value();
+    if (options.settings.database_url.empty()) {
+        options.settings.database_url = parts_.database_url;
+    }
+    try {
+        page_.emplace(std::move(options));
+    } catch (const Error& error) {
+        // A rollback can take the page's tables or rights away, and the next start must still
+        // settle.
+        if (error.kind() == ErrorKind::usage) {
+            throw;
+        }
+        spdlog::error(
+            "the page is off until the next start ({}): {}; {}",
+            error.code(),
+            error.what(),
+            error.hint()
+        );
+    }
 }
 
 void GatewayRun::spawn(asio::awaitable<void> running) {

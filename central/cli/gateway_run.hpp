@@ -46,6 +46,7 @@ class GatewayRun {
     void use(const trust::Material& material);
     void reload_on_signal();
     void start_metrics();
+    void start_page();
     void spawn(boost::asio::awaitable<void> running);
     void stop();
 
@@ -61,6 +62,7 @@ class GatewayRun {
     std::optional<std::int64_t> certificate_end_s_;
     gateway::Server server_;
     std::optional<metrics::Listener> listener_;
+    std::optional<page::Service> page_;
     boost::asio::signal_set signals_;
     boost::asio::signal_set hangups_;
     int running_ = 0;

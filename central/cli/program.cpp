@@ -39,7 +39,7 @@ struct VerbGroup {
 };
 
 constexpr VerbGroup verb_groups[] = {
-    {"Commands to receive and check pours", " serve quarantine reconcile import "},
+    {"Commands to receive and check pours", " serve quarantine reconcile import people "},
     {"Commands to manage taps", " tls controllers fleet hold "},
     {"Commands to connect an existing database",
      " recognise stamp accepted rules environment maintainers grants import-alembic export-alembic "
@@ -153,6 +153,7 @@ int run_program(int argc, char** argv) {
     add_verify_verb(app, context);
     add_import_verb(app, context);
     add_import_pours_verb(app, context);
+    add_people_verbs(app, context);
     add_recognise_verb(app, context);
     add_accepted_verb(app, context);
     add_environment_verb(app, context);

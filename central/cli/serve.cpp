@@ -5,6 +5,7 @@
 
 #include "central/cli/context.hpp"
 #include "central/cli/credentials.hpp"
+#include "central/cli/page_options.hpp"
 #include "central/cli/service.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -18,6 +19,7 @@ constexpr const char* default_listen = "127.0.0.1:8080";
 struct ServeFlags {
     std::string listen;
     std::string metrics;
+    std::string page;
     std::string embedded;
     TlsSettings tls;
     bool check = false;
@@ -71,6 +73,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
     start_logging(program_name, settings.log_level);
     if (flags.check) {
         check_before_serving(context.database().url);
+        check_page(context, flags.page);
         return;
     }
     ServeOptions options;
@@ -91,6 +94,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
     if (!metrics.empty()) {
         options.metrics = parse_metrics(metrics, place_of_flag(context, flags.metrics, "metrics"));
     }
+    options.page = page_options(context, flags.page);
     if (flags.embedded.empty()) {
         options.database_url = context.database().url;
     } else if (context.find_database(settings)) {
@@ -117,6 +121,8 @@ void add_serve_verb(CLI::App& app, Context& context) {
     )
         ->type_name("HOST:PORT");
     verb->add_option("--metrics", flags->metrics, "loopback address for GET /metrics; default: off")
+        ->type_name("HOST:PORT");
+    verb->add_option("--page", flags->page, "address of the web page; default: off")
         ->type_name("HOST:PORT");
     verb->add_option(
             "--embedded",

@@ -116,10 +116,6 @@ bool check_database(const revision::LineageSet& set, const std::string& url) {
     return access::may_change_schema(runner.session());
 }
 
-bool is_loopback(const ListenAddress& address) {
-    return address.host == "::1" || address.host.starts_with("127.");
-}
-
 ListenAddress parse_address(const std::string& text, const std::string& where, int example) {
     const std::size_t colon = text.rfind(':');
     ListenAddress address{text.substr(0, colon == std::string::npos ? 0 : colon), 0};
@@ -144,6 +140,10 @@ ListenAddress parse_address(const std::string& text, const std::string& where, i
 }
 
 }  // namespace
+
+bool is_loopback(const ListenAddress& address) {
+    return address.host == "::1" || address.host.starts_with("127.");
+}
 
 ListenAddress parse_listen(const std::string& text, bool tls, const std::string& where) {
     ListenAddress address = parse_address(text, where, 8080);

@@ -9,6 +9,7 @@
 
 #include "central/gateway/limits.hpp"
 #include "central/gateway/routes.hpp"
+#include "central/page/service.hpp"
 #include "central/trust/files.hpp"
 
 namespace tapline::cli {
@@ -17,6 +18,8 @@ struct ListenAddress {
     std::string host;
     std::uint16_t port = 0;
 };
+
+[[nodiscard]] bool is_loopback(const ListenAddress& address);
 
 /// "127.0.0.1:8080", "[::1]:8080", "localhost:8080". Throws Error{usage, "listen_address"}, and
 /// Error{refused, "listen_beyond_loopback"} for an address that others could reach, unless there is
@@ -45,6 +48,7 @@ struct ServeOptions {
     gateway::RouteRules routes;
     gateway::ServerLimits limits;
     std::optional<ListenAddress> metrics;  ///< of the loopback
+    std::optional<page::Options> page;
 };
 
 /// Whether `serve` would begin on this database: throws what it would. Waits for no PostgreSQL.

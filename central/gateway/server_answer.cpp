@@ -51,8 +51,13 @@ asio::awaitable<http::Response> Server::Impl::handle(http::Request request) {
     if (!why.empty()) {
         spdlog::error("{}: {}", what, printable(why));
     } else if (response.status >= 400) {
+        const bool for_people = response.body.starts_with("<!doctype");
         spdlog::info(
-            "{}: {} in {} ms: {}", what, response.status, took_ms, printable(response.body)
+            "{}: {} in {} ms: {}",
+            what,
+            response.status,
+            took_ms,
+            for_people ? "a page" : printable(response.body)
         );
     } else {
         spdlog::debug("{}: {} in {} ms", what, response.status, took_ms);

@@ -40,6 +40,10 @@ TlsContext make_context(const ServerTls& tls) {
         SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);
         context->use_certificate_chain(bytes_of(tls.chain));
         context->use_private_key(bytes_of(tls.key), asio::ssl::context::pem);
+        if (tls.roots.empty()) {
+            // A browser that is asked for a certificate asks its user.
+            return context;
+        }
         context->add_certificate_authority(bytes_of(tls.roots));
         for (const auto& root : pki::Certificate::all_from_pem(tls.roots)) {
             SSL_CTX_add_client_CA(raw, root.handle());

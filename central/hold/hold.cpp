@@ -76,7 +76,7 @@ SELECT j.controller, j.journal_id, coalesce(j.depth, 0), nullif(j.free_bytes, 0)
             WHERE r.journal_id = j.journal_id ORDER BY r.epoch DESC, r.seq DESC LIMIT 500) l
         WHERE l.at IS NOT NULL GROUP BY date_trunc('hour', l.at)) b), 0)
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
-WHERE c.status NOT IN ('retired', 'revoked')
+WHERE c.status NOT IN ('retired', 'revoked') AND ($1::text[] IS NULL OR c.name = ANY ($1))
 AND (to_jsonb(j) ->> 'retired_at' IS NULL OR j.reported_at > (to_jsonb(j) ->> 'retired_at')::timestamptz)
 ORDER BY j.controller, j.journal_id
 )sql";
@@ -184,9 +184,10 @@ bool drain(pg::Session& session) {
     return true;
 }
 
-std::vector<Keeper> read_keepers(pg::Session& session) {
+/// only: an array of controllers; nullptr for all.
+std::vector<Keeper> read_keepers(pg::Session& session, const char* only = nullptr) {
     std::vector<Keeper> keepers;
-    for (const pg::Row row : session.run(keepers_sql)) {
+    for (const pg::Row row : session.query(keepers_sql, only)) {
         Keeper one;
         one.controller = row.text(0);
         one.journal = row.text(1);
@@ -375,6 +376,14 @@ bool prolong(pg::Session& session, std::chrono::seconds least, std::chrono::seco
 
 std::vector<Keeper> keepers(pg::Session& session) {
     return read_keepers(session);
+}
+
+std::vector<Keeper> keepers_of(pg::Session& session, const std::vector<std::string>& controllers) {
+    pg::ArrayBuilder names;
+    for (const std::string& name : controllers) {
+        names.text(name);
+    }
+    return read_keepers(session, names.literal().c_str());
 }
 
 Hold close(pg::Session& session, const std::string& who) {

@@ -94,6 +94,10 @@ Hold open(pg::Session& session, const OpenOptions& options);
 
 /// Without what was written off or shut out: no hold waits for that.
 [[nodiscard]] std::vector<Keeper> keepers(pg::Session& session);
+/// The same for these controllers only.
+[[nodiscard]] std::vector<Keeper> keepers_of(
+    pg::Session& session, const std::vector<std::string>& controllers
+);
 
 /// For who still works: a hold that would end within `least` lasts `more` from now on. False: it
 /// isn't near its end, or none is open any more.

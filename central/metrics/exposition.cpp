@@ -185,6 +185,9 @@ std::vector<MetricFamily> families_of(const Moment& moment) {
         );
     }
     write_fleet(to, moment.fleet);
+    for (const Gauge& gauge : moment.more) {
+        to.gauges(gauge.name, gauge.help, gauge.label, gauge.values);
+    }
     return to.take();
 }
 

@@ -47,8 +47,11 @@ ALLOWED = {
     "central/offline": {"common", "central/pg", "central/bar", "central/reconcile", "central/settle", "central/fleet"},
     "central/gateway": {"common", "central/trust", "central/pg", "central/settle", "central/fleet"},
     "central/metrics": {"common", "central/pg", "central/settle", "central/gateway"},
+    "central/page": {"common", "common/revision", "central/pg", "central/bar", "central/access", "central/revision",
+                     "central/settle", "central/hold", "central/fleet", "central/change", "central/gateway",
+                     "central/metrics"},
     "central/cli": {"common", "common/revision", "central/pg", "central/bar", "central/access", "central/revision", "central/catalog", "central/lint", "central/hold", "central/compat", "central/backup", "central/preflight", "central/change", "central/import", "central/draft", "central/rekey",
-                    "central/settle", "central/trust", "central/reconcile", "central/fleet", "central/offline", "central/gateway", "central/metrics"},
+                    "central/settle", "central/trust", "central/reconcile", "central/fleet", "central/offline", "central/gateway", "central/metrics", "central/page"},
     "central": {"common", "central/cli"},
 }
 # Which folders may include a library's headers.
@@ -59,6 +62,7 @@ FENCES = {
     r"<SQLiteCpp": ("agent/journal/", "bench/"),
     r"<pg_query.h": ("central/revision/alone", "central/revision/cluster_wide", "central/catalog/normalise", "central/lint/node"),
     r"<prometheus/": ("central/metrics/",),
+    r"<(sodium|qrencode).h": ("central/page/",),
     r"<spdlog/spdlog.h": ("common/spdlog",),
     r"<zlib.h": ("agent/cli/whole_file", "central/offline/export_reader"),
     r"<CLI/": ("common/known_verb", "agent/cli/", "agent/service/", "agent/main", "central/cli/", "central/main", "bench/"),

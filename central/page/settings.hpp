@@ -1,0 +1,22 @@
+// The table [page] of central.toml; docs/page.md explains each key.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace tapline::page {
+
+struct Settings {
+    std::string listen;        ///< "HOST:PORT"; empty: no page
+    std::string database_url;  ///< empty: that of `serve`
+    std::string zone = "UTC";
+    std::string url;  ///< the origin that browsers see, if a proxy stands in front
+    std::string certificate;
+    std::string key;
+    std::string proxy_ca;    ///< signs the certificate of the proxy that may name users
+    std::string proxy_name;  ///< the common name in that certificate
+    std::int64_t session_minutes = 12 * 60;
+    std::int64_t cache_s = 10;  ///< 0: every request reads the database
+};
+
+}  // namespace tapline::page

@@ -1,0 +1,193 @@
+#include <algorithm>
+
+#include "central/page/views.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+Html pour_link(std::int64_t id) {
+    return link_to("/pour?id=" + std::to_string(id), "№\u00A0" + std::to_string(id));
+}
+
+Html why_it_waits(const View& view, const std::string& code) {
+    return html("{} <code>{}</code>", {code_text(view, "why", code), code});
+}
+
+/// which: the hidden fields that name the pours. Each verb has a form of its own, so that Enter in
+/// a field can't trigger another one.
+Html decision_forms(const View& view, const Html& which, std::int64_t pours, bool production) {
+    const auto& say = view.say;
+    if (!view.may(Role::settle)) {
+        return section(view, "decide", needs_role(view, Role::settle));
+    }
+    const Html instead = input(say("decide.card"), "card", "autocomplete='off'") +
+                         input(say("decide.tap"), "tap", "inputmode='numeric'") +
+                         input(say("decide.keg"), "keg", "autocomplete='off'") +
+                         input(say("decide.volume"), "volume", "inputmode='numeric'");
+    const Html reason = input(say("column.reason"), "reason", "required maxlength='300'");
+    const Html count =
+        pours == 1 ? Html() : " " + say("decide.count", {std::min(pours, max_decided_at_once)});
+    Html forms;
+    for (const std::string verb : {"retry", "resolve", "dismiss"}) {
+        if (verb != "dismiss" || !production) {
+            const Html fields = which + (verb == "resolve" ? instead : Html()) + reason;
+            forms += html(
+                "<details id='{}'><summary>{}</summary>{}{}</details>",
+                {verb,
+                 say("decide." + verb),
+                 paragraph(say("about." + verb)),
+                 form(view, "/quarantine/" + verb, fields, say("decide." + verb) + count)}
+            );
+        }
+    }
+    return section(view, "decide", forms);
+}
+
+Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
+    Table table(
+        view,
+        {"column.pour",
+         "column.poured_at",
+         "column.device",
+         "column.tap",
+         "column.card",
+         "#column.ml",
+         "column.why"}
+    );
+    for (const PourLine& pour : std::span(pours).first(std::min(pours.size(), rows_per_page))) {
+        table.add(
+            {pour_link(pour.id),
+             time_of(pour.poured),
+             device_link(pour.device),
+             pour.tap,
+             pour.card,
+             pour.volume_ml,
+             code_text(view, "why", pour.code)}
+        );
+    }
+    Html list = table.whole("quarantine.none");
+    if (pours.size() > rows_per_page) {
+        list += paragraph(link_to(
+            view.here_with("after", std::to_string(pours[rows_per_page - 1].id)),
+            view.say("list.next")
+        ));
+    }
+    return section(view, "waiting", list);
+}
+
+}  // namespace
+
+Page quarantine_page(
+    const View& view,
+    const std::vector<QuarantineKind>& kinds,
+    const std::vector<PourLine>& pours,
+    bool production
+) {
+    const auto& say = view.say;
+    const std::string code = view.query.text("code");
+    Table table(view, {"column.why", "#column.pours", "column.since", "column.fix"});
+    Html forms;
+    for (const QuarantineKind& kind : kinds) {
+        if (code.empty() || kind.code == code) {
+            const Html why = link_to(
+                "/quarantine?code=" + url_encoded(kind.code), code_text(view, "why", kind.code)
+            );
+            table.add(
+                {html("{} <code>{}</code>", {why, kind.code}),
+                 say.number(kind.pours),
+                 time_ago(view, kind.since),
+                 code_text(view, "fix", kind.code)}
+            );
+        }
+        if (kind.code == code) {
+            // What arrives after the person has looked isn't part of the decision.
+            forms = decision_forms(
+                view,
+                hidden("code", code) + hidden("through", kind.newest_id),
+                kind.pours,
+                production
+            );
+        }
+    }
+    const Html body =
+        section(view, "causes", note(say("quarantine.about")) + table.whole("quarantine.none"));
+    return {
+        say("part.quarantine"),
+        body + forms + (pours.empty() ? Html() : waiting_table(view, pours)),
+        code.empty()};
+}
+
+Page pour_page(
+    const View& view,
+    const settle::QuarantineItem& item,
+    const PourLine& line,
+    const std::vector<settle::PastDecision>& decisions,
+    bool production
+) {
+    const auto& say = view.say;
+    const bool waits = item.state == "waiting";
+    Html facts = fact(say("column.state"), say.term("outcome.", item.state));
+    facts += fact(say("column.why"), why_it_waits(view, item.code) + verbatim(item.detail));
+    if (waits) {
+        facts += fact(say("column.fix"), code_text(view, "fix", item.code));
+        facts += fact(say("column.since"), time_ago(view, line.arrived));
+    }
+    facts += fact(say("column.device"), device_link(item.controller));
+    facts += fact(say("column.tap"), line.tap) + fact(say("column.card"), line.card) +
+             fact(say("column.ml"), line.volume_ml);
+    Html body = html(
+        "<section><dl>{}</dl><details><summary>{}</summary>{}</details></section>",
+        {facts, say("quarantine.raw"), verbatim(item.raw)}
+    );
+    if (waits) {
+        body += decision_forms(view, hidden("id", item.id), 1, production);
+    }
+    Table table(
+        view, {"column.time", "column.who", "column.action", "column.reason", "column.outcome"}
+    );
+    for (const settle::PastDecision& past : decisions) {
+        table.add(
+            {time_of(when_of(past.decided_at)),
+             past.who,
+             say.term("decide.", past.action),
+             past.reason,
+             say.term("outcome.", past.outcome)}
+        );
+    }
+    return {
+        say("column.pour") + " № " + item.id,
+        body + section(view, "history", table.whole("list.none"))};
+}
+
+Page decided_page(
+    const View& view, const std::vector<settle::MoveResult>& results, const Html& more
+) {
+    const auto& say = view.say;
+    std::map<std::string, std::int64_t> counts;
+    Table table(view, {"column.pour", "column.outcome", "column.why"});
+    for (const settle::MoveResult& result : results) {
+        ++counts[result.outcome];
+        table.add(
+            {pour_link(result.id),
+             say.term("outcome.", result.outcome),
+             result.code.empty() ? Html() : why_it_waits(view, result.code)}
+        );
+    }
+    Html sums;
+    for (const auto& [outcome, count] : counts) {
+        const Html sum = say.term("outcome.", outcome) + " " + say("decide.count", {count});
+        sums += paragraph(outcome == "waiting" ? warning(sum) : html("<b>{}</b>", {sum}));
+    }
+    return {
+        say("column.outcome"),
+        html(
+            "<section>{}{}{}{}</section>",
+            {sums,
+             more,
+             paragraph(link_to("/quarantine", say("quarantine.back"))),
+             table.whole("quarantine.none")}
+        )};
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,135 @@
+// The pure parts of the page.
+#include <catch2/catch.hpp>
+
+#include "central/page/exports.hpp"
+#include "central/page/views.hpp"
+
+namespace {
+
+using namespace tapline;
+using namespace tapline::page;
+
+const When noon = when_of("2026-11-20 12:00:00+00");
+
+TEST_CASE("Html.KeepsTextAsText") {
+    CHECK(
+        html("<b t='{}'>{}</b>", {"'\"", "<i>&{}"}).markup() ==
+        "<b t='&#39;&#34;'>&#60;i&#62;&#38;{}</b>"
+    );
+    CHECK(Html("Пиво\x1b\xE2\x80\xAE!\xE2\x80\xAC").markup() == "Пиво\uFFFD\uFFFD!\uFFFD");
+    CHECK(Html("a\xE2").markup() == "a\uFFFD");
+    CHECK_THROWS_AS(html("{} {}", {"one"}), Error);
+}
+
+TEST_CASE("Fields.RefuseWhatIsAmbiguousOrNoText") {
+    CHECK(Fields("a=1+%2b%D1%8F=&b").text("a") == "1 +я=");
+    for (const char* wrong : {"a=%", "a=%4", "a=%4g", "a=%-1", "a=%00", "a=%ff", "a=1&a=2"}) {
+        CHECK_THROWS_AS(Fields(wrong), Error);
+    }
+    CHECK(Fields("n=+10+").number("n", 10) == 10);
+    for (const char* wrong : {"n=11", "n=-1", "n=1.5", "n=99999999999999999999"}) {
+        CHECK_THROWS_AS(Fields(wrong).number("n", 10), Error);
+    }
+    std::string many;
+    for (std::size_t i = 0; i < max_fields; ++i) {
+        many += std::to_string(i) + "&";
+    }
+    CHECK(Fields(many).has("15"));
+    CHECK_THROWS_AS(Fields(many + "more"), Error);
+}
+
+TEST_CASE("Web.TellsThisSiteFromOthers") {
+    for (const char* foreign : {"", "//a", "/\\a", "/\t/a", "https://a", "/\r\n"}) {
+        CHECK_FALSE(is_local_target(foreign));
+    }
+    for (const char* own : {"localhost", "127.0.0.1:80", "[::1]", "[::1]:80"}) {
+        CHECK(is_loopback_host(own));
+    }
+    CHECK_FALSE(is_loopback_host("localhost.invalid:80"));
+    CHECK(cookie_in("ab=1; b=2", "b") == "2");
+}
+
+TEST_CASE("When.KeepsTheInstantAndTheLocalTime") {
+    for (const char* same :
+         {"2026-11-20T12:00:00.5Z", "2026-11-20 17:30:00+05:30", "2026-11-20 08:30:00.25-03:30"}) {
+        CHECK(when_of(same).utc_s == noon.utc_s);
+    }
+    CHECK(when_of("2026-12-31 23:59:59-10").local() == "2026-12-31 23:59");
+    CHECK_FALSE(when_of("infinity").known());
+}
+
+TEST_CASE("Words.HaveTheSameTextsAndValuesInEveryLanguage") {
+    const auto values = [](const Words& say, std::string_view key) {
+        std::string text = say(key, {"\t", "\n", "\r"}).markup();
+        std::erase_if(text, [](unsigned char c) { return c >= ' '; });
+        std::ranges::sort(text);
+        return text;
+    };
+    const Words& english = words_for("fr");
+    CHECK(all_languages().size() == 3);
+    for (const Words& other : all_languages()) {
+        CHECK(other.texts().size() == english.texts().size());
+        for (const auto& [key, text] : english.texts()) {
+            INFO(other.language() << ' ' << key);
+            CHECK(values(other, key) == values(english, key));
+        }
+    }
+}
+
+TEST_CASE("Words.NeverShowADifferenceAsZero") {
+    CHECK(words_for("de").number(-123456789, 2).markup() == "−1\u202F234\u202F567,89");
+    CHECK(words_for("en").litres(1).markup() == "0.01\u00A0L");
+    CHECK(words_for("en").litres(0).markup() == "0.00\u00A0L");
+}
+
+TEST_CASE("Needs.NameTheCauseOfADeviceAndNotItsSymptom") {
+    Device device;
+    device.heard = {noon.utc_s - 180};
+    device.free_bytes = 256 << 20;
+    CHECK(needs_of(device, noon, false).empty());
+    --device.heard.utc_s;
+    CHECK(needs_of(device, noon, false).at(0).kind == "silent");
+    device.pending_since = noon;
+    CHECK(needs_of(device, noon, false).back().kind == "pending");
+    device.status = "retired";
+    CHECK(needs_of(device, noon, false).empty());
+}
+
+TEST_CASE("Needs.WarnBeforeAKegOrACertificateEnds") {
+    Morning morning;
+    morning.now = morning.backup = noon;
+    morning.kegs = {
+        {"1", "", "", 1'000, 4'000, {}}, {"2", "", "", 999, 4'000, {}}, {"3", "", "", 1, 0, {}}};
+    morning.server_certificate_ends = {noon.utc_s + 29 * day_s};
+    morning.changes = {{"c0002", "", "failed", "", "", ""}, {"c0001", "", "closed", "", "", ""}};
+    morning.devices.emplace_back().pending_since = noon;
+    const Findings found = judge(morning, 24);
+    CHECK(
+        found.counts ==
+        decltype(found.counts){
+            {"keg_low", 1}, {"server_certificate", 1}, {"change_failed", 1}, {"pending", 1}}
+    );
+    CHECK_THAT(
+        needs_list(View{words_for("en")}, found.needs).markup(),
+        Catch::Contains("The keg on 2 is nearly empty")
+    );
+}
+
+TEST_CASE("Exports.HaveNoFormulaAndABoundedNumberOfSeries") {
+    Morning morning;
+    morning.takings[" =a;\"@b\n-c-d"] = {};
+    CHECK_THAT(takings_csv(morning), Catch::Contains("\" '=a;\"\"'@b\n'-c-d\""));
+    for (std::size_t i = 0; i < max_labelled_bars; ++i) {
+        morning.takings[std::to_string(i)] = {};
+    }
+    CHECK(gauges_of(morning, {}).at(3).values.size() == max_labelled_bars);
+}
+
+TEST_CASE("Passwords.AreCountedInCharactersAndLimitedInBytes") {
+    CHECK_THROWS_AS(hash_password("одиннадцать"), Error);
+    CHECK_THROWS_AS(hash_password(std::string(max_password_bytes + 1, 'x')), Error);
+    CHECK(is_password(hash_password("одиннадцать!"), "одиннадцать!"));
+    CHECK_FALSE(is_password("", ""));
+}
+
+}  // namespace
