@@ -1,0 +1,55 @@
+# Prometheus rules for the six questions of the morning page. They need `serve --page --metrics` (docs/page.md).
+# Several centrals report the same figures, so each rule takes their maximum.
+groups:
+  - name: tapline
+    rules:
+      - alert: TaplineFiguresMissing
+        expr: absent(tapline_page_read_timestamp_seconds > time() - 300)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: No central reports current figures, so the other alerts are blind.
+          description: Check tapline-central and PostgreSQL. The taps keep their pours.
+      - alert: TaplineNeedsSomebody
+        # The kinds that are left out have alerts of their own below.
+        expr: max by (kind) (tapline_needs{kind!~"silent|stuck|room|certificate|pending|fork|keg_.*|backup"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Something needs somebody: {{ $labels.kind }}."
+          description: The morning page says what to do.
+      - alert: TaplineDevicesNeedSomebody
+        expr: max by (bar) (tapline_bar_troubled_devices) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Devices that need somebody: {{ $value }}. {{ $labels.bar }}"
+          description: The morning page names them and says what to do.
+      - alert: TaplineKegRunsOut
+        expr: max by (tap) (tapline_keg_lasts_seconds) < 6 * 3600
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "The keg on {{ $labels.tap }} is empty or nearly empty."
+          description: Have the next keg ready.
+      - alert: TaplinePouredButNotCharged
+        expr: max by (bar) (abs(tapline_yesterday_difference_litres)) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Yesterday's poured and charged litres differ by {{ $value }}. {{ $labels.bar }}"
+          description: Look at the quarantine, and run tapline-central reconcile.
+      - alert: TaplinePoursArriveLate
+        expr: max(tapline_recent_pours{delay="later"}) / sum(max by (delay) (tapline_recent_pours)) > 0.1
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: Over a tenth of the pours of the last 24 hours arrived more than an hour late.
+          description: They are charged. Check the bars' networks.
+      - alert: TaplineBackupIsOld
+        expr: max(tapline_needs{kind="backup"}) > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: There is no recent verified backup.
+          description: Check tapline-backup.timer, and run tapline-central backup take.
