@@ -79,6 +79,12 @@ set_tests_properties(e2e.kill_campaign PROPERTIES COST 50) # the longest one of 
 tapline_e2e(old_programs)
 tapline_e2e(openapi)
 tapline_e2e(own_tables)
+tapline_e2e(page)
+if(TAPLINE_LONG) # it needs packages.txt of this folder
+    tapline_e2e(page_browser BUSY)
+endif()
+tapline_e2e(page_monitoring)
+tapline_e2e(page_people BUSY)
 tapline_e2e(pooled)
 tapline_e2e(one_bad_controller SERIAL)
 tapline_e2e(runbooks BUSY)

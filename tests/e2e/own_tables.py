@@ -7,8 +7,9 @@ import subprocess
 import unittest
 
 from lab import Cluster, work_directory
+from lab.page_case import Visitor
 from lab.programs import ROOT, Agent, Central, TapSim, adopt, clean_environment, program
-from lab.waiting import wait_until
+from lab.waiting import free_port, wait_until
 
 POURS = 60
 SOLD = "SELECT count(*), sum(ml)::int, sum(paid) FROM sales"
@@ -16,6 +17,10 @@ FURNISH = """
 INSERT INTO barrels (beer, left_ml) VALUES ('Pils', 50000000);
 INSERT INTO dispensers VALUES (1, 1, 4.50);
 INSERT INTO prepaid_cards VALUES ('8C5EFC0C', 100000), ('00000000', 0);
+"""
+ON_TAP = """
+-- tapline: on tap
+SELECT dispenser_no, dispenser_no, barrel_no, beer, left_ml FROM dispensers JOIN barrels USING (barrel_no)
 """
 
 TILL = """-- each sale names its till
@@ -143,6 +148,24 @@ class OwnTables(unittest.TestCase):
         self.assertIn("tables of its own", self.shell("tapline-central reconcile --guest all", 3))
         self.assertIn("the schema matches", self.shell("tapline-central recognise"))
         self.assertIn("no differences", self.shell("tapline-central check"))
+
+    def test_the_web_page_shows_their_kegs_and_sales_as_a_role_of_its_own(self):
+        self.connect_by_the_page()
+        self.cluster.rows("CREATE ROLE page LOGIN; UPDATE tapline.settling_rules SET body = body || %s", (ON_TAP,))
+        self.shell("tapline-central grants --page-role page")
+        site, config = Visitor(free_port()), os.path.join(self.directory, "page.toml")
+        with open(config, "w", encoding="utf-8") as file:
+            file.write(CHANGE.format(directory=self.directory) + f'[page]\nlisten = "127.0.0.1:{site.port}"\n'
+                       f'database_url = "{self.url.replace("//beer_user@", "//page@")}"\n')
+        central = Central(self.directory, self.url, config=config).start().wait_ready()
+        self.addCleanup(central.stop)
+        self.pour(self.new_agent(central), ["8c5efc0c"], 1)
+        wait_until(lambda: self.cluster.rows(SOLD)[0][0] == POURS, 30, "all pours are in sales")
+        self.cluster.rows("UPDATE tapline.receipt SET corrected_at = now() - interval '24 hours'")
+        page = site.get("/")
+        self.assertNotIn("unread", dict(page.needs()))
+        self.assertEqual(page.rows("kegs")[0]["Beer"], "Pils")
+        self.assertEqual(page.rows("yesterday")[0]["Money"], str(self.cluster.rows(SOLD)[0][2]))
 
     def test_each_mistake_in_the_rules_is_named_and_nothing_is_kept(self):
         self.connect_by_the_page()

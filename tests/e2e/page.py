@@ -1,0 +1,262 @@
+"""What the page shows, compared with the verbs that tell the same."""
+
+import csv
+import io
+import unittest
+
+from lab import wait_until
+from lab.chain import Sender, furnish, plant_seven_problems
+from lab.change_case import revision
+from lab.long_run import only_long
+from lab.page_case import NASTY, PAGE_ROLE, ZONE, PageCase
+from lab.programs import Central
+from lab.waiting import free_port
+
+
+def litres(ml):
+    return f"{(ml + 5) // 10 / 100:.2f} L"
+
+
+class Morning(PageCase):
+    def test_seven_planted_problems_are_named_oldest_first_each_with_what_helps(self):
+        furnish(self.stage.cluster, 60, 3000)
+        self.good("backup", "mark-verified", self.good("backup", "begin")["backup"])
+        site = self.serve()
+        self.assertTrue(site.get("/").text("needs").endswith("Nothing."), site.get("/").text("needs"))
+        self.sql("DELETE FROM tapline.backup")
+        plant_seven_problems(self.stage)
+        needs = site.get("/").needs()
+        expected = {
+            "backup": "3 days ago.*tapline-central backup take",
+            "silent": "pi-3 is silent. Old Town.*20 h ago.*tapline-agent doctor",
+            "fork": "pi-44.*Невский.*5 h ago.*tapline-central controllers forks",
+            "keg_empty": "Tap 12 is empty.*Old Town.*Change the keg",
+            "quarantine": "quarantine: 3. The guest's card is not known.*Add the card",
+            "room": "pi-25.*80 MiB.*Hafen.*tapline-agent doctor",
+            "certificate": "pi-7 has not renewed.*tapline-agent doctor",
+        }
+        self.assertEqual([kind for kind, _ in needs], list(expected))
+        for kind, line in needs:
+            self.assertRegex(line, expected[kind])
+        self.assertEqual(site.get("/device?name=pi-3").needs(), needs[1:2])
+        self.assertEqual([one["controller"] for one in self.good("fleet")["silent"]], ["pi-3"])
+
+        self.assertIn("pi-3 не выходит на связь", site.get("/", {"Accept-Language": "uk, ru-RU;q=0.8"}).text())
+        self.assertEqual(site.get(site.get("/kegs?from=50").link("Deutsch")).headers["Location"], "/kegs?from=50")
+        self.assertIn("pi-3 meldet sich nicht", site.get("/", {"Accept-Language": "ru"}).text())
+
+    def test_each_figure_equals_that_of_its_verb(self):
+        furnish(self.stage.cluster, 60, 3000)
+        Sender(self.stage.central, "late").pour(2, card_uid="nobody")
+        self.good("controllers", "bar", "Old Town", "late")
+        self.sql("UPDATE tapline.quarantine SET created_at = now() - interval '1 day';"
+                 "UPDATE pours SET volume_ml = 10, amount_charged = 1 WHERE client_tx_id = '2000';"
+                 # Poured yesterday by a clock that nobody checked, and settled today.
+                 "UPDATE tapline.receipt SET time_quality = 'unknown', corrected_at = NULL, settled_at = now()"
+                 " WHERE seq = 1990;"
+                 "UPDATE tapline.journal SET free_bytes = 80 << 20, depth = 17 WHERE controller = 'pi-25'")
+        site = self.serve()
+        page = site.get("/")
+        exported = {row["bar"]: row for row in csv.DictReader(io.StringIO(site.get("/yesterday.csv").body[1:]))}
+        day = self.sql("SELECT ((now() AT TIME ZONE %s)::date - 1)::text", (ZONE,))[0][0]
+        taps = self.verb("reconcile", "--day", day, "--zone", ZONE)[1]["taps"]
+        shown = {row["Bar"]: row for row in page.rows("yesterday")}
+        for bar, own in (("Old Town", taps[:20]), ("Hafen", taps[20:40]), ("Невский", taps[40:]), ("All bars", taps)):
+            drawn = sum(tap["receipts"]["volume_ml"] for tap in own)
+            poured = drawn + sum(tap["waiting_ml"] for tap in own)
+            charged, cents = (sum(tap[key] for tap in own) for key in ("volume_ml", "amount_cents"))
+            self.assertEqual(list(shown[bar].values())[1:6], [litres(poured), litres(charged), f"{cents / 100:.2f}",
+                                                              litres(drawn), litres(poured - charged)])
+            if bar != "All bars":
+                figures = [day, bar, poured, charged, cents, drawn, poured - charged]
+                self.assertEqual(list(exported[bar].values()), list(map(str, figures)))
+        self.assertEqual(shown["All bars"]["Remark"], "In quarantine: 0.50 L. Pours edited later: 1.")
+        self.assertLessEqual({"altered", "stuck"}, set(dict(page.needs())))
+
+        listed = self.verb("reconcile", "--keg", "all", "--limit", "60")[1]["kegs"]["listed"]
+        left = {keg["id"]: keg["actual"] for keg in listed}
+        kegs = {name: litres(left[keg]) for name, keg in self.sql("SELECT display_name, keg_id::text FROM taps")}
+        first = site.get("/kegs")
+        self.assertEqual({row["Tap"]: row["Left"] for row in first.rows() + site.get(first.link("Next")).rows()}, kegs)
+        self.assertEqual([sum(int(row["later"]) for row in page.rows("arrival"))], list(self.sql(
+            "SELECT count(*) FROM tapline.receipt WHERE settled_at - corrected_at >= '1 hour'")[0]))
+        self.assertEqual([row["Pour"] for row in site.get("/quarantine").rows("waiting")],
+                         [f"№ {one['id']}" for one in self.good("quarantine", "list")["quarantine"]])
+        line, = (one for one in self.good("fleet")["fleet"] if one["controller"] == "pi-25")
+        facts = site.get("/device?name=pi-25").facts()
+        self.assertEqual([facts["Pours waiting then"], facts["Can keep pours for"], facts["tapline-agent"]],
+                         [str(line["depth"]), f"{line['buffer_s'] // 86400} days", line["agent_version"]])
+
+        self.good("quarantine", "dismiss", "1", "--reason", "a test pour")
+        self.assertIn("In quarantine: 0.25 L", site.get("/").text("yesterday"))
+
+        self.good("hold", "open", "--reason", "new disks", "--for", "20m")
+        needs = dict(site.get("/").needs())
+        self.assertIn("new disks", needs["hold"])
+        self.assertNotIn("stuck", needs, "pours are meant to wait during a hold")
+
+    def test_a_fresh_keg_is_forecast_at_its_pace_since_it_was_tapped(self):
+        furnish(self.stage.cluster, 1)
+        self.sql("UPDATE kegs SET current_volume_ml = 30000; UPDATE taps SET keg_id = NULL;"
+                 "UPDATE taps SET keg_id = (SELECT keg_id FROM kegs);"
+                 "UPDATE tapline.tap_keg_history SET changed_at = changed_at - interval '2 hours'")
+        Sender(self.stage.central, "a").pour(40, volume_ml=500)
+        page = self.serve().get("/")
+        self.assertRegex(page.rows("kegs")[0]["Will be empty"], "^in about (1 h|6. min)$")
+        self.assertIn("keg_low", dict(page.needs()))
+
+    def test_an_outage_of_the_whole_fleet_gives_short_lists_that_lead_to_the_rest(self):
+        furnish(self.stage.cluster, 1001)
+        self.sql("UPDATE tapline.controller SET last_seen = now() - interval '2 days';"
+                 "UPDATE tapline.cursor SET updated_at = now() - interval '2 days'")
+        site = self.serve("cache_s = 60")
+        page = site.get("/")
+        self.assertEqual([kind for kind, _ in page.needs()], ["silent"] * 5 + ["backup"])
+        self.assertEqual([len(page.rows(part)) for part in ("bars", "kegs", "yesterday")], [10, 8, 11])
+        self.assertIn("may still send more: 1001", page.text("yesterday"))
+        self.assertIn("1 to 50 of 1001", site.get(page.link("More of this kind: 996")).text())
+        self.assertEqual(len(site.get("/bars?from=50").rows("devices")), 1)
+        self.assertEqual(len(site.get("/devices?bar=Hafen").rows()), 20)
+        self.assertEqual([row["Device"] for row in site.get("/devices?find=pi-1001+").rows()], ["pi-1001"])
+        self.assertIn("1 to 50 of 200", site.get("/kegs").text())
+        self.assertEqual((page.headers["Refresh"], site.get(page.link("Stop")).headers["Refresh"]), ("30", None))
+        self.sql("UPDATE tapline.controller SET last_seen = now()")
+        self.assertEqual(site.get("/").body, page.body, "one reading serves everybody")
+
+    def test_what_people_typed_stays_text(self):
+        furnish(self.stage.cluster, 2, 30)
+        Sender(self.stage.central, "odd").pour(2, card_uid=NASTY)
+        self.sql("UPDATE taps SET display_name = %(x)s WHERE tap_id = 1; UPDATE beverages SET name = %(x)s || name;"
+                 "UPDATE guests SET last_name = %(x)s; UPDATE kegs SET current_volume_ml = 0;"
+                 "UPDATE tapline.controller SET bar = %(x)s, agent_version = %(x)s", {"x": NASTY})
+        anna = self.person(self.serve(), "anna", "approve")
+        anna.submit("/pour?id=1", "/quarantine/retry", reason=NASTY)
+        self.good("hold", "open", "--reason", NASTY, "--for", "20m")
+        for target in ("/", "/bars", "/kegs", "/devices", "/device?name=odd", "/quarantine", "/pour?id=1", "/record",
+                       anna.get("/bars").link("=cmd")):
+            page = anna.get(target)
+            self.assertIn("<script>alert(1)</script>{}", page.text(), target)
+            self.assertIsNone(page.tree.find(".//script"), target)
+            self.assertIn("default-src 'none'", page.headers["Content-Security-Policy"])
+        self.assertEqual(list(csv.reader(io.StringIO(anna.get("/yesterday.csv").body)))[1][1], "'" + NASTY)
+        self.assertIsNone(anna.get("/?lang=%0d%0aX:y&a=%0d%0aX:y").headers["X"])
+        for target, refusal in (("/device?name=%00", (400, "bad_form")), ("/pour?id=x", (400, "bad_number")),
+                                ("/pour?id=99", (404, "not_in_quarantine")), ("/device", (404, "not_found")),
+                                ("/change?id=../x", (404, "not_found")), ("//x.invalid?lang=de", (404, "not_found"))):
+            self.assertEqual(anna.get(target).refusal, refusal, target)
+
+    def test_what_cannot_be_read_is_said_and_comes_back_by_itself(self):
+        furnish(self.stage.cluster, 2, 30)
+        site = self.serve()
+        migration = self.stage.cluster.connect()
+        migration.cursor().execute("BEGIN; LOCK kegs")
+        page = site.get("/")
+        self.assertIn("“Kegs” could not be read", dict(page.needs())["unread"])
+        self.assertIn("could not be read", page.text("kegs"))
+        self.assertEqual(len(page.rows("yesterday")), 1)
+        migration.cursor().execute("LOCK tapline.controller")
+        self.assertIn("could not be read", site.get("/").text("bars"))
+        migration.close()
+        self.stage.cluster.halt()
+        page = site.get("/")
+        self.assertEqual((page.refusal, page.headers["Refresh"]), ((503, "connect_failed"), "30"))
+        self.stage.cluster.start()
+        self.assertEqual(len(site.get("/").rows("kegs")), 2)
+        self.sql("ALTER TABLE pours ADD till int NOT NULL DEFAULT 0; ALTER TABLE pours ALTER till DROP DEFAULT")
+        self.assertIn("pours.till", dict(site.get("/").needs())["no_rules"])
+
+    def test_a_full_queue_turns_visitors_away_while_pours_are_settled(self):
+        furnish(self.stage.cluster, 1)
+        site = self.serve()
+        blocker = self.stage.cluster.connect()
+        blocker.cursor().execute("BEGIN; LOCK tapline.page_account")
+        # One is worked on and 32 wait. The 65th connection of an address isn't even read.
+        asked = [site.send("POST", "/logout") for _ in range(64)]
+        turned_away = site.get("/page.css")
+        self.assertEqual((turned_away.status, turned_away.headers["Content-Security-Policy"]), (503, None))
+        Sender(self.central, "busy").pour()
+        blocker.close()
+        answers = [site.receive(one).refusal for one in asked]
+        self.assertIn((503, "busy"), answers)
+        self.assertNotIn((503, "busy"), answers[:20])
+        self.assertEqual(self.stage.settled(), 1)
+        self.assertEqual([site.post("/login", {"a": "x" * size}).status for size in (8190, 8191)], [403, 413])
+
+    def settles_without_its_page(self, url, cause):
+        self.settings(f'[page]\nlisten = "127.0.0.1:{free_port()}"\n')
+        central = Central(self.stage.directory, url, name=cause, config=self.config)
+        self.addCleanup(central.stop)
+        before = self.stage.settled()
+        Sender(central.start().wait_ready(), cause.replace("_", "-")).pour()
+        wait_until(lambda: self.stage.settled() == before + 1, 30, "the pour is settled")
+        self.assertIn(f"the page is off until the next start ({cause})", central.log_tail())
+        self.assertEqual(central.stop(), 0)
+
+    def test_wrong_settings_are_refused_but_settling_needs_neither_the_rights_nor_the_tables_of_the_page(self):
+        furnish(self.stage.cluster, 1)
+        serve = ("serve", "--listen", f"127.0.0.1:{free_port()}", "--page", f"127.0.0.1:{free_port()}")
+        self.refused("page_beyond_loopback", *serve[:-1], "0.0.0.0:1")
+        self.settles_without_its_page(self.stage.as_gateway_role(), "missing_grants")
+        self.refused("role_in_use", "grants", "--gateway-role", PAGE_ROLE)
+        for line, kind in (('zone = "UTC+1"', "bad_zone"), ('proxy_ca = "x"', "config"), ('url = "a/b"', "config"),
+                           ('cert = "none"\nkey = "none"', "tls_files")):
+            self.settings(f"[page]\n{line}\n")
+            self.assertEqual(self.verb(*serve)[1]["error"]["kind"], kind)
+            if kind != "tls_files":
+                self.assertEqual(self.verb(*serve, "--check")[1]["error"]["kind"], kind)
+        self.settings("")
+        self.assertEqual(self.verb("controllers", "bar", "X", "pi-1", "pi-2")[1]["error"]["kind"], "unknown_controller")
+        self.assertEqual(self.verb("controllers", "bar", "x" * 101, "pi-1")[1]["error"]["kind"], "bad_bar_name")
+        self.assertEqual(self.sql("SELECT bar FROM tapline.controller WHERE name = 'pi-1'"), [("Old Town",)])
+
+        self.stage.central.stop()
+        self.good("downgrade", "t0008_rules")
+        self.good("grants", "--gateway-role", self.stage.GATEWAY_ROLE)
+        for words in ((*serve, "--check"), ("people", "list"), ("grants", "--page-role", PAGE_ROLE)):
+            self.refused("behind_head", *words)
+        self.settles_without_its_page(self.stage.database_url, "behind_head")
+
+    def test_a_rehearsal_replays_pours_on_the_revision_before_the_page(self):
+        furnish(self.stage.cluster, 1)
+        Sender(self.stage.central, "a").pour(60)
+        self.good("downgrade", "t0008_rules")
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline",
+                                  "ALTER TABLE pours ADD CONSTRAINT small CHECK (volume_ml < 1) NOT VALID;",
+                                  "ALTER TABLE pours DROP CONSTRAINT small;"))
+        self.is_backed_up()
+        self.good("change", "plan", "--title", "x", "--dir", self.files, "--to", "aaaa")
+        code, said, errors = self.verb("change", "rehearse")
+        self.assertEqual((code, said["passed"]), (1, False), errors)
+        self.assertIn("settle_error/23514", said["replayed"][0]["quarantined"])
+
+    @only_long("page.what_cannot_be_read_is_said_and_comes_back_by_itself")
+    def test_more_rows_than_the_page_reads_are_never_shown_as_a_smaller_figure(self):
+        Sender(self.stage.central, "many").pour()
+        site = self.serve()
+        for devices, pours, unread in (((2, 100_000), (1, 20_000), 0), ((0, 0), (0, 0), 2)):
+            self.sql("INSERT INTO tapline.controller (name, status) SELECT generate_series(%s, %s), 'pending'", devices)
+            self.sql("INSERT INTO tapline.quarantine (journal_id, epoch, seq, row_hash, revision, raw, code, detail,"
+                     " time_quality, created_at) SELECT journal_id, 1, i, i::text::bytea, revision, raw, code, '',"
+                     " 'unknown', now() - interval '1 day' FROM tapline.quarantine, generate_series(%s, %s) i"
+                     " WHERE quarantine_id = 1; ANALYZE", pours)
+            self.assertEqual(site.get("/").text("needs").count("more than"), unread)
+        self.assertEqual(site.get("/yesterday.csv").refusal, (503, "unread"))
+
+
+class Upgrade(PageCase):
+    STAGE = {}
+
+    def test_the_revision_of_the_page_goes_down_and_up_while_a_tap_pours(self):
+        journal = self.stage.new_journal()
+        self.stage.add_agent(journal).start()
+        self.stage.add_tap(journal, 1, count=400, rate=100).start()
+        wait_until(self.stage.settled, 60, "settling has begun")
+        for _ in range(5):
+            self.good("downgrade", "t0008_rules")
+            self.good("upgrade")
+        wait_until(lambda: self.stage.settled() == 400, 120, "every pour is settled")
+        self.good("check")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

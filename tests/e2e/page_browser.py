@@ -1,0 +1,152 @@
+"""The page in Chromium, which only ./test --long installs. Run by hand without TAPLINE_LONG, it leaves out axe-core,
+two of the three languages, and the fleets of none and of 10,000.
+TAPLINE_SCREENSHOTS=DIR keeps a picture of each page."""
+
+import base64
+import os
+import pathlib
+import subprocess
+import unittest
+
+from selenium import webdriver
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.keys import Keys
+
+from lab import wait_until
+from lab.chain import CARD, Sender, furnish, plant_seven_problems
+from lab.change_case import revision
+from lab.long_run import LONG, only_long
+from lab.page_case import NASTY, PASSWORD, PageCase
+
+LISTS = ("/", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
+DETAILS = ("/device?name=pi-3", "/quarantine?code=unknown_card", "/pour?id=1")
+NOTE = revision("aaaa", "0001_m1_baseline", "ALTER TABLE kegs ADD note text;", "ALTER TABLE kegs DROP note;")
+FLAGS = ("--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking",
+         "--disable-component-update", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
+RUN_AXE = """;axe.run({preload: false}).then(found => arguments[0](
+    found.violations.map(one => one.id + ': ' + one.nodes[0].html)))"""
+
+
+class Browser(PageCase):
+    @classmethod
+    def setUpClass(cls):
+        options = webdriver.ChromeOptions()
+        options.binary_location = "/usr/bin/chromium"
+        for flag in FLAGS:
+            options.add_argument(flag)
+        options.add_experimental_option("prefs", {"intl.accept_languages": "en"})
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        cls.browser = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
+        cls.addClassCleanup(cls.browser.quit)
+        cls.browser.set_script_timeout(300)
+        if LONG:
+            path = subprocess.check_output([pathlib.Path(__file__).with_name("page_tools"), "axe"], text=True)
+            cls.axe = pathlib.Path(path.strip()).read_text(encoding="utf-8")
+
+    def open(self, site, target, language="en"):
+        self.browser.get(f"{site.origin}{target}{'&' if '?' in target else '?'}still=1&lang={language}")
+
+    def keep(self, name, command, arguments):
+        if directory := os.environ.get("TAPLINE_SCREENSHOTS"):
+            data = self.browser.execute_cdp_cmd(command, arguments)["data"]
+            pathlib.Path(directory, name).write_bytes(base64.b64decode(data))
+
+    def judge(self, name, scheme="light"):
+        """The page that is open, on a phone and on a desk."""
+        browser = self.browser
+        browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
+                                {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
+        unfold = "arguments[0].forEach(one => one.open = !one.open)"
+        folded = browser.find_elements("css selector", "details:not([open])")
+        for width in (375, 1440):
+            browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                                    {"width": width, "height": 700, "deviceScaleFactor": 1, "mobile": width < 500})
+            self.keep(f"{name}-{width}.png", "Page.captureScreenshot", {"captureBeyondViewport": True})
+            browser.execute_script(unfold, folded)
+            self.assertLessEqual(browser.execute_script("return document.documentElement.scrollWidth"), width, name)
+            if LONG:
+                self.assertEqual(browser.execute_async_script(self.axe + RUN_AXE), [], f"{name} at {width} px")
+            browser.execute_script(unfold, folded)
+        self.assertEqual([line for line in browser.get_log("browser") if line["source"] != "network"], [], name)
+
+    def tour(self, site, fleet, targets, language="en", scheme="light"):
+        for target in targets:
+            self.assertEqual(site.get(target).status, 200, target)
+            self.open(site, target, language)
+            self.judge(f"{fleet}-{language}-{target[1:].partition('=')[0].replace('?', '-') or 'morning'}", scheme)
+
+    def keys(self, label, *typed):
+        """Tabs to the control whose text begins so, and types there."""
+        for _ in range(100):
+            webdriver.ActionChains(self.browser).send_keys(Keys.TAB).perform()
+            text, outline = self.browser.execute_script(
+                "const e = document.activeElement;"
+                "return [(e.labels?.[0] ?? e).innerText, getComputedStyle(e).outline]")
+            if text.startswith(label):
+                self.assertIn("solid", outline, "the focus is visible")
+                webdriver.ActionChains(self.browser).send_keys(*typed).perform()
+                return
+        self.fail(f"the keyboard doesn't reach {label}")
+
+    def arrive(self, title):
+        ready = "return document.readyState == 'complete' && document.title.startsWith(arguments[0])"
+        wait_until(lambda: self.browser.execute_script(ready, title), 60, f"the page {title}")
+
+    def test_with_60_taps_every_page_fits_and_a_keyboard_suffices(self):
+        furnish(self.stage.cluster, 60, 3000)
+        self.commit_with_snapshot(aaaa=NOTE)
+        self.is_backed_up()
+        self.good("change", "plan", "--title", "A note for each keg", "--dir", self.files)
+        self.good("change", "rehearse")
+        self.sql("DELETE FROM tapline.backup")
+        plant_seven_problems(self.stage)
+        Sender(self.stage.central, "x" * 64).pour(card_uid=NASTY, volume_ml="much")
+        anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
+        self.open(anna, "/quarantine")
+        self.judge("login")
+        self.keys("Name", "anna", Keys.TAB, PASSWORD, Keys.ENTER)
+        self.arrive("Quarantine")
+        self.keys("№", Keys.ENTER)
+        self.arrive("Pour")
+        self.keys("Charge", Keys.ENTER)
+        self.keys("Another card", CARD)
+        self.keys("Reason", "her new card")
+        self.judge("form")
+        self.keys("Charge", Keys.ENTER)
+        self.arrive("Result")
+        self.judge("result")
+        self.assertEqual(self.good("quarantine", "show", "1")["state"], "settled")
+
+        self.open(anna, "/change?id=c0001")
+        self.keys("Approve as reviewer", Keys.ENTER)
+        wait_until(lambda: self.recorded()[0] == ("anna", "/change/approve", "done"), 60, "the approval")
+        self.open(anna, "/enrol?name=pi-3")
+        self.keys("Make a token", Keys.ENTER)
+        self.arrive("Token")
+        self.judge("token", "dark")
+        picture = self.stage.path("token.png")
+        self.browser.save_screenshot(picture)
+        scanned = subprocess.check_output(["zbarimg", "-q", "--raw", "--nodbus", picture], text=True)
+        self.assertEqual(scanned.strip(), self.browser.find_element("id", "token").text)
+
+        every = (*LISTS, *DETAILS, "/change?id=c0001", "/enrol", "/record")
+        self.tour(anna, 60, every, "ru")
+        if LONG:
+            self.tour(anna, 60, every, "de", "dark")
+            self.tour(anna, 60, every)
+        self.open(anna, "/")
+        self.keep("morning.pdf", "Page.printToPDF", {})
+
+    @only_long("page.an_outage_of_the_whole_fleet_gives_short_lists_that_lead_to_the_rest")
+    def test_with_no_taps_and_with_10000_every_page_fits(self):
+        site = self.serve()
+        self.tour(site, 0, LISTS)
+        furnish(self.stage.cluster, 10_000, 25_000)
+        plant_seven_problems(self.stage)
+        self.sql("UPDATE tapline.journal SET free_bytes = 70 << 20 WHERE controller LIKE '%7'")
+        self.tour(site, 10_000, LISTS + DETAILS)
+        self.assertLess(len(site.get("/", {"Accept-Language": "ru"}).body.encode()), 200_000)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,66 @@
+"""The Grafana board and the Prometheus rules, against what central really exports."""
+
+import json
+import pathlib
+import re
+import subprocess
+import unittest
+
+import yaml
+
+from lab import free_port, wait_until
+from lab.chain import furnish, plant_seven_problems
+from lab.long_run import only_long
+from lab.page_case import PageCase, Visitor
+from lab.programs import ROOT
+
+RULES = pathlib.Path(ROOT, "monitoring/tapline-rules.yml")
+ALERTS = yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
+PANELS = json.loads(RULES.with_name("tapline-board.json").read_text())["panels"]
+QUERIES = [target["expr"] for panel in PANELS for target in panel["targets"]]
+READ_AT = "tapline_page_read_timestamp_seconds"
+
+
+class Monitoring(PageCase):
+    def scrape(self):
+        collector = Visitor(free_port())
+        self.serve(top=f'metrics = "127.0.0.1:{collector.port}"')
+        wait_until(lambda: READ_AT in collector.get("/metrics").body, 60, "the page's figures")
+        return dict(re.findall(r"^(tapline_.*) (\S+)$", collector.get("/metrics").body, re.M))
+
+    def test_central_exports_every_metric_that_the_board_and_the_rules_use(self):
+        furnish(self.stage.cluster, 60, 3000)
+        plant_seven_problems(self.stage)
+        series = self.scrape()
+        used = set(re.findall(r"tapline_\w+", " ".join(QUERIES + [rule["expr"] for rule in ALERTS])))
+        self.assertEqual(used - {name.partition("{")[0] for name in series}, set())
+        self.assertEqual([float(value) for name, value in series.items() if name.startswith("tapline_needs")], [1] * 7)
+        self.assertEqual(float(series['tapline_bar_troubled_devices{bar="Old Town"}']), 2)
+
+    @only_long("page_monitoring.central_exports_every_metric_that_the_board_and_the_rules_use")
+    def test_every_alert_fires_in_a_troubled_bar_and_none_in_a_healthy_one(self):
+        furnish(self.stage.cluster, 60, 3000)
+        self.good("backup", "take")
+        healthy = self.scrape()
+        self.sql("DELETE FROM tapline.backup")
+        plant_seven_problems(self.stage)
+        self.sql("UPDATE tapline.receipt SET settled_at = now(); UPDATE pours SET volume_ml = 1")
+        troubled = {**self.scrape(), READ_AT: 0}
+
+        def case(series, firing):
+            wanted = {'count(count by (alertname) (ALERTS{alertstate="firing"})) or vector(0)': firing}
+            wanted.update({f"count({query}) > bool 0": 1 for query in QUERIES})
+            return {"interval": "1m",
+                    "input_series": [{"series": name, "values": f"{value}+0x60"} for name, value in series.items()],
+                    "promql_expr_test": [{"expr": query, "eval_time": "1h", "exp_samples": [{"value": value}]}
+                                         for query, value in wanted.items()]}
+
+        file = pathlib.Path(self.stage.path("rules_test.yml"))
+        cases = [case(healthy, 0), case(troubled, len(ALERTS))]
+        file.write_text(yaml.dump({"rule_files": [str(RULES)], "tests": cases}))
+        promtool = subprocess.check_output([pathlib.Path(__file__).with_name("page_tools"), "promtool"], text=True)
+        subprocess.run([promtool.strip(), "test", "rules", file], check=True)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
