@@ -38,7 +38,14 @@ SELECT f.journal_id, f.controller, f.state, f.since FROM (
             THEN 'repaired' END AS state,
         coalesce(to_char(j.contested_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), '')
             AS since
-    FROM tapline.journal j) f
+    FROM tapline.journal j
+    -- This only saves time: it rules out the healthy journals at once, not one by one.
+    WHERE j.contested_at IS NOT NULL OR j.journal_id IN (
+        SELECT s.journal_id FROM tapline.journal_side s
+        JOIN tapline.journal o ON o.journal_id = s.journal_id AND o.controller <> s.controller
+        UNION ALL SELECT journal_id FROM tapline.cursor WHERE closed_at IS NOT NULL
+        UNION ALL SELECT journal_id FROM tapline.epoch_grant)
+    OFFSET 0) f
 WHERE f.state <> 'repaired' OR ($1::boolean AND f.state = 'repaired')
 ORDER BY f.controller, f.journal_id LIMIT 500
 )sql";

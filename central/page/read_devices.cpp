@@ -35,13 +35,10 @@ GROUP BY j.controller
 // An agent renews at half of the lifetime, so a certificate in its last quarter wasn't renewed.
 constexpr std::string_view certificates_sql = R"sql(
 SELECT k.controller, k.state = 'pending', k.created_at, k.not_after FROM tapline.certificate k
-WHERE k.state = 'pending' AND ($1::text IS NULL OR k.controller = $1)
-UNION ALL
-SELECT k.controller, false, k.created_at, k.not_after FROM tapline.certificate k
-WHERE k.state = 'valid' AND ($1::text IS NULL OR k.controller = $1)
-AND k.not_after - now() < (k.not_after - k.created_at) / 4
-AND NOT EXISTS (SELECT FROM tapline.certificate n
-    WHERE n.controller = k.controller AND n.state = 'valid' AND n.not_after > k.not_after)
+WHERE ($1::text IS NULL OR k.controller = $1) AND (k.state = 'pending'
+    OR k.state = 'valid' AND k.not_after - now() < (k.not_after - k.created_at) / 4
+    AND NOT EXISTS (SELECT FROM tapline.certificate n
+        WHERE n.controller = k.controller AND n.state = 'valid' AND n.not_after > k.not_after))
 )sql";
 
 constexpr std::string_view device_sql = R"sql(

@@ -32,7 +32,8 @@ LEFT JOIN (SELECT (value::json ->> 'from')::timestamptz AS opens, value::json ->
 // finds its receipts by that column, with time to spare for clocks. Settling believes an unchecked
 // clock that is up to a day ahead.
 
-// {0} the rules' `pours`, {1} the type of keys; $1 from, $2 until
+// {0} the rules' `pours`, {1} the type of keys; $1 from, $2 until. The last condition is written so
+// that the planner expects many rows and joins the fleet by hash.
 constexpr std::string_view takings_sql = R"sql(
 SELECT coalesce(c.bar, ''), sum(r.volume_ml), coalesce(sum(p.ml::int), 0), coalesce(sum(p.amount::numeric) * 100, 0)::bigint,
     count(*) FILTER (WHERE (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount))
@@ -41,8 +42,9 @@ LEFT JOIN ({0}
 ) AS p (id, tap, payer, keg, ml, amount, poured, made) ON p.id::{1} = r.pour_id
 LEFT JOIN tapline.journal j ON j.journal_id = r.journal_id LEFT JOIN tapline.controller c ON c.name = j.controller
 WHERE r.settled_at >= $1::timestamptz - interval '1 day'
-AND coalesce(r.corrected_at <@ tstzrange($1::timestamptz, $2::timestamptz), true)
-AND coalesce(r.corrected_at, p.poured::timestamptz, r.settled_at) <@ tstzrange($1::timestamptz, $2::timestamptz)
+AND coalesce(r.corrected_at >= $1::timestamptz AND r.corrected_at < $2::timestamptz, true)
+AND (r.corrected_at IS NOT NULL
+    OR coalesce(p.poured::timestamptz, r.settled_at) <@ tstzrange($1::timestamptz, $2::timestamptz))
 GROUP BY c.bar
 )sql";
 

@@ -30,11 +30,13 @@ constexpr std::size_t max_connections_of_address = 64;
 constexpr std::size_t max_form_bytes = std::size_t{8} * 1024;
 constexpr std::chrono::seconds upkeep_pause{30};
 
-// One process and no compiler for each statement: the other cores are settling's.
+// One process and no compiler for each statement: the other cores are settling's. The page reads
+// recent rows, which are in memory, so looking them up beats scanning a year of pours.
 constexpr const char* reading_sql =
     "SET default_transaction_read_only = on; SET statement_timeout = '2s'; SET lock_timeout = "
     "'200ms';"
-    " SET max_parallel_workers_per_gather = 0; SET jit = off; SET work_mem = '16MB'";
+    " SET max_parallel_workers_per_gather = 0; SET jit = off; SET work_mem = '16MB';"
+    " SET random_page_cost = 1.1";
 constexpr const char* acting_sql =
     "SET statement_timeout = '10s'; SET lock_timeout = '2s'; SET synchronous_commit = on";
 constexpr std::string_view set_zone_sql = "SELECT set_config('TimeZone', $1, false)";

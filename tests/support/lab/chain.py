@@ -27,6 +27,8 @@ SELECT name, 'enrolled', '0.1.0', now() + interval '2 hours',
 INSERT INTO tapline.journal (journal_id, controller, revision, oldest_unacked_revision, depth, free_bytes, reported_at)
 SELECT journal, name, 'j0001', 'j0001', 0, 1e9, now() + interval '2 hours' FROM n;
 INSERT INTO tapline.cursor (journal_id, epoch, cursor) SELECT journal, 1, %(pours)s FROM n;
+INSERT INTO tapline.journal_side (journal_id, controller, fingerprint, boot_id, epoch, acked, max_seq, depth)
+SELECT journal, name, name, journal, 1, %(pours)s, %(pours)s, 0 FROM n;
 INSERT INTO tapline.certificate (fingerprint, controller, serial, key_hash, not_after, state, origin, pem)
 SELECT sha256(name::bytea), name, i, sha256(name::bytea), now() + interval '180 days', 'valid', 'enrolled',
     repeat('x', 600) FROM n;
