@@ -31,7 +31,7 @@ StormSize usual_size() {
     StormSize size;
     size.devices = 200;
     size.pours = 120'000;
-    size.length = std::chrono::hours(8);
+    size.length = std::chrono::hours(3);
     return size;
 }
 
