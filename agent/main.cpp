@@ -41,6 +41,7 @@ int main(int argc, char** argv) {
     tapline::cli::add_run_verb(app, exit_code);
     tapline::cli::add_status_verb(app, exit_code);
     tapline::cli::add_doctor_verb(app, exit_code);
+    tapline::cli::add_report_verb(app, exit_code);
     tapline::cli::add_bundle_verb(app, exit_code);
     tapline::cli::add_record_verb(app, exit_code);
     tapline::cli::add_enroll_verb(app, exit_code);

@@ -225,6 +225,50 @@ paths:
           headers:
             Retry-After:
               schema: {type: integer, minimum: 0}
+  /v1/findings:
+    post:
+      summary: replaces the problems that the page shows for this device
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/Findings'}
+      responses:
+        '200':
+          description: stored is false for an unknown device, and before the revision t0009_page
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/FindingsReply'}
+        '400':
+          description: the request is invalid
+          x-codes: [malformed, no_controller]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '403':
+          description: the certificate is refused
+          x-codes: [no_certificate, wrong_authority, certificate_expired, revoked]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '413':
+          description: the body exceeds max_body_bytes
+          x-codes: [oversized]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '415':
+          description: the content type is not JSON
+          x-codes: [unsupported_media_type]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '503':
+          description: the database is unavailable, or the device awaits approval
+          x-codes: [not_ready, pending]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
   /v1/renew:
     post:
       summary: the next certificate for the same key
@@ -651,6 +695,26 @@ components:
         code: {type: string}
         csr: {type: string, maxLength: 4096}
         agent_version: {type: string}
+    Findings:
+      type: object
+      required: [findings]
+      properties:
+        findings:
+          type: array
+          maxItems: 20
+          items:
+            type: object
+            required: [check, text]
+            properties:
+              check: {type: string, maxLength: 1024}
+              subject: {type: string, maxLength: 1024}
+              text: {type: string, maxLength: 1024}
+              advice: {type: string, maxLength: 1024}
+    FindingsReply:
+      type: object
+      required: [stored]
+      properties:
+        stored: {type: boolean}
     RenewRequest:
       type: object
       required: [csr]

@@ -6,12 +6,14 @@
 #include <CLI/Config.hpp>
 #include <CLI/Formatter.hpp>
 #include <CLI/Validators.hpp>
+#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/check_output.hpp"
 #include "agent/cli/doctor_bench.hpp"
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
+#include "agent/cli/status_verb.hpp"
 #include "agent/doctor/doctor.hpp"
 
 namespace tapline::cli {
@@ -52,7 +54,49 @@ int examine(const DoctorArguments& arguments) {
     return code;
 }
 
+int report_to_central(const DoctorArguments& arguments) {
+    // A mistake in the settings is a finding, and doesn't stop the report.
+    const auto [settings, mistakes] =
+        service::readable_settings(arguments.flags, process_environment());
+    std::vector<doctor::Group> of_status;
+    for (const auto& file : settings.journals) {
+        of_status.push_back(status_group(settings, file));
+    }
+    const auto troubles = doctor::find_troubles(
+        {doctor::Look(arguments.root), arguments.flags, process_environment()}, std::move(of_status)
+    );
+    doctor::send_findings(settings, troubles);
+    if (arguments.json) {
+        print_json({{"checks", to_json(troubles)}});
+    } else {
+        print_findings(troubles);
+        fmt::print("Central has stored the report. Problems found: {}.\n", troubles.size());
+    }
+    return 0;
+}
+
 }  // namespace
+
+void add_report_verb(CLI::App& app, int& exit_code) {
+    auto arguments = std::make_shared<DoctorArguments>();
+    auto* verb = app.add_subcommand("report", "Send this machine's problems to central's page");
+    add_settings_flags(*verb, arguments->flags);
+    verb->add_option("--root", arguments->root)->group("");  // as for the doctor
+    verb->add_option(
+        "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
+    );
+    verb->add_flag("--json", arguments->json, "Print one line of JSON");
+    verb->footer(
+        "Sends what `status` and the quick checks of `doctor` find.\nA timer runs it four times an "
+        "hour or more.\n"
+        "Example:\n"
+        "  sudo tapline-agent report\n"
+        "Exit codes: 0 sent, 2 usage, 4 central can't be reached or didn't store it."
+    );
+    verb->callback([arguments, &exit_code] {
+        exit_code = run_verb(arguments->json, [&] { return report_to_central(*arguments); });
+    });
+}
 
 void add_doctor_verb(CLI::App& app, int& exit_code) {
     auto arguments = std::make_shared<DoctorArguments>();

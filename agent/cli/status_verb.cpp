@@ -316,6 +316,20 @@ void take_facts(Line& line) {
     take_removed(line);
 }
 
+Line look_at_journal(
+    const std::string& file,
+    const service::Settings& settings,
+    const std::vector<service::AgentStatus>& agents
+) {
+    Line line;
+    line.file = file;
+    line.what_to_do = how_to_start(file);
+    take_running(line, agents);
+    take_facts(line);
+    take_spare_copy(line, settings.state_dir);
+    return line;
+}
+
 json text_or_null(const std::optional<std::string>& text) {
     return text ? json(*text) : json(nullptr);
 }
@@ -513,12 +527,7 @@ int status(const StatusArguments& arguments) {
     int worst = 0;
     json lines = json::array();
     for (const auto& file : files) {
-        Line line;
-        line.file = file;
-        line.what_to_do = how_to_start(file);
-        take_running(line, agents);
-        take_facts(line);
-        take_spare_copy(line, settings.state_dir);
+        const Line line = look_at_journal(file, settings, agents);
         worst = std::max(worst, line.exit_code);
         if (arguments.json) {
             lines.push_back(line_json(line));
@@ -578,6 +587,25 @@ int watch(const StatusArguments& arguments) {
 }
 
 }  // namespace
+
+doctor::Group status_group(const service::Settings& settings, const std::string& file) {
+    doctor::Group group;
+    group.ids = {"status"};
+    group.subject = file;
+    group.limit = std::chrono::seconds(15);
+    group.late = doctor::Verdict::warn;
+    group.late_advice = "Run `tapline-agent doctor`; the SD card may be failing.";
+    group.look = [settings, file](const doctor::Tell& tell) {
+        const auto agents = service::living_agents(settings.status_file, process_environment());
+        const Line line = look_at_journal(file, settings, agents);
+        const auto verdict =
+            line.exit_code == attention ? doctor::Verdict::fail : doctor::Verdict::ok;
+        const auto text =
+            line.trouble.empty() ? "the agent's state is " + line.state : line.trouble;
+        tell({"status", verdict, text, line.what_to_do, ""});
+    };
+    return group;
+}
 
 void add_status_verb(CLI::App& app, int& exit_code) {
     auto arguments = std::make_shared<StatusArguments>();

@@ -26,6 +26,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/version.hpp"
+#include "common/wire_findings.hpp"
 
 namespace asio = boost::asio;
 
@@ -54,6 +55,11 @@ class Way {
     [[nodiscard]] sync::HelloAnswer hello(wire::Hello hello) {
         hello.controller = identity_ ? identity_->name : name_;
         return wait(client_.hello(std::move(hello), answer_limit));
+    }
+
+    [[nodiscard]] http::Response findings(const wire::Findings& found) {
+        constexpr std::chrono::milliseconds limit = 20s;
+        return wait(client_.post("/v1/findings", wire::encode(found), limit));
     }
 
     [[nodiscard]] bool has_certificate() const { return identity_.has_value(); }
@@ -339,6 +345,34 @@ Group versions_group(
         ask_versions(settings, journal, unknown, tell);
     };
     return group;
+}
+
+void send_findings(const service::Settings& settings, const Report& troubles) {
+    wire::Findings findings;
+    for (const Check& check : troubles) {
+        findings.all.push_back({check.id, check.subject, check.measured, check.what_to_do});
+    }
+    std::optional<Way> way;
+    if (settings.central.empty() || !way.emplace(settings).can_show_itself()) {
+        throw Error(
+            ErrorKind::usage,
+            "not_enrolled",
+            "this machine lacks central's address or a certificate, so nothing was sent",
+            "run this as root; on a new machine, run `sudo tapline-agent enroll "
+            "https://CENTRAL:PORT` first"
+        );
+    }
+    const http::Response answer = way->findings(findings);
+    if (answer.status != 200 || !wire::decode_findings_reply(answer.body)) {
+        throw Error(
+            ErrorKind::unreachable,
+            "not_stored",
+            "central didn't store the findings" +
+                (answer.status == 200 ? "" : ": " + printable(words_of(answer.body), 400)),
+            "central must know this device and have the revision t0009_page; pours don't depend on "
+            "this"
+        );
+    }
 }
 
 }  // namespace tapline::doctor

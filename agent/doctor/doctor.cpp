@@ -24,18 +24,32 @@ service::Settings settings_of(const Scope& scope, Report& report) {
     return settings;
 }
 
+std::vector<Group> machine_groups(const Look& look) {
+    return {
+        memory_group(look),
+        heat_and_power_group(look),
+        clock_group(look),
+        card_group(look),
+        service_group(look)};
+}
+
+void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& report) {
+    const auto end = std::chrono::steady_clock::now() + scope.time_limit;
+    for (const auto& group : groups) {
+        std::ranges::move(look_at(group, report, end), std::back_inserter(report));
+    }
+}
+
 std::vector<Group> groups_of(const Scope& scope, const service::Settings& settings) {
-    std::vector<Group> groups{
-        memory_group(scope.look),
-        heat_and_power_group(scope.look),
-        clock_group(scope.look),
-        card_group(scope.look),
-        service_group(scope.look),
-        network_group(scope.look, settings.central),
-        name_group(settings.central),
-        identity_group(settings),
-        central_group(settings),
-        stray_group(scope.look, settings.journals, sent_journals(scope.flags, scope.environment))};
+    auto groups = machine_groups(scope.look);
+    groups.insert(
+        groups.end(),
+        {network_group(scope.look, settings.central),
+         name_group(settings.central),
+         identity_group(settings),
+         central_group(settings),
+         stray_group(scope.look, settings.journals, sent_journals(scope.flags, scope.environment))}
+    );
     for (const auto& journal : settings.journals) {
         groups.push_back(storage_group(journal));
         groups.push_back(wal_group(scope.look, journal));
@@ -62,13 +76,20 @@ int exit_code(const Report& report) noexcept {
 }
 
 Report examine(const Scope& scope) {
-    const auto end = std::chrono::steady_clock::now() + scope.time_limit;
     Report report;
     const auto settings = settings_of(scope, report);
-    for (const auto& group : groups_of(scope, settings)) {
-        auto found = look_at(group, report, end);
-        std::move(found.begin(), found.end(), std::back_inserter(report));
-    }
+    look_at_all(scope, groups_of(scope, settings), report);
+    return report;
+}
+
+Report find_troubles(const Scope& scope, std::vector<Group> more) {
+    Report report;
+    const auto settings = settings_of(scope, report);
+    std::ranges::transform(settings.journals, std::back_inserter(more), storage_group);
+    std::ranges::move(machine_groups(scope.look), std::back_inserter(more));
+    look_at_all(scope, more, report);
+    std::erase_if(report, [](const Check& check) { return check.verdict < Verdict::warn; });
+    std::ranges::stable_sort(report, std::greater(), &Check::verdict);
     return report;
 }
 

@@ -46,11 +46,13 @@ class Client {
         wire::RenewRequest request, std::chrono::milliseconds deadline
     );
 
-  private:
-    [[nodiscard]] boost::asio::awaitable<EnrollAnswer> ask_certificate(
+    /// For a call whose answer the caller reads itself.
+    [[nodiscard]] boost::asio::awaitable<http::Response> post(
         std::string target, std::string body, std::chrono::milliseconds deadline
     );
-    [[nodiscard]] boost::asio::awaitable<http::Response> post(
+
+  private:
+    [[nodiscard]] boost::asio::awaitable<EnrollAnswer> ask_certificate(
         std::string target, std::string body, std::chrono::milliseconds deadline
     );
 

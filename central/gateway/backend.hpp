@@ -10,6 +10,7 @@
 #include "central/fleet/caller.hpp"
 #include "central/settle/settler.hpp"
 #include "common/wire.hpp"
+#include "common/wire_findings.hpp"
 
 namespace tapline::gateway {
 
@@ -19,6 +20,8 @@ using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
 /// JSON, as `GET /v1/status` gives it.
 using StatusOutcome = std::variant<std::string, wire::Problem>;
 using EpochOutcome = std::variant<wire::EpochGrant, wire::Problem>;
+/// Whether they were stored.
+using FindingsOutcome = std::variant<bool, wire::Problem>;
 
 class Backend {
   public:
@@ -50,6 +53,9 @@ class Backend {
     ) = 0;
     [[nodiscard]] virtual boost::asio::awaitable<EnrollOutcome> renew(
         fleet::Caller caller, wire::RenewRequest request
+    ) = 0;
+    [[nodiscard]] virtual boost::asio::awaitable<FindingsOutcome> findings(
+        std::string controller, wire::Findings found
     ) = 0;
     /// Whether pours are taken now, and when they won't be: for a page that tells guests.
     [[nodiscard]] virtual boost::asio::awaitable<StatusOutcome> status() = 0;

@@ -2,6 +2,7 @@
 
 #include "central/fleet/admission.hpp"
 #include "central/fleet/epochs.hpp"
+#include "central/fleet/findings.hpp"
 #include "central/fleet/hello.hpp"
 #include "central/gateway/problem.hpp"
 #include "common/error.hpp"
@@ -161,6 +162,13 @@ asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::Rene
     auto work = [by, caller = std::move(caller), request = std::move(request)](pg::Session& session
                 ) -> EnrollOutcome { return fleet::renew(session, *by, caller, request); };
     co_return co_await ask<EnrollOutcome>(what, std::move(work));
+}
+
+asio::awaitable<FindingsOutcome> PgBackend::findings(std::string controller, wire::Findings found) {
+    const std::string what = "findings of " + controller;
+    auto work = [controller = std::move(controller), found = std::move(found)](pg::Session& session
+                ) -> FindingsOutcome { return fleet::note_findings(session, controller, found); };
+    co_return co_await ask<FindingsOutcome>(what, std::move(work));
 }
 
 void PgBackend::use(std::shared_ptr<const fleet::Issuer> issuer) {

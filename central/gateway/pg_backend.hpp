@@ -53,6 +53,9 @@ class PgBackend final : public Backend {
     [[nodiscard]] boost::asio::awaitable<EnrollOutcome> renew(
         fleet::Caller caller, wire::RenewRequest request
     ) override;
+    [[nodiscard]] boost::asio::awaitable<FindingsOutcome> findings(
+        std::string controller, wire::Findings found
+    ) override;
     [[nodiscard]] boost::asio::awaitable<StatusOutcome> status() override;
     [[nodiscard]] boost::asio::awaitable<std::optional<wire::Problem>> obstacle() override;
 

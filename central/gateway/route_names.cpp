@@ -9,8 +9,8 @@ namespace tapline::gateway {
 
 namespace {
 
-constexpr std::array<std::string_view, 6> whole_paths{
-    "/v1/hello", "/v1/enroll", "/v1/renew", "/v1/status", "/healthz", "/readyz"};
+constexpr std::array<std::string_view, 7> whole_paths{
+    "/v1/hello", "/v1/enroll", "/v1/renew", "/v1/findings", "/v1/status", "/healthz", "/readyz"};
 constexpr std::string_view journals = "/v1/journals/";
 
 struct OfJournal {

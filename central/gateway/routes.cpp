@@ -203,10 +203,10 @@ asio::awaitable<http::Response> Routes::handle(http::Request request) {
     }
     const bool v1 = parts.size() >= 2 && parts[0] == "v1";
     const bool short_path = v1 && parts.size() == 2;
-    const bool known =
-        (short_path && (parts[1] == "hello" || parts[1] == "enroll" || parts[1] == "renew")) ||
-        (v1 && parts.size() == 5 && parts[1] == "journals" && parts[4] == "pours") ||
-        (v1 && parts.size() == 4 && parts[1] == "journals" && parts[3] == "epochs");
+    const bool known = (short_path && (parts[1] == "hello" || parts[1] == "enroll" ||
+                                       parts[1] == "renew" || parts[1] == "findings")) ||
+                       (v1 && parts.size() == 5 && parts[1] == "journals" && parts[4] == "pours") ||
+                       (v1 && parts.size() == 4 && parts[1] == "journals" && parts[3] == "epochs");
     if (!known) {
         co_return to_response(not_found(request.target));
     }
@@ -230,6 +230,9 @@ asio::awaitable<http::Response> Routes::post(
     }
     if (parts[1] == "renew") {
         co_return co_await renew(std::move(request));
+    }
+    if (parts[1] == "findings") {
+        co_return co_await findings(std::move(request));
     }
     if (parts.size() == 4) {
         auto answering = epoch(std::move(request), parts[2]);
@@ -311,6 +314,31 @@ asio::awaitable<http::Response> Routes::renew(http::Request request) {
     const EnrollOutcome outcome =
         co_await backend_.renew(caller_of(request.peer), std::move(message));
     co_return answer_of(outcome);
+}
+
+asio::awaitable<http::Response> Routes::findings(http::Request request) {
+    const Admission admission = co_await admit(head_of(request), true);
+    if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
+        co_return to_response(*problem);
+    }
+    const auto& admitted = std::get<Admitted>(admission);
+    if (admitted.pending) {
+        co_return to_response(fleet::problems::pending(admitted.controller));
+    }
+    std::string controller = admitted.controller;
+    auto decoded = co_await decode_on<wire::Findings>(
+        parsers_, std::move(request.body), &wire::decode_findings
+    );
+    if (const auto* problem = std::get_if<wire::Problem>(&decoded)) {
+        co_return to_response(*problem);
+    }
+    auto message = std::get<wire::Findings>(std::move(decoded));
+    const FindingsOutcome outcome =
+        co_await backend_.findings(std::move(controller), std::move(message));
+    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
+        co_return to_response(*problem);
+    }
+    co_return json(wire::encode_findings_reply(std::get<bool>(outcome)));
 }
 
 std::int64_t Routes::hold_pause_s() const noexcept {

@@ -27,7 +27,8 @@ struct RouteRules {
     std::chrono::seconds heartbeat{60};  ///< how often an idle agent says hello
 };
 
-/// hello, pours, epochs, enroll, renew, status, healthz, readyz or other: what a request counts as.
+/// hello, pours, epochs, enroll, renew, findings, status, healthz, readyz or other: what a request
+/// counts as.
 [[nodiscard]] std::string_view route_of(std::string_view target);
 
 /// Told of each batch that was decoded: its rows, what became of it, how long that took.
@@ -69,6 +70,7 @@ class Routes {
     [[nodiscard]] boost::asio::awaitable<Admission> admit(http::Request request, bool fresh);
     [[nodiscard]] boost::asio::awaitable<http::Response> enroll(http::Request request);
     [[nodiscard]] boost::asio::awaitable<http::Response> renew(http::Request request);
+    [[nodiscard]] boost::asio::awaitable<http::Response> findings(http::Request request);
     [[nodiscard]] boost::asio::awaitable<http::Response> hello(http::Request request);
     [[nodiscard]] boost::asio::awaitable<http::Response> pours(
         http::Request request, std::string journal_id, std::int64_t epoch

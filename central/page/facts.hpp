@@ -16,6 +16,13 @@ namespace tapline::page {
 /// Of every list that has a link to its next part.
 inline constexpr std::size_t rows_per_page = 50;
 
+/// What `tapline-agent report` found, in its own words.
+struct DeviceFinding {
+    std::string text;
+    std::string advice;
+    When since;
+};
+
 /// A controller, by its last report.
 struct Device {
     std::string name;
@@ -29,6 +36,7 @@ struct Device {
     When pending_since;           ///< of a certificate that waits for approval
     std::string fork;             ///< a state of fleet::ListedFork; empty: none
     When fork_since;
+    std::vector<DeviceFinding> findings;  ///< in a list of devices, only the gravest
 };
 
 /// For how many seconds a device can keep pours, by its name.
@@ -59,6 +67,7 @@ struct DeviceDetails {
     std::string agent_version;
     std::string taps;  ///< "3, 4"; empty: every tap
     When certificate_until;
+    When examined;
     std::int64_t quarantined = 0;
     KeepTimes keeps;
     std::vector<JournalLine> journals;

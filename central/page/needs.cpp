@@ -140,6 +140,10 @@ std::vector<Need> needs_of(const Device& device, When now, bool held) {
     } else if (device.stuck_since.known() && !held) {
         add("stuck", device.stuck_since, "tapline-agent status", std::to_string(device.waiting));
     }
+    for (const DeviceFinding& finding : device.findings) {
+        add("finding", finding.since, "", finding.text);
+        needs.back().advice = finding.advice;
+    }
     if (device.free_bytes > 0 && room_of(device.free_bytes) != "ample") {
         add("room", {}, "tapline-agent doctor", std::to_string(device.free_bytes >> 20));
     }

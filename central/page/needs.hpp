@@ -17,6 +17,7 @@ struct Need {
     std::string detail{};
     std::string bar{};
     std::int64_t more = 0;  ///< of this kind that are left out after this one
+    std::string advice{};   ///< in a device's own words
 };
 
 struct BarState {

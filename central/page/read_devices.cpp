@@ -41,13 +41,24 @@ WHERE ($1::text IS NULL OR k.controller = $1) AND (k.state = 'pending'
         WHERE n.controller = k.controller AND n.state = 'valid' AND n.not_after > k.not_after))
 )sql";
 
+// Findings lapse when a device goes on talking but reports none any more. Lists leave out two: the
+// page judges room itself, and central corrects the times of a bar that has no time server.
+constexpr std::string_view findings_sql = R"sql(
+SELECT c.name, concat_ws(': ', nullif(f ->> 'check', 'status'), nullif(f ->> 'subject', ''), f ->> 'text'),
+    f ->> 'advice', (f ->> 'since')::timestamptz
+FROM tapline.controller c, LATERAL (SELECT f FROM jsonb_array_elements(c.findings) f
+    WHERE $1::text IS NOT NULL OR f ->> 'check' NOT IN ('disk_space', 'clock_synchronized')
+    LIMIT CASE WHEN $1::text IS NULL THEN 1 END) shown
+WHERE c.findings IS NOT NULL AND c.examined_at > c.last_seen - interval '1 hour' AND ($1::text IS NULL OR c.name = $1)
+)sql";
+
 constexpr std::string_view device_sql = R"sql(
 SELECT c.agent_version,
     (SELECT string_agg(tap_id::text, ', ' ORDER BY tap_id) FROM tapline.controller_tap WHERE controller = c.name),
     (SELECT max(not_after) FROM tapline.certificate WHERE controller = c.name AND state = 'valid'),
     (SELECT count(*) FROM tapline.quarantine q JOIN tapline.journal j ON j.journal_id = q.journal_id
      WHERE j.controller = c.name AND q.state = 'waiting'),
-    tapline.hold_reason() IS NOT NULL
+    tapline.hold_reason() IS NOT NULL, c.examined_at
 FROM tapline.controller c WHERE c.name = $1
 )sql";
 
@@ -120,6 +131,12 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
             named(row.text(0)).certificate_ends = when_of(row.text(3));
         }
     }
+    for (const pg::Row row : session.query(findings_sql, only)) {
+        named(row.text(0))
+            .findings.push_back(
+                {std::string(row.text(1)), std::string(row.text(2)), when_of(row.text(3))}
+            );
+    }
     for (const fleet::ListedFork& fork : fleet::list_forks(session, false)) {
         Device& device = named(fork.controller);
         device.fork = fork.state;
@@ -157,6 +174,7 @@ DeviceDetails read_device(pg::Session& session, const std::string& name) {
     details.certificate_until = when_of(more[0].text(2));
     details.quarantined = more[0].integer(3);
     details.held = more[0].boolean(4);
+    details.examined = when_of(more[0].text(5));
     details.keeps = read_keep_times(session, {name});
     for (const pg::Row row : session.query(journals_sql, name)) {
         details.journals.push_back(

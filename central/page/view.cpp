@@ -67,7 +67,8 @@ Html need_line(const View& view, const Need& need) {
         where +=
             Html(where.empty() ? "" : " · ") + say("needs.since", {time_ago(view, need.since)});
     }
-    Html help = quarantine ? code_text(view, "fix", need.detail) : say("help." + need.kind);
+    Html help =
+        quarantine ? code_text(view, "fix", need.detail) : say("help." + need.kind, {need.advice});
     if (!need.command.empty()) {
         help += html(" <code>{}</code>", {need.command});
     }

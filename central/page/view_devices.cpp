@@ -29,6 +29,7 @@ Html last_report(const View& view, const DeviceDetails& details) {
         facts += fact(say("device.room"), room);
         facts += fact(say("column.keeps"), keep_time(view, details.keeps, device.name));
     }
+    facts += fact(say("device.examined"), time_ago(view, details.examined));
     return html("<dl>{}</dl>", {facts}) + note(
                                               say("device.more",
                                                   {html("<code>tapline-agent status</code>"),

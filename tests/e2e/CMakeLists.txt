@@ -83,6 +83,7 @@ tapline_e2e(page)
 if(TAPLINE_LONG) # it needs packages.txt of this folder
     tapline_e2e(page_browser BUSY)
 endif()
+tapline_e2e(page_findings)
 tapline_e2e(page_monitoring)
 tapline_e2e(page_people BUSY)
 tapline_e2e(pooled)

@@ -18,6 +18,7 @@ from lab.wire_calls import (ENROLL, EPOCHS, HELLO, JOURNAL, POURS, RENEW, ZERO, 
                             hello, shown)
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+FINDINGS, NONE_FOUND = "/v1/findings", {"findings": []}
 CONTRACT_LOCK = 0x7461706C00000002  # central/compat/lock.hpp
 WIRE = (ROOT / "docs" / "wire.md").read_text(encoding="utf-8")
 # What the test can't make a running server say: each with the place that proves it instead.
@@ -50,6 +51,7 @@ class OpenApi(WireCase):
             self.hellos()
             self.enrolments()
             self.renewals()
+            self.findings()
             self.pours()
             self.epochs()
             self.forks()
@@ -73,7 +75,7 @@ class OpenApi(WireCase):
         self.ask("/readyz", "200", method="GET")
         self.ask("/v1/status", "200", method="GET")
         self.ask("/v2", "404 not_found", method="GET")
-        for path in (HELLO, ENROLL, RENEW, POURS, EPOCHS):
+        for path in (HELLO, ENROLL, RENEW, POURS, EPOCHS, FINDINGS):
             self.ask(path, "405 method_not_allowed", method="GET")
             self.ask(path, "415 unsupported_media_type", "{}", headers={"Content-Type": "text/plain"})
             self.ask(path, "413 oversized", " " * (1 << 20) + "xx", identity=self.identity)
@@ -130,6 +132,13 @@ class OpenApi(WireCase):
         self.ask(RENEW, "403 not_same_key", {"csr": self.csr(self.key("next"))}, **asked)
         self.ask(RENEW, "403 no_certificate", mine)
         self.ask(RENEW, "403 tls_required", mine, central=self.plain)
+
+    def findings(self):
+        found = {"findings": [{"check": "temperature", "text": "85 °C"}]}
+        self.assertTrue(self.ask(FINDINGS, "200", found, identity=self.identity)["stored"])
+        self.ask(FINDINGS, "400 malformed", {}, identity=self.identity)
+        self.ask(FINDINGS, "400 no_controller", found, central=self.plain)
+        self.ask(FINDINGS, "403 no_certificate", found)
 
     def pours(self):
         asked = {"identity": self.identity}
@@ -252,7 +261,8 @@ class OpenApi(WireCase):
     def standings(self):
         """Callers that aren't taken."""
         mine = {"csr": self.csr(self.identity)}
-        bodies = ((HELLO, hello()), (POURS, batch()), (EPOCHS, epoch_wanted("")), (RENEW, mine))
+        bodies = ((HELLO, hello()), (POURS, batch()), (EPOCHS, epoch_wanted("")), (FINDINGS, NONE_FOUND),
+                  (RENEW, mine))
         server = os.path.join(self.stage.tls, "server.pem")
         for path, body in bodies:
             self.ask(path, "403 wrong_authority", body, identity=server)
@@ -266,9 +276,10 @@ class OpenApi(WireCase):
         self.ask(HELLO, "200", hello(journal=JOURNAL.replace("6", "8")), identity=unknown)
         self.ask(POURS, "503 pending", batch(), identity=unknown)
         self.ask(EPOCHS, "503 pending", epoch_wanted(""), identity=unknown)
+        self.ask(FINDINGS, "503 pending", NONE_FOUND, identity=unknown)
         self.ask(RENEW, "503 pending", {"csr": self.csr(unknown)}, identity=unknown)
         ended = self.signed("bar-1", -1)
-        for path, body in bodies[:3]:
+        for path, body in bodies[:4]:
             self.ask(path, "403 certificate_expired", body, identity=ended)
         long_ago = self.signed("bar-1", -40)
         self.ask(RENEW, "403 grace_over", {"csr": self.csr(long_ago)}, identity=long_ago)
@@ -309,6 +320,7 @@ class OpenApi(WireCase):
         self.ask(HELLO, "503 not_ready", hello(), identity=identity)
         self.ask(POURS, "503 not_ready", batch(), identity=identity)
         self.ask(EPOCHS, "503 not_ready", epoch_wanted(""), identity=identity)
+        self.ask(FINDINGS, "503 not_ready", NONE_FOUND, identity=identity)
         self.ask(RENEW, "503 not_ready", {"csr": self.csr(identity)}, identity=identity)
         self.ask(ENROLL, "503 not_ready", fresh, central=spare)
 

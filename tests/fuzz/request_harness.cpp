@@ -237,6 +237,11 @@ std::vector<Seed> seeds() {
     routed("routes_hello", "POST /v1/hello\n" + greeting);
     routed("routes_pours", std::string("POST ") + pours_path + "\n" + pours);
     routed("routes_enroll", "POST /v1/enroll\n" + enroll);
+    routed(
+        "routes_findings",
+        "POST /v1/findings\n"
+        R"({"findings":[{"check":"a","text":"b"}]})"
+    );
     routed("routes_renew", "POST /v1/renew\n" + renew);
     routed("routes_get", "GET /v1/hello?x=1\n");
     return made;

@@ -327,6 +327,22 @@ class Served(ServedCase):
             pass
         self.assertNotIn("two_alive", self.machine.run("journalctl", "--unit", AGENT))
 
+    def test_the_timer_reports_a_stopped_agent_and_then_that_all_is_well(self):
+        def reported():
+            self.machine.run("systemctl", "start", "tapline-report.service")
+            found = self.one("SELECT findings FROM tapline.controller WHERE name = 'bar-1'") or []
+            return {one["check"]: one["text"] for one in found if one["check"] != "clock_synchronized"}
+
+        self.machine.run("systemctl", "stop", AGENT)
+        try:
+            self.assertEqual(self.machine.show("tapline-report.timer", "ActiveState"), "active")
+            self.assertEqual(set(reported()), {"status", "service_state"})
+        finally:
+            self.machine.run("systemctl", "start", AGENT)
+        with self.pouring():
+            pass
+        self.assertEqual(reported(), {})
+
     def test_without_certificates_central_serves_the_loopback_and_nobody_else(self):
         machine, settings = self.machine, self.machine.read("/etc/tapline/central.toml")
         machine.run("mv", "/etc/tapline/tls", "/root/tls")

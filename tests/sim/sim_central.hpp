@@ -48,6 +48,13 @@ class SimBackend final : public gateway::Backend {
     [[nodiscard]] boost::asio::awaitable<gateway::EnrollOutcome> renew(
         fleet::Caller caller, wire::RenewRequest request
     ) override;
+
+    [[nodiscard]] boost::asio::awaitable<gateway::FindingsOutcome> findings(
+        std::string, wire::Findings
+    ) override {
+        co_return false;
+    }
+
     [[nodiscard]] boost::asio::awaitable<gateway::StatusOutcome> status() override;
     [[nodiscard]] boost::asio::awaitable<std::optional<wire::Problem>> obstacle() override;
 

@@ -113,6 +113,12 @@ class FakeBackend : public gateway::Backend {
         co_return answered;
     }
 
+    [[nodiscard]] boost::asio::awaitable<gateway::FindingsOutcome> findings(
+        std::string, wire::Findings
+    ) override {
+        co_return false;
+    }
+
     [[nodiscard]] boost::asio::awaitable<gateway::StatusOutcome> status() override {
         co_return std::string("{}");
     }

@@ -11,8 +11,9 @@
 CREATE INDEX receipt_settled_idx ON tapline.receipt USING brin (settled_at)
     WITH (pages_per_range = 32, autosummarize = on);
 
-ALTER TABLE tapline.controller ADD COLUMN bar text;
+ALTER TABLE tapline.controller ADD COLUMN bar text, ADD COLUMN examined_at timestamptz, ADD COLUMN findings jsonb;
 COMMENT ON COLUMN tapline.controller.bar IS 'where it stands; the page groups by it';
+COMMENT ON COLUMN tapline.controller.findings IS 'what the device reported at examined_at; NULL: nothing wrong';
 
 CREATE TABLE tapline.page_account (
     name text PRIMARY KEY,
@@ -72,6 +73,6 @@ DROP TABLE tapline.change_copy;
 DROP TABLE tapline.page_event;
 DROP TABLE tapline.page_session;
 DROP TABLE tapline.page_account;
-ALTER TABLE tapline.controller DROP COLUMN bar;
+ALTER TABLE tapline.controller DROP COLUMN bar, DROP COLUMN examined_at, DROP COLUMN findings;
 -- tapline: allow blocks_reads_and_writes: dropping it reads no rows, and taps keep their pours meanwhile
 DROP INDEX tapline.receipt_settled_idx;

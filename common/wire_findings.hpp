@@ -1,0 +1,33 @@
+// `POST /v1/findings`: what `status` and `doctor` find wrong on a device, for central's page.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace tapline::wire {
+
+inline constexpr std::size_t max_findings = 20;
+
+struct Finding {
+    std::string check;    ///< an id of docs/doctor.md, or "status"
+    std::string subject;  ///< a journal's path; empty: the machine
+    std::string text;
+    std::string advice;
+};
+
+/// The gravest first. Empty: all is well.
+struct Findings {
+    std::vector<Finding> all;
+};
+
+/// Leaves out what is beyond the limits, and escapes control characters.
+[[nodiscard]] std::string encode(const Findings& findings);
+[[nodiscard]] std::string encode_findings_reply(bool stored);
+
+// Both throw Error{protocol, "malformed"}.
+[[nodiscard]] Findings decode_findings(std::string_view text);
+[[nodiscard]] bool decode_findings_reply(std::string_view text);
+
+}  // namespace tapline::wire
