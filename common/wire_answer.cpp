@@ -66,7 +66,7 @@ Problem decode_problem(int status, std::string_view body) {
     Problem problem;
     problem.status = status;
     problem.code = "not_tapline";
-    problem.title = fmt::format("an answer {} that isn't tapline's", status);
+    problem.title = fmt::format("the server's answer (HTTP {}) isn't tapline's", status);
     problem.action = "retry";
     try {
         const auto json = parse_object(body);

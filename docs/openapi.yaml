@@ -113,7 +113,7 @@ paths:
             schema: {$ref: '#/components/schemas/Hello'}
       responses:
         '200':
-          description: where central stands
+          description: central's cursor, limits and directives for this journal
           content:
             application/json:
               schema: {$ref: '#/components/schemas/HelloReply'}
@@ -130,7 +130,7 @@ paths:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
         '409':
-          description: an epoch that isn't this journal's, another past, or two devices with one journal
+          description: an unknown or closed epoch, a history that differs from central's, or two devices with one journal
           x-codes: [unknown_epoch, fork, epoch_closed, two_alive]
           content:
             application/problem+json:
@@ -165,7 +165,7 @@ paths:
               schema: {type: integer, minimum: 0}
   /v1/enroll:
     post:
-      summary: a certificate for my key, here is a code
+      summary: exchange an enrolment code for a device certificate
       requestBody:
         required: true
         content:
@@ -184,7 +184,7 @@ paths:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
         '403':
-          description: the code doesn't count, or there is no TLS
+          description: the code is wrong, used, expired or locked, or there is no TLS
           x-codes: [code_wrong, code_used, code_expired, code_locked, tls_required]
           content:
             application/problem+json:
@@ -364,7 +364,7 @@ paths:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
         '409':
-          description: central stands elsewhere, or this epoch takes nothing more
+          description: the batch doesn't continue central's history of the journal, or the epoch accepts no pours
           x-codes: [gap, fork, unknown_journal, epoch_closed, two_alive]
           content:
             application/problem+json:
@@ -388,7 +388,7 @@ paths:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
         '503':
-          description: a moment later
+          description: central can't accept pours now; retry later
           x-codes: [pending, hold, overloaded, unavailable, busy, stopping, not_ready, unsettled, unknown_schema]
           content:
             application/problem+json:
@@ -398,7 +398,7 @@ paths:
               schema: {type: integer, minimum: 0}
   /v1/journals/{id}/epochs:
     post:
-      summary: my past differs from yours, where may I go on?
+      summary: request a new epoch after a fork
       parameters:
       - name: Tapline-Controller
         in: header
@@ -433,7 +433,7 @@ paths:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
         '409':
-          description: none now; docs/forks.md
+          description: no epoch can be granted now; see docs/forks.md
           x-codes: [unknown_journal, two_alive, another_alive, not_chosen, too_many_epochs]
           content:
             application/problem+json:
@@ -489,7 +489,7 @@ components:
         hold: {type: boolean}
         hold_reason: {type: string}
         heartbeat_s: {type: integer, minimum: 1, maximum: 86400}
-        return_s: {type: integer, minimum: 0, maximum: 3600, description: over how long the fleet comes back after central was away}
+        return_s: {type: integer, minimum: 0, maximum: 3600, description: seconds over which agents spread their reconnection after an outage}
     Clock:
       type: object
       required: [utc_ms]
@@ -607,7 +607,7 @@ components:
           type: array
           maxItems: 500
           items: {type: integer}
-          description: 'whose pours are taken from this controller; empty: of every tap'
+          description: 'the taps that this controller may report for; empty means all'
         released:
           type: array
           maxItems: 500
@@ -747,5 +747,5 @@ components:
           enum: [retry, hold, resync, fork, split, upgrade, renew, wait]
         retry_after_s: {type: integer, minimum: 0}
         expected_seq: {type: integer, minimum: 0}
-        central_revision: {type: string, description: 'with a hello that is refused with 426, as its reply has it'}
+        central_revision: {type: string, description: 'sent when a hello is refused with 426; same meaning as in HelloReply'}
         journal_minimum: {type: string, description: the same}

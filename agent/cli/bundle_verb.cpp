@@ -63,7 +63,7 @@ std::vector<Part> parts_of(
         maker.kernel_part(),
         maker.verb("doctor.json", with_given({"doctor", "--json"}), doctor_limit)};
     if (!settings_whole) {
-        parts.front().note = "as far as they can be read: see doctor.json, settings";
+        parts.front().note = "some settings could not be read: see doctor.json, settings";
     }
     std::vector<std::string> asked{"status", "--json"};
     for (const auto& journal : settings.journals) {

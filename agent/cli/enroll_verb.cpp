@@ -113,7 +113,7 @@ void report_identity(
         return;
     }
     fmt::print(
-        "{} as {} to {}; the certificate is renewed by itself before {}\n",
+        "{} as {} to {}; the certificate is renewed automatically before {}\n",
         fresh ? "enrolled" : "this device is enrolled already:",
         identity.name,
         identity.central,

@@ -64,7 +64,7 @@ void print_adoption(const journal::AdoptReport& report, const std::string& file)
         fmt::print("{} is adopted already, at revision {}; nothing to do.\n", file, report.head);
     } else {
         fmt::print(
-            "{}: {} -> {}; {} pours up to seq {} were here before\n",
+            "{}: {} -> {}; {} pours up to seq {} were already in the journal\n",
             file,
             report.recognised,
             report.head,

@@ -71,8 +71,8 @@ int hand_over(const HandoverArguments& arguments) {
     const auto waits = [&arguments] {
         if (!arguments.json) {
             fmt::print(
-                "  A test pour is watched for {} s. A tap with a release since 2026-02-25 refuses "
-                "guests meanwhile; Ctrl-C ends it at once.\n",
+                "  A test pour is watched for {} s. Meanwhile a tap with a release from 2026-02-25 "
+                "or later refuses guests; Ctrl-C ends it at once.\n",
                 arguments.wait_s
             );
             std::fflush(stdout);

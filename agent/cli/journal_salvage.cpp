@@ -89,7 +89,8 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
     }
     if (report.noted > 0) {
         fmt::print(
-            "{:>9} more are known from earlier salvages: in quarantine already\n", report.noted
+            "{:>9} more were found by earlier salvages and are in quarantine already\n",
+            report.noted
         );
     }
     fmt::print("{:>9} seqs after {} are gone\n", report.missing, report.settled_through);

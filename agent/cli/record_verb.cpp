@@ -102,8 +102,8 @@ Outcome wait_for(journal::TestPours& pours, Outcome outcome, std::chrono::second
 
 const char* words_for(const Outcome& outcome) {
     if (outcome.acked) {
-        return "central has it: pours of this tap get through. It is kept out of money, beer and "
-               "work.";
+        return "central has it: pours of this tap get through. Nobody is charged for a test pour, "
+               "and no beer is counted.";
     }
     if (outcome.taken) {
         return "The agent keeps it; central hasn't acked it yet. The agent sends it by itself. See "

@@ -43,7 +43,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
     verb->add_option(
         "--tap-gate",
         flags->tap_gate,
-        "custody: the tap goes on once the agent has stored a pour; ack: once central has it"
+        "When the tap may pour again. custody: once the agent has stored the last pour; ack: once "
+        "central has it"
     );
     verb->add_option("--log-level", flags->log_level, "debug, info, warn or error");
     verb->add_option(

@@ -247,7 +247,7 @@ void check_place(const fs::path& path) {
             ErrorKind::usage,
             "not_replaced",
             fmt::format(
-                "'{}' names something other than an export or a bundle; nothing was written",
+                "'{}' is not an export or a bundle, so it can't be replaced; nothing was written",
                 path.string()
             ),
             "Name another file."

@@ -83,7 +83,7 @@ void check_drift(
         check.measured = sound ? "tapline's tables or triggers were changed by hand"
                                : "a damaged file: see journal_integrity";
         check.what_to_do =
-            sound ? fmt::format("See what: tapline-agent journal check {}", file) : "";
+            sound ? fmt::format("List the changes: tapline-agent journal check {}", file) : "";
     }
     tell(check);
 }
@@ -101,7 +101,9 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
     tell(
         {"foreign_status",
          foreign > 0 ? Verdict::warn : Verdict::ok,
-         fmt::format("{} pours past the cursor marked by another program", foreign),
+         fmt::format(
+             "{} pours that central hasn't confirmed were marked by another program", foreign
+         ),
          foreign > 0 ? fmt::format(
                            "The tap's old sync loop runs, or ran: see `tapline-agent journal "
                            "handover {} --check`. (If central was restored from a backup, these "

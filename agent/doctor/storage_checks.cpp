@@ -81,7 +81,7 @@ std::string how_to_open(const std::filesystem::path& journal, const struct stat&
 
     const bool seen = ::stat(journal.parent_path().c_str(), &directory) == 0;
     if (const auto how = journal::unprotect_command(journal); !how.empty()) {
-        return "Its owner can't write it, or what SQLite keeps beside it: " + how;
+        return "The journal or its SQLite side files are read-only for their owner: " + how;
     }
     if (file.st_uid == 0 && seen && directory.st_uid != 0) {
         return "The journal belongs to root, and the tap's program can't open it: " +

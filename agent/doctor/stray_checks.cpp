@@ -218,7 +218,7 @@ void look_for_copies(const std::vector<std::string>& journals, const Tell& tell)
                  fmt::format(
                      "{} pours are in {} only", copy->pours, printable(copy->file.string())
                  ),
-                 "A journal was removed or replaced before central had them: " +
+                 "A journal was removed or replaced before central received these pours: " +
                      journal::unsent_copy_advice(copy->file),
                  ""}
             );

@@ -58,8 +58,8 @@ std::string lasting_readers(const Look& look, const std::string& shm) {
 std::string swapped_advice(const Look& look, const std::filesystem::path& journal) {
     const auto removed = find_removed(look, journal);
     return fmt::format(
-        "Don't restart it yet: its pours go into the old file. {}",
-        removed ? "Save that first, while nobody pours: " + removed->save
+        "Don't restart that program yet: its pours go into the old file. {}",
+        removed ? "Save the old file first, while nobody pours: " + removed->save
                 : "Copy /proc/PID/fd first, with the -wal."
     );
 }

@@ -38,8 +38,8 @@ Check sqlite_check(const Look& look, const std::vector<TapProgram>& programs, bo
         if (bug && others) {
             check.verdict = Verdict::warn;
             check.what_to_do =
-                "Two programs that checkpoint can lose pours under that SQLite: see "
-                "other_programs, and keep only one of them.";
+                "With this SQLite version, pours can be lost if two programs checkpoint the "
+                "journal: see other_programs, and keep only one of them.";
         }
     }
     if (check.measured.empty()) {
@@ -70,7 +70,7 @@ Check others_check(const std::vector<TapProgram>& programs) {
         return check;
     }
     check.verdict = Verdict::warn;
-    check.measured = "beside the tap's program the journal is open in " + names;
+    check.measured = "apart from the tap's program, the journal is open in " + names;
     check.what_to_do =
         "Stop every such process except the tap's program. It may be a forgotten sqlite3 shell, or "
         "another forwarder, which would change `status` too (journal handover --check detects "

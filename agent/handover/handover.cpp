@@ -117,9 +117,9 @@ class Handover {
         add(
             {"settings",
              none ? Verdict::fail : Verdict::ok,
-             none ? fmt::format("{} doesn't say where central is", config_)
+             none ? fmt::format("{} doesn't contain central's address", config_)
                   : fmt::format("{}: central is {}", config_, settings_.central),
-             none ? "Write it there: central = \"https://HOST:PORT\"; then enroll." : "",
+             none ? "Add this line to the file: central = \"https://HOST:PORT\"; then enroll." : "",
              ""}
         );
     }
@@ -173,7 +173,7 @@ class Handover {
         add(
             {"old_loop",
              Verdict::unknown,
-             "it can't be tried while an agent marks the pours",
+             "the old sync loop can't be tested while an agent is running",
              fmt::format(
                  "To verify: sudo systemctl stop tapline-agent; tapline-agent journal handover {} "
                  "--check; then start it again.",

@@ -61,13 +61,14 @@ NewText refuse(const std::string& why, const std::string& to_write) {
 NewText refuse_other_user(const std::string& line, const std::string& user) {
     NewText refused;
     refused.refusal = fmt::format(
-        "it says {} for other journals, this one is {}'s, and one service runs as one user",
+        "it says {} for other journals, but this journal belongs to {}, and one service runs as "
+        "one user",
         line,
         user
     );
     refused.what_to_do =
-        "Run both taps' programs as one user who owns both journals; or send this one with an "
-        "agent of its own.";
+        "Run both taps' programs as one user who owns both journals; or run a separate agent for "
+        "this journal.";
     return refused;
 }
 
@@ -167,7 +168,7 @@ NewText settings_text(
     auto then = ConfigFile::parse(longer, "agent.toml");
     if (then.texts("journal") != std::vector{journal}) {
         return refuse(
-            "a [section] stands in it, so an appended line would become part of that section", line
+            "it contains a [section], so an appended line would become part of that section", line
         );
     }
     return {longer, true, "", "", ""};

@@ -151,15 +151,16 @@ Check judge(const Evidence& evidence) {
         case OldServer::not_known:
             return unknown(
                 quiet +
-                    ", but no SERVER_URL setting was found: a loop that doesn't reach its server "
-                    "marks nothing",
+                    ", but no SERVER_URL setting was found: the old sync loop may still be "
+                    "running, unable to reach its server",
                 "To be sure: " + how_to_switch_off(evidence.programs, evidence.release) +
                     " Then use --unproven to enable the agent."
             );
         case OldServer::silent:
             return unknown(
                 fmt::format(
-                    "{}, but {} doesn't answer, and a loop that doesn't reach it marks nothing",
+                    "{}, but {} doesn't answer, so the test can't tell whether the old sync loop "
+                    "is off",
                     quiet,
                     server
                 ),

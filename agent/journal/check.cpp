@@ -36,7 +36,7 @@ void take_broken_triggers(CheckReport& report) {
         const bool breaks = !extra.against_pours.empty();
         if (extra.type == "trigger" && (!extra.works || breaks)) {
             const auto* expected =
-                breaks ? "one that leaves pours as they are" : "one that compiles";
+                breaks ? "a trigger that doesn't change or delete pours" : "one that compiles";
             report.problem = "broken_trigger";
             report.differences.push_back({"trigger " + extra.name, "broken", expected, extra.sql});
         }
@@ -58,8 +58,8 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
                "adds one.";
     }
     if (report.problem == "positional_select") {
-        return "Name the columns in the tap's own SELECT: without them its values change their "
-               "places when a revision changes the table, at the adoption first.";
+        return "Name the columns in the tap's own SELECT: otherwise the order of its values "
+               "changes when the journal is adopted or a later revision changes the table.";
     }
     if (report.problem == "reads_before_write") {
         return "Let the tap's program say BEGIN IMMEDIATE there: when somebody else commits "
@@ -67,7 +67,7 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
                "its SELECT and its write, SQLite refuses the write at once, whatever the time-out.";
     }
     if (report.problem == "statement_fails") {
-        return "The tap's program can't send that to this file: mend it there, or in "
+        return "That SQL statement fails on this journal: fix it in the tap's program or in "
                "writer_statements of agent.toml.";
     }
     if (report.unfinished) {

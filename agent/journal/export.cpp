@@ -20,7 +20,9 @@ RowHash chain_before(JournalReader& journal, Seq first, const Identity& identity
         throw Error(
             ErrorKind::usage,
             "chain_unknown",
-            fmt::format("no pour of this journal comes right before {}", first),
+            fmt::format(
+                "the export can't start at {}: the pour before it is not in this journal", first
+            ),
             fmt::format(
                 "pours up to {} may have been pruned, the newest is {}: give --from within that "
                 "range, or leave it out",

@@ -109,7 +109,10 @@ Error not_ours(const std::filesystem::path& real_journal, const std::string& sha
         return {
             ErrorKind::refused,
             "emptied",
-            fmt::format("{} is empty, and was a journal that central knows", real_journal.string()),
+            fmt::format(
+                "{} is empty, but it used to hold a journal that central knows",
+                real_journal.string()
+            ),
             fmt::format(
                 "Restore it if you can: backups and damaged copies are beside it (ls -d {}.*). To "
                 "start again without its pours: `tapline-agent journal adopt --new {}`.",
@@ -154,9 +157,7 @@ Error missing_journal(const std::filesystem::path& file) {
 FileError unknown_shape(const std::filesystem::path& real_journal, const Recognised& found) {
     return {
         "unknown_shape",
-        fmt::format(
-            "{}: table pours isn't as revision {} made it", real_journal.string(), found.name
-        ),
+        fmt::format("{}: table pours doesn't match revision {}", real_journal.string(), found.name),
         "Run `tapline-agent journal check` on the file; it names the differences.",
         found.differences};
 }

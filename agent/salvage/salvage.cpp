@@ -453,7 +453,7 @@ bool Salvage::replace(Made& made, bool last) {
         }
         if (options_.deadline && made.took > *options_.deadline / 2) {
             refuse_busy(fmt::format(
-                "{}: the tap poured each time while it was read, which takes {} ms",
+                "{}: the tap poured during every attempt to read the journal; one read takes {} ms",
                 file_.string(),
                 made.took.count()
             ));

@@ -166,7 +166,8 @@ std::optional<bool> custody_of(const std::string& gate) {
     if (gate != "custody" && gate != "ack") {
         throw usage(
             fmt::format("tap_gate is \"{}\"", printable(gate)),
-            "custody (the tap goes on once the agent keeps the pour) or ack (once central has it)"
+            "custody (the tap may pour again once the agent has stored the pour) or ack (once "
+            "central has it)"
         );
     }
     return gate == "custody";

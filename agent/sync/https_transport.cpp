@@ -71,8 +71,8 @@ Error no_handshake(
         return unreachable(address, fmt::format("failed the TLS handshake: {}", failure));
     }
     const char* hint =
-        "something else answers there, or central has another authority: ask the "
-        "operator before enrolling again";
+        "another server answers at that address, or central's certificate authority has changed: "
+        "ask the operator before enrolling again";
     if (check.code == "wrong_host") {
         hint = "use a name that central's certificate has: `tapline-central tls show`";
     } else if (check.code == "server_certificate_dates") {

@@ -40,8 +40,8 @@ inline constexpr std::string_view left_wal_text =
     "the journal wasn't in WAL mode: a program sets PRAGMA journal_mode, and while the agent runs "
     "each of that program's pours fails with \"database is locked\"";
 inline constexpr std::string_view left_wal_advice =
-    "take PRAGMA journal_mode out of the tap's program and restart it; a backup that somebody put "
-    "back is no cause for worry";
+    "take PRAGMA journal_mode out of the tap's program and restart it; ignore this if the journal "
+    "was just restored from a backup";
 
 struct SyncStatus {
     std::string file;

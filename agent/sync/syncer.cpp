@@ -186,7 +186,9 @@ asio::awaitable<void> Syncer::round() {
         if (!kept) {
             co_return;
         }
-        spdlog::warn("{}: it is another file now, or was written over; opening it", options_.file);
+        spdlog::warn(
+            "{}: the journal file was replaced or overwritten; reopening it", options_.file
+        );
         forget_file();
         co_await pause(swap_pause);
     }

@@ -39,8 +39,9 @@ Error error_of(const wire::Problem& problem) {
         ErrorKind::unreachable,
         problem.code,
         fmt::format("central answered {} {}: {}", problem.status, problem.code, text),
-        problem.code == "not_tapline" ? "check the address of central: something else answers there"
-                                      : ""
+        problem.code == "not_tapline"
+            ? "check the address of central: the server at that address is not tapline-central"
+            : ""
     );
 }
 

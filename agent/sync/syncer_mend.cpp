@@ -180,7 +180,7 @@ asio::awaitable<void> Syncer::lower(Error newer) {
             auto job = [&raising = options_.raising] { return raising.lower(); };
             const std::string revision = co_await run_on(options_.raising.thread, job);
             spdlog::warn(
-                "{}: stepped down to {}, the newest revision that this agent knows",
+                "{}: downgraded to {}, the newest revision that this agent knows",
                 options_.file,
                 revision
             );

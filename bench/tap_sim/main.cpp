@@ -61,7 +61,7 @@ void add_options(CLI::App& app, Options& options) {
         PourSource::bad_kinds().begin(), PourSource::bad_kinds().end()
     );
     app.add_option("--journal", options.tap.journal, "The SQLite file")->required();
-    app.add_option("--release", options.release, "Whose INSERT is used")
+    app.add_option("--release", options.release, "The tap release to simulate")
         ->check(CLI::IsMember(names_of_releases()));
     app.add_flag("--create", options.create, "First do what that release does at its start");
     app.add_option("--count", options.count, "Good pours to write; planted bad ones come on top");
@@ -71,13 +71,15 @@ void add_options(CLI::App& app, Options& options) {
     app.add_option(
            "--connection",
            options.connection,
-           "One per operation as in the field, or one that stays"
+           "Connect for each operation, as real taps do, or stay connected"
     )
         ->check(CLI::IsMember({"per-operation", "persistent"}));
     app.add_option(
         "--busy-timeout-ms", options.tap.busy_timeout_ms, "How long SQLite waits for a lock"
     );
-    app.add_option("--on-busy", options.on_busy, "The field's program fails")
+    app.add_option(
+           "--on-busy", options.on_busy, "What to do if the journal is locked; real taps fail"
+    )
         ->check(CLI::IsMember({"retry", "fail"}));
     app.add_flag(
         "--refuse-while-new",
@@ -85,14 +87,14 @@ void add_options(CLI::App& app, Options& options) {
         "Pour only when no row is 'new' (since M4)"
     );
     app.add_option(
-        "--give-up-s", options.give_up_s, "Longest refusal, and longest wait for a lock"
+        "--give-up-s", options.give_up_s, "Seconds to wait for a lock, or for 'new' rows to clear"
     );
     app.add_option("--cards", options.bar.cards, "Cards of the guests, hex digits")->delimiter(',');
     app.add_option("--tap", options.bar.tap_id, "This tap's tap_id");
     app.add_option(
         "--price-per-ml-cents",
         options.bar.price_cents_per_ml,
-        "What the server authorises (gen7, gen8)"
+        "The authorised price per ml, in cents (gen7, gen8)"
     );
     app.add_option("--days-ago", options.bar.days_ago, "How far start_ts and end_ts lie back");
     app.add_option(

@@ -141,7 +141,7 @@ Environment parse_environment(const std::string& text) {
         throw Error(
             ErrorKind::usage,
             "environment",
-            fmt::format("'{}' is no environment", printable(text, 40)),
+            fmt::format("'{}' isn't a valid environment", printable(text, 40)),
             "one of: dev, staging, production"
         );
     }
@@ -262,7 +262,7 @@ bool set_environment(pg::Session& session, Environment environment) {
             ErrorKind::refused,
             "said_by_superuser",
             fmt::format(
-                "{} stays {}: {} says so, which this role can't change",
+                "{} stays {}: that is set by {}, which this role can't change",
                 database,
                 to_string(found.environment),
                 found.source

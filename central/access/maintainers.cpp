@@ -168,7 +168,7 @@ void remove_maintainer(
         throw Error(
             ErrorKind::usage,
             "not_listed",
-            fmt::format("{} is no maintainer", role),
+            fmt::format("{} isn't a maintainer", role),
             "`tapline-central maintainers` lists them"
         );
     }

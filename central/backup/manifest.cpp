@@ -69,7 +69,7 @@ Manifest parse_manifest(const std::string& text, const std::string& source) {
             throw Error(
                 ErrorKind::data,
                 "backup_manifest",
-                fmt::format("{} is of another release", source),
+                fmt::format("{} was written by another release", source),
                 "use the tapline-central that wrote it"
             );
         }
@@ -89,7 +89,7 @@ Manifest parse_manifest(const std::string& text, const std::string& source) {
         throw Error(
             ErrorKind::data,
             "backup_manifest",
-            fmt::format("{} isn't what a backup writes: {}", source, failure.what()),
+            fmt::format("{} isn't a valid backup manifest: {}", source, failure.what()),
             "the dump beside it may be intact: pg_restore --list shows what is in it"
         );
     }

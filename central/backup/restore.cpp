@@ -47,7 +47,7 @@ catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
         ErrorKind::data,
         "backup_differs",
         fmt::format(
-            "backup {} restored isn't what it was taken of: {}{}",
+            "backup {}, once restored, differs from the original database: {}{}",
             manifest.id,
             fmt::join(begin, end, "; "),
             lines.size() > shown ? fmt::format("; and {} more", lines.size() - shown) : ""
@@ -102,7 +102,9 @@ std::chrono::milliseconds restore_into(
         throw Error(
             ErrorKind::data,
             "backup_damaged",
-            fmt::format("{} isn't the file that was written", store.dump(manifest.id).string()),
+            fmt::format(
+                "{} has changed since the backup wrote it", store.dump(manifest.id).string()
+            ),
             "use another backup, and check the disk that stores this one"
         );
     }

@@ -368,8 +368,8 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
         }
         if (row.integer(3) > there) {
             lines.push_back(fmt::format(
-                "{}: {} didn't come along, and it may have deleted those up to {}, which a later "
-                "backup has",
+                "{}: {} weren't carried over, and the device may have deleted pours up to {}; a "
+                "later backup has those",
                 row.text(5),
                 pours,
                 row.integer(3)

@@ -114,7 +114,10 @@ class Measuring {
         const auto found = access::to_string(access::environment_of(session_).environment);
         const bool same = found == plan_.environment;
         return {
-            "environment", same, std::string(found), same ? "" : "plan anew: it was another then"};
+            "environment",
+            same,
+            std::string(found),
+            same ? "" : "the environment has changed since the change was planned; plan again"};
     }
 
     Gate database() {
@@ -378,7 +381,7 @@ class Measuring {
             }
             return {"fleet", false, printable(error.what()), error.hint()};
         }
-        return {"fleet", true, "nobody writes what this breaks", ""};
+        return {"fleet", true, "no journal blocks this change", ""};
     }
 
     /// The hold would end under the steps.
@@ -397,7 +400,7 @@ class Measuring {
             "room",
             enough,
             fmt::format(
-                "the work in the hold takes about {} s, the hold ends after {}",
+                "the work in the hold takes about {} s, the hold ends after {} s",
                 wanted_s,
                 input_.hold.count()
             ),
@@ -428,7 +431,7 @@ class Measuring {
             names.empty(),
             names.empty()
                 ? fmt::format("every tap can keep its pours for {} min", input_.hold.count() / 60)
-                : "full before the end: " + few(names),
+                : "these controllers would run out of space during the hold: " + few(names),
             names.empty() ? "" : "make room on those controllers, or choose a shorter --hold"};
     }
 

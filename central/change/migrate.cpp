@@ -243,7 +243,9 @@ class Migration final : private revision::Company {
                  {"others_wrote", others.wrote()}}
             );
         } catch (const Error& error) {
-            std::cerr << fmt::format("rows aren't noted: {}\n", without_rows(error.what()));
+            std::cerr << fmt::format(
+                "the rows' checksums couldn't be recorded: {}\n", without_rows(error.what())
+            );
         }
     }
 

@@ -134,7 +134,7 @@ Reading read_events(const fs::path& directory, const std::string& id) {
             }
             reading.events.push_back(parse_event(json));
             if (reading.events.back().n != number) {
-                wrong("has another number than its place");
+                wrong("has a number that doesn't match its position");
             }
         } catch (const Json::exception&) {
             wrong("isn't a line of a record");
@@ -385,7 +385,7 @@ std::vector<Broken> verify(const fs::path& directory) {
         }
         const auto bytes = fs::file_size(directory / id / events_name);
         if (bytes > reading.whole_bytes && id != changes.back()) {
-            reading.broken.push_back({id, events_name, 0, "has more behind its last line"});
+            reading.broken.push_back({id, events_name, 0, "has extra data after its last line"});
         }
         all.insert(all.end(), reading.broken.begin(), reading.broken.end());
         hashes[id] = std::move(reading.hashes);

@@ -236,7 +236,7 @@ class Restoring {
         pg::Session session(connect_);
         if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", copy_).empty()) {
             if (is_copy_of(change_.backup)) {
-                std::cerr << fmt::format("{} is there from before\n", copy_);
+                std::cerr << fmt::format("reusing {}, which an earlier attempt restored\n", copy_);
                 return;
             }
             drop_copy(session, copy_);

@@ -59,7 +59,7 @@ WayBack choose(pg::Session& session, const Change& found) {
         return {Way::restore, half + " is half done; `change run` could finish it"};
     }
     if (brings_tapline(found.planned())) {
-        return {Way::restore, "tapline itself came with it"};
+        return {Way::restore, "the change installed tapline itself"};
     }
     if (!found.rehearsal) {
         return {Way::restore, "its last rehearsal failed, so no downgrade is proven"};

@@ -221,7 +221,7 @@ void add_maintainers_verb(CLI::App& app, Context& context) {
 void add_grants_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<AccessOptions>();
     CLI::App* verb = app.add_subcommand(
-        "grants", "set the privileges of the application's role or of the role that `serve` uses"
+        "grants", "set the privileges of the role that the application, `serve` or the page uses"
     );
     add_common_options(*verb, context);
     CLI::Option_group* which = verb->add_option_group("role");

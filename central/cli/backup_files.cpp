@@ -9,8 +9,8 @@
 #include "central/backup/properties.hpp"
 #include "central/backup/restore.hpp"
 #include "central/backup/take.hpp"
-#include "central/cli/backup_work.hpp"
 #include "central/change/held_taps.hpp"
+#include "central/cli/backup_work.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/fleet/backups.hpp"
 #include "central/pg/url.hpp"
@@ -159,7 +159,7 @@ void restore(const Context& context, const BackupFileOptions& options) {
         pg::Session session(work.connect);
         for (const std::string& line :
              backup::apply_properties(session, manifest.properties, name)) {
-            std::cerr << fmt::format("this server doesn't take {}\n", printable(line));
+            std::cerr << fmt::format("this server rejected {}\n", printable(line));
         }
     }
     // Of the change that the backup was taken in: it would keep taps and tills out.
@@ -170,7 +170,7 @@ void restore(const Context& context, const BackupFileOptions& options) {
         context,
         {{"backup", manifest.id}, {"database", name}},
         fmt::format(
-            "{} is in the database {} now, equal to what it was taken of; nobody uses it yet\n",
+            "{} is in the database {} now and matches the original; nobody uses it yet\n",
             manifest.id,
             name
         )
@@ -231,7 +231,7 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
         add_foreign(json, text, context, store);
     } catch (const Error& away) {
         // Who needs a backup most has no database.
-        text += fmt::format("the database isn't asked: {}\n", printable(away.what()));
+        text += fmt::format("the database couldn't be queried: {}\n", printable(away.what()));
     }
     print(
         context,

@@ -105,7 +105,11 @@ change::Site ChangeOptions::site(const Context& context) const {
 
 void add_hold_options(CLI::App& verb, change::HoldTimes& times) {
     constexpr int longest_minutes = 24 * 60;
-    verb.add_option("--hold", times.minutes, "maximum time to keep the taps on hold")
+    verb.add_option(
+            "--hold",
+            times.minutes,
+            "expected length of the hold; it is extended if the work takes longer"
+    )
         ->type_name("MINUTES")
         ->check(CLI::Range(1, longest_minutes));
     verb.add_option(

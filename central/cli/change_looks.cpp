@@ -244,12 +244,13 @@ void add_change_looks(CLI::App& family, Context& context) {
         context,
         reminded,
         "remind",
-        "send a notice if the change's window opens within a day"
+        "send a notice if the change's window opens within a day; for a key conversion, also a "
+        "week ahead"
     );
     verb->callback([&context, reminded] { remind(context, *reminded); });
 
     const auto asked = std::make_shared<LookOptions>();
-    verb = add_look(family, context, asked, "status", "show where it stands and what to do next");
+    verb = add_look(family, context, asked, "status", "show a change's state and what to do next");
     verb->callback([&context, asked] { status(context, *asked); });
 
     const auto listed = std::make_shared<LookOptions>();

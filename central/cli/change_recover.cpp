@@ -56,7 +56,7 @@ std::string outcome_text(
         settle::money_text(carried.charged_cents)
     );
     if (carried.pours == 0) {
-        pours = "taps send again what it lacks";
+        pours = "taps resend the missing pours";
     }
     std::string text = fmt::format(
         "{} was restored from the backup of {}; {}. The replaced database is kept as {}\n",
@@ -97,8 +97,8 @@ std::int64_t settle_refused(const Context& context, const std::string& change) {
         });
     } catch (const Error& error) {
         std::cerr << fmt::format(
-            "pours that the change refused may wait: {}\n"
-            "next: tapline-central quarantine retry --code settle_error\n",
+            "pours that the change refused may still be in quarantine: {}\nnext: tapline-central "
+            "quarantine retry --code settle_error\n",
             error.what()
         );
     }
@@ -274,7 +274,7 @@ void add_change_recover(CLI::App& family, Context& context) {
     );
     verb->add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
         ->type_name("NAME");
-    verb->add_option("--phases", options->phases, "of a key conversion: take back only these")
+    verb->add_option("--phases", options->phases, "roll back only these phases of a key conversion")
         ->check(CLI::IsMember({"current", "current-and-previous"}))
         ->excludes("--restore");
     verb->footer(

@@ -105,7 +105,7 @@ void run_change(Context& context, const RunOptions& options) {
         plan.database,
         options.common.confirm,
         fmt::format(
-            "{}: {} step{} on {}, with taps on hold for at most {} min",
+            "{}: {} step{} on {}, with taps on hold for up to {} min (longer if the steps need it)",
             found.id,
             plan.steps.size(),
             plan.steps.size() == 1 ? "" : "s",

@@ -70,7 +70,7 @@ void add_environment_verb(CLI::App& app, Context& context) {
     verb->add_option(
             "--confirm",
             options->confirm,
-            "the confirmation word, required to lower the environment"
+            "the confirmation word, required to set a less strict environment"
     )
         ->type_name("WORD");
     verb->footer(

@@ -175,7 +175,7 @@ void list_fleet(const Context& context) {
         fmt::join(terms.known, ", "),
         terms.minimum.empty()
             ? ""
-            : fmt::format("; from {} on, which {} has fixed", terms.minimum, terms.contract)
+            : fmt::format("; the oldest allowed is {}, set by {}", terms.minimum, terms.contract)
     );
     const fleet::Silence silence = fleet::find_silence(session);
     text += silence_text(silence);
@@ -262,7 +262,8 @@ void add_fleet_verbs(CLI::App& app, Context& context) {
     family->footer(
         "OLDEST: the revision of the oldest pour that isn't acked yet. ROOM: free space, and how "
         "long it lasts.\n"
-        "Controllers not heard for 3 minutes follow the table, with the upgrade that may be why.\n"
+        "Controllers not heard for 3 minutes are listed below the table, with any upgrade that may "
+        "be the cause.\n"
         "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
     );
     const auto options = std::make_shared<CompatOptions>();

@@ -46,7 +46,7 @@ std::string_view words(Outcome outcome) {
         case Outcome::equal:
             return "the same";
         case Outcome::differs:
-            return "makes something else than Alembic";
+            return "gives a different result than Alembic";
         case Outcome::ours_fails:
             return "fails here";
         case Outcome::alembic_fails:

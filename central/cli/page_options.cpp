@@ -39,10 +39,12 @@ void check_page_settings(const page::Settings& settings) {
             );
         }
     };
-    require(settings.certificate.empty() == settings.key.empty(), "cert and key belong together");
+    require(
+        settings.certificate.empty() == settings.key.empty(), "cert and key must be set together"
+    );
     require(
         settings.proxy_ca.empty() == settings.proxy_name.empty(),
-        "proxy_ca and proxy_name belong together"
+        "proxy_ca and proxy_name must be set together"
     );
     require(settings.proxy_ca.empty() || !settings.key.empty(), "proxy_ca needs cert and key");
     constexpr std::string_view scheme = "https://";

@@ -39,7 +39,7 @@ std::string new_password_hash(const PeopleFlags& flags) {
     }
     if (::isatty(STDIN_FILENO) != 0) {
         const std::string password = typed_password("Password: ");
-        if (password != typed_password("The same again: ")) {
+        if (password != typed_password("Repeat the password: ")) {
             throw Error(
                 ErrorKind::usage,
                 "bad_password",

@@ -86,12 +86,14 @@ std::string result_line(const settle::MoveResult& result) {
             result.id,
             result.code,
             result.detail,
-            result.code.starts_with("volume_") ? "; `resolve --volume ML` says what was poured" : ""
+            result.code.starts_with("volume_")
+                ? "; give the volume poured with `resolve --volume ML`"
+                : ""
         );
     }
     if (result.outcome == "duplicate") {
         return fmt::format(
-            "{}: pours has it already ({}), nobody charged", result.id, result.pour_id
+            "{}: already in the table pours ({}), nobody charged", result.id, result.pour_id
         );
     }
     if (result.outcome == "settled") {
@@ -286,7 +288,7 @@ void add_looking_verbs(CLI::App& family, Context& context) {
         "show one pour in full, with the decisions on it",
         "Example:\n  tapline-central quarantine show 17"
     );
-    verb->add_option("id", shown->id, "ID of `list`")->required();
+    verb->add_option("id", shown->id, "a pour's id from `quarantine list`")->required();
     verb->callback([&context, shown] { show_waiting(context, *shown); });
 }
 
@@ -302,7 +304,7 @@ void add_retry_verb(CLI::App& family, Context& context) {
         "  tapline-central quarantine retry --code unknown_card\n"
         "Exit code 5: some pours still wait."
     );
-    verb->add_option("id", options->id, "ID of `list`");
+    verb->add_option("id", options->id, "a pour's id from `quarantine list`");
     verb->add_flag("--all", options->all, "retry all waiting pours");
     verb->add_option("--code", options->code, "retry all waiting pours with this code");
     options->reason = "retried";
@@ -335,7 +337,7 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         "  tapline-central quarantine resolve 18 --volume 400 --reason 'it came as 400.5 ml'\n"
         "Exit code 5: the pour still waits."
     );
-    verb->add_option("id", options->id, "ID of `list`")->required();
+    verb->add_option("id", options->id, "a pour's id from `quarantine list`")->required();
     verb->add_option("--card", options->instead.card_uid, "a card_uid from the cards table");
     verb->add_option("--tap", options->tap_id, "tap_id")->check(CLI::Range(1, 2147483647));
     verb->add_option("--volume", options->volume_ml, "the volume poured, in whole millilitres")
@@ -354,7 +356,7 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         "keep the pour but charge nobody (refused in production)",
         "Example:\n  tapline-central quarantine dismiss 17 --reason 'cleaning water'"
     );
-    verb->add_option("id", dismissed->id, "ID of `list`")->required();
+    verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();
     add_reason(*verb, dismissed->reason);
     verb->callback([&context, dismissed] { dismiss(context, *dismissed); });
 }

@@ -243,7 +243,8 @@ std::string journal_text(const reconcile::JournalState& state) {
     }
     for (const auto& hole : state.holes) {
         text += fmt::format(
-            "  no row of ours for {}-{}: absent in the journal, or in pours when it came\n",
+            "  no receipt for {}-{}: absent in the journal, or already in the table pours on "
+            "arrival\n",
             hole.first,
             hole.last
         );

@@ -323,9 +323,9 @@ void add_rekey_write_options(CLI::App& verb, RekeyOptions& options) {
                        ->delimiter(',');
     add_rekey_type(verb, options);
     add_rekey_directory(verb, options)->required();
-    verb.add_option("--rows", options.paging.rows, "keys in a page of the fill; default: 1000")
+    verb.add_option("--rows", options.paging.rows, "keys to fill per transaction; default: 1000")
         ->check(CLI::Range(1, revision::max_batch_rows));
-    verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed rest after each page")
+    verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed pause after each page of rows")
         ->check(CLI::Range(0, 60'000));
     auto* contract =
         verb.add_flag(
@@ -335,7 +335,9 @@ void add_rekey_write_options(CLI::App& verb, RekeyOptions& options) {
     verb.add_option("--quiet", options.quiet, "how long the old columns must have been unused")
         ->type_name("24h")
         ->needs(contract);
-    verb.add_option("--ignore", options.ignored, "a program or function that doesn't block it")
+    verb.add_option(
+            "--ignore", options.ignored, "a program or function that must not block the contract"
+    )
         ->type_name("NAME")
         ->needs(contract);
 }
@@ -420,13 +422,13 @@ void add_rekey_verbs(CLI::App& app, Context& context) {
         "--listen 10m",
         &Rekey::status)
         .add_option(
-            "--listen", options->listen, "first record readers of old columns for this long"
+            "--listen", options->listen, "watch this long for reads of old columns, then report"
         )
         ->type_name("10m");
     add("verify", "check rows, maps, keys, indexes and functions", "--json", &Rekey::verify);
     add_rekey_repair_options(
         add("repair",
-            "name an interrupted phase and the commands that end it",
+            "show an interrupted phase and how to complete or undo it",
             "--back --dir migrations",
             &Rekey::repair),
         *options

@@ -108,7 +108,7 @@ class Autogeneration {
                     to_string(name_),
                     shown_ids(wanted)
                 ),
-                "`tapline-central upgrade` it (or `stamp` what it already is), name another "
+                "run `tapline-central upgrade` (`stamp` if the schema matches), name another "
                 "--head, or "
                 "compare a file with --from schema.sql"
             );

@@ -178,7 +178,8 @@ void tell_half_done(
 
 void add_current_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb = add_list_verb(app, context, "current", "where the database is", options);
+    CLI::App* verb =
+        add_list_verb(app, context, "current", "show the database's current revisions", options);
     add_database_options(*verb, context);
     verb->add_flag(
         "-v,--verbose", options->verbose, "also show the file, the message and dependent revisions"

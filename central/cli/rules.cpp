@@ -217,7 +217,10 @@ void add_trial_verb(
     options->keep = keep;
     CLI::App* verb = add_rules_verb(family, context, name, help, footer);
     verb->add_option(
-            "file", options->file, "the rules file to test; default: the rules of this database"
+            "file",
+            options->file,
+            keep ? "the rules file to test and store"
+                 : "the rules file to test; default: the rules of this database"
     )
         ->required(keep)
         ->type_name("FILE");
@@ -259,7 +262,7 @@ void add_rules_verbs(CLI::App& app, Context& context) {
         "print the SQL of a rule set, to use as a template",
         "Example:\n  tapline-central rules show bar_0001"
     );
-    verb->add_option("name", shown->name, "NAME of `list`")->required();
+    verb->add_option("name", shown->name, "a name from `rules list`")->required();
     verb->callback([&context, shown] { show_rules(context, shown->name); });
 
     add_trial_verb(

@@ -124,9 +124,9 @@ void add_tls_verbs(CLI::App& app, Context& context) {
     verb->add_flag("--finish", rotated->finish, "start signing with the new CA");
     verb->footer(
         "First run `tls rotate` and send SIGHUP. Each device gets the new root when it renews. "
-        "When all have it\n"
-        "(see `controllers list`), run `tls rotate --finish` and send SIGHUP. No device has to "
-        "enrol again."
+        "When all have it\n(see `controllers list`), run `tls rotate --finish` and send SIGHUP. No "
+        "device has to enrol again.\nWith the packaged service, run `systemctl restart "
+        "tapline-central` instead of sending SIGHUP."
     );
     verb->callback([&context, rotated] {
         const SystemClock clock;

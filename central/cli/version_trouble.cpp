@@ -346,7 +346,9 @@ void refuse_unstamped(
         ErrorKind::refused,
         "unstamped",
         fmt::format("nothing was run: {}", words_of(all.front())),
-        fmt::format("`{}` says so, then run this again", mending_command(all, options))
+        fmt::format(
+            "record the revision with `{}`, then run this again", mending_command(all, options)
+        )
     );
 }
 

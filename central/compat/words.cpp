@@ -36,7 +36,7 @@ wire::Problem no_common_wire(const Terms& terms) {
     const bool agent_is_older = terms.agent_max < terms.window_min;
     return upgrade(
         "upgrade_required",
-        "No version of the wire in common",
+        "Central and this agent have no protocol version in common",
         agent_is_older
             ? fmt::format(
                   "{}: install tapline-agent {} or later here; {}", both, terms.window_agent, kept

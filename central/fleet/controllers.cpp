@@ -87,7 +87,7 @@ std::string array_of(const std::vector<std::int64_t>& taps) {
         throw Error(
             ErrorKind::usage,
             "too_many_taps",
-            fmt::format("{} taps for one controller", taps.size()),
+            fmt::format("{} taps are too many for one controller", taps.size()),
             fmt::format("at most {}; without --tap it may report for every tap", max_taps)
         );
     }
@@ -141,7 +141,7 @@ Invitation invite(
         throw Error(
             ErrorKind::refused,
             "retired",
-            fmt::format("the controller {} was written off", name),
+            fmt::format("the controller {} was retired permanently", name),
             "give the new device a name of its own"
         );
     }

@@ -81,7 +81,7 @@ wire::Problem revoked(const std::string& name) {
 wire::Problem not_same_key() {
     return refusal(
         "not_same_key",
-        "A renewal keeps the key",
+        "A renewal must use the same key",
         "the request is signed by another key than the certificate's; enrol again for a new key"
     );
 }
@@ -113,7 +113,7 @@ wire::Problem another_alive(const std::string& journal_id, std::chrono::seconds 
 wire::Problem not_chosen(const std::string& journal_id) {
     auto made = refusal(
         "not_chosen",
-        "An operator decided for another device",
+        "An operator chose another device",
         fmt::format(
             "journal {}: keep the file; to let this one in too: tapline-central controllers forks",
             journal_id

@@ -105,7 +105,7 @@ wire::Problem wrong_authority() {
 
 wire::Problem certificate_expired() {
     return with_detail(
-        make(403, "certificate_expired", "the device's certificate has ended", "renew"),
+        make(403, "certificate_expired", "the device's certificate has expired", "renew"),
         "POST /v1/renew still accepts it for a limited time; agents renew automatically"
     );
 }
@@ -160,7 +160,7 @@ wire::Problem too_many_connections() {
 }
 
 wire::Problem not_your_turn(std::chrono::seconds wait) {
-    auto problem = make(503, "not_your_turn", "the fleet comes back one after the other", "retry");
+    auto problem = make(503, "not_your_turn", "devices resume one at a time", "retry");
     problem.retry_after = wait;
     return with_detail(
         std::move(problem), fmt::format("this journal's turn is in {} s", wait.count())

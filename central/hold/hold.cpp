@@ -167,7 +167,9 @@ Error no_hold(const Tidied& tidied) {
             : "no hold is open",
         tidied.thawed.empty()
             ? "nothing to do"
-            : fmt::format("what it had frozen is given back: {}", fmt::join(tidied.thawed, ", "))};
+            : fmt::format(
+                  "the roles that it had frozen can write again: {}", fmt::join(tidied.thawed, ", ")
+              )};
 }
 
 /// Nothing settles any more. What began before the hold was committed is waited for.

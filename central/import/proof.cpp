@@ -104,7 +104,7 @@ void Proof::check_target() {
         throw Error(
             ErrorKind::refused,
             "alembic_elsewhere",
-            "this project's env.py doesn't work on the database that it is given, so nothing is "
+            "this project's env.py doesn't use tapline's test database, so nothing is "
             "run "
             "online",
             "it has to take its URL from sqlalchemy.url or from DATABASE_URL (another variable: "

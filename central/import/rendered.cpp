@@ -260,7 +260,7 @@ class Reader {
         }
         fill(step, all);
         if (result.steps.contains(open.name)) {
-            step.problem = "what Alembic prints has it twice";
+            step.problem = "it appears twice in Alembic's output";
         } else {
             result.order.push_back(open.name);
         }

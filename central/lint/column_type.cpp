@@ -123,7 +123,7 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
                 fmt::format(
                     "every row is written again to change the type {}{}",
                     words,
-                    from.empty() ? "; give --schema to know better" : ""
+                    from.empty() ? "; give --schema for a more exact check" : ""
                 )
             );
             s.grows_with("table " + table);

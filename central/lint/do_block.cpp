@@ -209,7 +209,7 @@ void judge_do(Statement& s, Node node) {
         (each["defname"].text() == "as" ? body : language) = each["arg"]["sval"].text();
     }
     if (language != "plpgsql") {
-        s.find(Hazard::cannot_be_checked, "DO block", "only PL/pgSQL can be looked into");
+        s.find(Hazard::cannot_be_checked, "DO block", "only PL/pgSQL can be checked");
         return;
     }
     Tree tree = Tree::parse_plpgsql(body);

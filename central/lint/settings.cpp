@@ -138,7 +138,7 @@ void judge_transaction(Statement& s, Node node) {
         Hazard::transaction_control,
         "transaction",
         within ? "the runner rolls back to its own savepoints only"
-               : "the runner's transaction and its version row come apart"
+               : "the revision and its version row would no longer commit together"
     );
     if (!within) {
         s.transaction = TransactionState{};

@@ -35,7 +35,7 @@ void judge_slow(Statement& s) {
     s.find(
         Hazard::slow_work_under_lock,
         s.slow,
-        fmt::format("nobody can use {} any more since a statement before it", stopped)
+        fmt::format("an earlier statement has locked {}, so nobody can use it meanwhile", stopped)
     );
 }
 

@@ -82,7 +82,7 @@ wire::ExportEnd check_digest(const std::filesystem::path& file) {
     }
     const auto end = wire::decode_export_end(line);
     if (digest.finish() != end.sha256) {
-        throw bad_file("digest_mismatch", file, "its bytes aren't those that were written");
+        throw bad_file("digest_mismatch", file, "its contents have changed since the export");
     }
     if (!reader.line().empty() || has_more_than_streams(file)) {
         throw bad_file("trailing_data", file, "it has extra data behind its end");

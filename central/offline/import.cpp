@@ -98,7 +98,7 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
     if (!options.controller.empty() && options.controller != place.controller) {
         throw refuse(
             "not_yours",
-            fmt::format("journal {} is {}'s", header.journal_id, place.controller),
+            fmt::format("journal {} belongs to {}", header.journal_id, place.controller),
             "leave --controller out, or see `tapline-central controllers move`"
         );
     }

@@ -138,15 +138,19 @@ void check_empty_keg(
 std::string mixed_up(const CleanPour& pour, const settle::ExistingPour& existing) {
     if (existing.volume_ml != pour.volume_ml) {
         return fmt::format(
-            "the pour has {} ml, and then {}: they are kept to the millilitre",
+            "the pour has {} ml, but is read back with {}: volumes must be kept to the millilitre",
             pour.volume_ml,
             existing.volume_ml
         );
     }
     if (existing.tap_id != pour.tap_id) {
-        return fmt::format("the pour is of tap {}, and then of {}", pour.tap_id, existing.tap_id);
+        return fmt::format(
+            "the pour is of tap {}, but is read back with tap {}", pour.tap_id, existing.tap_id
+        );
     }
-    return fmt::format("the pour is of card {}, and then of {}", pour.card_uid, existing.card_uid);
+    return fmt::format(
+        "the pour is of card {}, but is read back with card {}", pour.card_uid, existing.card_uid
+    );
 }
 
 void tell_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
@@ -241,7 +245,8 @@ void compare(
     }
     if (trial.faults.empty()) {
         trial.seen.push_back(fmt::format(
-            "two pours of {} ml cost {}: they are {} and {}, {} is left, and {} ml",
+            "two pours of {} ml cost {}: they are {} and {}, {} is left on the balance, and {} ml "
+            "in the keg",
             volume_ml / 2,
             money_text(cents),
             rows[0].pour_id,

@@ -46,7 +46,10 @@ Html Html::filled(std::initializer_list<Html> parts) const {
         if (index >= parts.size()) {
             // No TAPLINE_CHECK: a mistake in a page must not stop settling.
             throw Error(
-                ErrorKind::bug, "page_text", "a text lacks a value: " + markup_, "report it"
+                ErrorKind::bug,
+                "page_text",
+                "a page placeholder has no value: " + markup_,
+                "report it"
             );
         }
         whole.markup_.append(markup_, from, at - from);

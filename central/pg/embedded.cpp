@@ -235,7 +235,7 @@ void EmbeddedServer::wait_for_orphans() const {
                 ErrorKind::unreachable,
                 "embedded_start",
                 fmt::format(
-                    "process {} of the server before still works in {}",
+                    "process {} of the previous server is still running in {}",
                     left.front(),
                     data_.string()
                 ),

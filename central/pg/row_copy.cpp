@@ -117,7 +117,7 @@ std::string reason_for(Session& to, const std::string& insert, const std::string
         const std::size_t text = line.find_first_not_of(' ', line.find(':') + 1);
         return std::string(text == std::string_view::npos ? line : line.substr(text));
     }
-    return "a row like it is there";
+    return "a conflicting row already exists";
 }
 
 ArrayBuilder first_column(const Result& rows) {

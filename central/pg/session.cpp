@@ -328,7 +328,9 @@ class Session::Impl {
         if (connection_.take_unreplicated()) {
             connection_.close();
             throw Error(
-                ErrorKind::unreachable, "connection_lost", "no standby has confirmed it in time"
+                ErrorKind::unreachable,
+                "connection_lost",
+                "no standby has confirmed the commit in time"
             );
         }
     }

@@ -84,7 +84,7 @@ Bounds bounds_of(pg::Session& session, const std::string& day, const std::string
         throw Error(
             ErrorKind::usage,
             "bad_day",
-            fmt::format("'{}' is no day", printable(day, 40)),
+            fmt::format("'{}' isn't a valid date", printable(day, 40)),
             "write it as 2026-11-20"
         );
     }

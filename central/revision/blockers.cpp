@@ -160,7 +160,7 @@ void BuildWatch::watch() {
                 say_(line);
             }
         } catch (const Error& error) {
-            say_(fmt::format("  how far it is can't be told: {}", error.what()));
+            say_(fmt::format("  progress is unknown: {}", error.what()));
             session.reset();
         }
         lock.lock();

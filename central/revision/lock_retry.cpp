@@ -76,7 +76,7 @@ std::optional<std::string> LockRetry::blocked(const std::function<void()>& attem
         if (error.code() != "lock_timeout" && error.code() != "deadlock") {
             throw;
         }
-        return seen.empty() ? "somebody who is gone again" : seen;
+        return seen.empty() ? "a session that has released it since" : seen;
     }
 }
 

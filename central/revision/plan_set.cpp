@@ -69,7 +69,9 @@ AppliedHeads offline_from(const LineageSet& set, const std::string& text) {
     AppliedHeads from;
     const Name name = parse_name(text);
     if (!is_for_all(name)) {
-        fail_ambiguous(fmt::format("'{}' is the beginning for one of two lineages only", text));
+        fail_ambiguous(
+            fmt::format("'{}' gives a starting revision for only one of the two lineages", text)
+        );
     }
     for (const DatabaseLineage& one : set) {
         from.push_back(lookup(one.lineage, name));

@@ -191,7 +191,7 @@ void StepRunner::forget_if_untouched(HalfDone& at) {
         }
         transaction.commit();
     } catch (const Error& error) {
-        say(fmt::format("  what was begun stays noted: {}", error.what()));
+        say(fmt::format("  the revision stays marked as half done: {}", error.what()));
     }
 }
 

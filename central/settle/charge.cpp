@@ -205,7 +205,8 @@ void fill_pours(pg::Session& session, const bar::Rules& rules, const Charged& ch
         throw Error(
             ErrorKind::pg,
             "authorisation_gone",
-            "a row of pours that waited for its pour was changed by another program meanwhile",
+            "another program changed the pending row in the table pours while its pour was being "
+            "settled",
             "no action is needed: the pour is sent again",
             "40001"
         );

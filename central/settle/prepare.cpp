@@ -47,7 +47,9 @@ Verdict check_envelope(const wire::Batch& batch) {
         );
     }
     if (batch.truncated && batch.rows.size() != 1) {
-        return problems::bad_request("truncated_not_alone", "a cut row comes alone");
+        return problems::bad_request(
+            "truncated_not_alone", "a truncated row must be alone in its batch"
+        );
     }
     return std::nullopt;
 }

@@ -433,7 +433,7 @@ MoveResult dismiss_quarantined(pg::Session& session, std::int64_t id, const Oper
         throw Error(
             ErrorKind::refused,
             "production",
-            "this is a production database: a pour isn't dismissed outside a change",
+            "this is a production database: pours can't be dismissed here",
             "resolve it with a reason, or leave it waiting; nothing is lost"
         );
     }

@@ -95,7 +95,7 @@ std::vector<Directive> find_directives(const Source& source, std::span<const Tok
                 source,
                 tokens[i].line,
                 fmt::format("'-- tapline: {}' on a line of its own", verb),
-                "it stands behind something else"
+                "other text comes before it on the line"
             );
         }
         directives.push_back({verb, trim(text->substr(verb_end)), i, tokens[i].line});

@@ -28,7 +28,9 @@ std::size_t statement_after(
             source,
             directive.line,
             fmt::format("'{}' before its statement", directive.verb),
-            fmt::format("it stands inside the one of line {}", tokens[after->first].line)
+            fmt::format(
+                "it is inside the statement that begins on line {}", tokens[after->first].line
+            )
         );
     }
     return static_cast<std::size_t>(after - ranges.begin());

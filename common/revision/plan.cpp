@@ -86,7 +86,7 @@ void check_reversible(const Revision& revision) {
         ErrorKind::usage,
         "not_ancestor",
         fmt::format(
-            "downgrade {}: {} is not below what is applied, which is {}", text, what, there
+            "downgrade {}: {} is not earlier than the current revision, {}", text, what, there
         ),
         "'current' shows where the database is; 'upgrade' goes to later revisions"
     );

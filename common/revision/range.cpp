@@ -75,7 +75,7 @@ Ids upper_end(
     if (*name.steps <= 0) {
         refuse_name(
             "wrong_direction",
-            fmt::format("'{}' counts down from the range's own beginning", text),
+            fmt::format("'{}' doesn't count forward from the start of the range", text),
             "after the colon write +N, or a name with -N as in head-2"
         );
     }

@@ -115,7 +115,7 @@ Place applied_start(const Lineage& lineage, const Ids& applied, const Name& name
     if (start.empty() && !up && name.label) {
         refuse_name(
             "too_many_steps",
-            fmt::format("'{}' goes down on a branch of which nothing is applied", name.text),
+            fmt::format("'{}' downgrades a branch that has no applied revisions", name.text),
             "'current -v' shows what is applied"
         );
     }
@@ -162,7 +162,9 @@ Ids resolve(const Lineage& lineage, std::string_view text) {
     if (*name.steps >= 0) {
         refuse_name(
             "not_found",
-            fmt::format("'{}' counts from what is applied, which isn't considered here", text),
+            fmt::format(
+                "'{}' is relative to the database's current revision, which isn't used here", text
+            ),
             "write a name before the steps, as in base+1"
         );
     }

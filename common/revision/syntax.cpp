@@ -121,7 +121,7 @@ std::string normalise(const Source& source, std::string_view bytes) {
         }
         const std::size_t length = utf8_length(bytes);
         if (length == 0) {
-            syntax_error(source, line, "UTF-8", "the line has bytes that aren't");
+            syntax_error(source, line, "UTF-8", "the line has bytes that aren't valid UTF-8");
         }
         if (bytes.front() == '\0' || bytes.front() == '\r') {
             // PostgreSQL ends a `--` comment at a lone CR, SQLite doesn't.

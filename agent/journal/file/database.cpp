@@ -151,7 +151,7 @@ Error busy_error(const std::filesystem::path& file, const std::string& what) {
         "busy",
         writer ? fmt::format("{}: {} is writing", what, describe_process(*writer)) : what,
         fmt::format(
-            "Somebody else writes; try again in a moment.{}{}",
+            "Another process is writing to the journal; try again in a moment.{}{}",
             writer ? " If this persists: " : "",
             writer ? open_write_advice : ""
         )};
@@ -160,8 +160,9 @@ Error busy_error(const std::filesystem::path& file, const std::string& what) {
 void Connection::raise(const SQLite::Exception& error) const {
     // https://sqlite.org/rescode.html#ioerr_shmsize
     const bool no_shm = error.getExtendedErrorCode() == SQLITE_IOERR_SHMSIZE;
-    const char* const why =
-        no_shm ? "the disk is full, and without its -shm nobody can read it" : error.what();
+    const char* const why = no_shm ? "the disk is full, so SQLite can't create the -shm file that "
+                                     "it needs to read the journal"
+                                   : error.what();
     const auto what = fmt::format("{}: {}", file.string(), why);
     switch (no_shm ? SQLITE_FULL : error.getErrorCode() & 0xFF) {
         case SQLITE_BUSY:

@@ -51,7 +51,8 @@ void mark(const fs::path& directory, const char* state) {
             ErrorKind::storage,
             "io_error",
             fmt::format("{} can't be written", directory.string()),
-            "Give it to the journal's owner (ls -l), or move it to another directory."
+            "Use chown to give that directory to the journal's owner (see ls -l), or move it "
+            "elsewhere."
         );
     }
     fs::last_write_time(directory / state, fs::file_time_type::clock::now(), none);

@@ -48,7 +48,7 @@ void refuse_write_protected(const std::filesystem::path& journal) {
             ErrorKind::refused,
             "write_protected",
             fmt::format(
-                "{}: its mode {:o} keeps its owner from writing",
+                "{}: its mode {:o} gives its owner no write permission",
                 journal.string(),
                 status.st_mode & 07777U
             ),

@@ -271,7 +271,9 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
         return {
             ErrorKind::storage,
             "shut_out",
-            what + ": the sandbox that this program runs in can't write there, others can",
+            what +
+                ": the sandbox that this program runs in can't write there, although the file "
+                "system is writable",
             "systemd lets the agent write only where a journal's directory was when the service "
             "started: `sudo systemctl restart tapline-agent`. If that doesn't help: `sudo "
             "tapline-agent journal handover FILE`."};

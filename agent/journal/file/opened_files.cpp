@@ -157,7 +157,7 @@ void OpenedFiles::tell(const char* what) {
         spdlog::error(
             "{}: its {} was removed while the tap's program has it open. Run `sudo tapline-agent "
             "status`, then restart that program: until then nobody else can open the journal, and "
-            "its pours come from the old files.",
+            "the agent reads its pours from the old files.",
             database_.file().string(),
             what
         );

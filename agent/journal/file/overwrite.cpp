@@ -55,7 +55,10 @@ bool Database::overwrite(
             throw Error(
                 ErrorKind::storage_busy,
                 "deadline",
-                fmt::format("{}: it takes too long beside the tap's program", file().string()),
+                fmt::format(
+                    "{}: rewriting the journal would block the tap's program for too long",
+                    file().string()
+                ),
                 "It was rolled back; nothing has changed."
             );
         }

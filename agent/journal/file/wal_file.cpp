@@ -123,7 +123,9 @@ WalReport read_wal(const std::filesystem::path& wal, std::int64_t page_size) {
         if (!current && !stranger && !may_follow(salt1, found1, found2)) {
             stranger = foreign(
                 wal,
-                fmt::format("salts of one file's rounds ({:08x} or a little less)", salt1),
+                fmt::format(
+                    "WAL salts that all belong to one file ({:08x} or a little less)", salt1
+                ),
                 fmt::format("frame {} with salt {:08x}", number, found1)
             );
         }
@@ -396,7 +398,7 @@ void refuse_orphaned_wal(
         ErrorKind::storage_corrupt,
         "damaged",
         fmt::format(
-            "{} is {}, but its -wal is there: SQLite would delete it, and its pours",
+            "{} is {}, but its -wal is there: SQLite would delete the -wal and the pours in it",
             shown_as.string(),
             there ? "empty" : "missing"
         ),

@@ -142,8 +142,9 @@ std::vector<std::string> columns_to_send(Database& database, const std::string& 
     }
     if (!others.empty()) {
         spdlog::warn(
-            "{}: {} of the columns that somebody added to the table pours stay on this device, {} "
-            "first: central takes {} with names of at most {} bytes. Pours are sent without them",
+            "{}: {} of the columns that somebody added to the table pours stay on this device, "
+            "starting with {}: central accepts up to {} columns with names of at most {} bytes. "
+            "Pours are sent without them",
             database.file().string(),
             others.size(),
             printable(quote_name(others.front())),

@@ -104,8 +104,8 @@ void refuse_against_pours(Database& database, const std::vector<Extra>& extras) 
     throw FileError(
         "unknown_shape",
         fmt::format(
-            "{}: {}. A journal keeps each pour as it was written, so the tap couldn't pour any "
-            "more as soon as this trigger tried to change one",
+            "{}: {}. Pours in an adopted journal can't be changed, so this trigger would fail and "
+            "stop the tap from pouring",
             database.file().string(),
             first
         ),

@@ -103,9 +103,9 @@ namespace {
     throw FileError(
         "foreign_wal",
         what,
-        "Nothing was changed. Keep both: some pours may be only in the -wal. Find the one that "
-        "belongs here (the other copy's, a backup's). If the file was emptied or written over by "
-        "accident: `tapline-agent journal salvage --dry-run` shows what both hold.",
+        "Nothing was changed. Keep both: some pours may be only in the -wal. Look for the -wal "
+        "that matches this file, beside another copy or a backup. If the file was emptied or "
+        "written over by accident: `tapline-agent journal salvage --dry-run` shows what both hold.",
         {std::move(problem)}
     );
 }
@@ -193,7 +193,7 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
                 file,
                 {name,
                  "changed",
-                 "a sound database with this -wal, as without it",
+                 "a database that stays intact when this -wal is applied",
                  together.front()}
             );
         }
@@ -214,7 +214,7 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
             file,
             {name,
              "changed",
-             "every pour of the file alone",
+             "every pour that the file has without its -wal",
              fmt::format("{} pours missing or changed with this -wal", lost)}
         );
     }
@@ -247,7 +247,7 @@ Inspection look(const fs::path& file, Database& database, const Rehearse& wanted
         throw FileError(
             "unknown_shape",
             fmt::format(
-                "{}: table pours has no shape that tapline knows; the nearest is {}",
+                "{}: table pours matches no schema that tapline knows; the nearest is {}",
                 file.string(),
                 result.shape.name
             ),

@@ -106,13 +106,14 @@ void refuse_below_minimum(
             ErrorKind::refused,
             "below_minimum",
             fmt::format(
-                "central settles journals from {} on, by a contract; this would go to {}",
+                "central requires journal revision {} or later, as set by a contract migration; "
+                "this command would take the journal to {}",
                 word.minimum,
                 plan.heads_after.empty() ? "base" : plan.heads_after.front()
             ),
             "Nothing was changed. An older agent can't serve this journal: install the newer one "
-            "again. If this bar leaves tapline, retire the controller at central "
-            "(`tapline-central controllers retire`) and let the agent say hello once more."
+            "again. To stop using tapline at this bar, retire the controller at central "
+            "(`tapline-central controllers retire`) and let the agent connect to central once more."
         );
     }
 }

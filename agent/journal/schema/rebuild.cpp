@@ -183,12 +183,12 @@ void check_lost(
             ErrorKind::refused,
             "column_lost",
             fmt::format(
-                "{}: the new definition of {} has no place for {}",
+                "{}: the new definition of {} leaves out {}",
                 database.file().string(),
                 rebuild.table,
                 fmt::join(lost, ", ")
             ),
-            "List the columns that you accept to lose in drop=\"column, column\" of the rebuild; "
+            "List the columns that may be deleted in drop=\"column, column\" of the rebuild; "
             "nothing has changed."
         );
     }
@@ -197,7 +197,7 @@ void check_lost(
             ErrorKind::usage,
             "rebuild_table",
             fmt::format(
-                "{}: drop= names {}, which {} doesn't lose",
+                "{}: drop= names {}, which the rebuild of {} doesn't remove",
                 database.file().string(),
                 fmt::join(may_go, ", "),
                 rebuild.table
@@ -238,7 +238,7 @@ void copy_rows(
             ErrorKind::refused,
             "rows_lost",
             fmt::format(
-                "{}: {} of the {} rows of {} came along",
+                "{}: only {} of the {} rows of {} were copied",
                 database.file().string(),
                 copied,
                 rows,

@@ -245,7 +245,7 @@ void try_writer(Database& database) {
                 database.file().string(),
                 *failure
             ),
-            "A trigger or index that somebody added stands in the way: drop it, then run this "
+            "A trigger or index that somebody added blocks the upgrade: drop it, then run this "
             "again.",
             {{"table pours", "changed", "the newest release's INSERT works", *failure}}
         );
@@ -267,8 +267,8 @@ void rehearse_upgrade(Database& database, std::string_view target) {
         throw FileError(
             "unknown_shape",
             fmt::format("the upgrade fails on a copy of {}", error.what()),
-            "Nothing was changed. Something that somebody added stands in the way: drop or rename "
-            "it, then run this again.",
+            "Nothing was changed. A database object that was added by hand blocks the upgrade: "
+            "drop or rename it, then run this again.",
             {{"table pours", "changed", "the upgrade works", error.what()}}
         );
     }

@@ -122,7 +122,7 @@ void refuse_unknown(Database& database, const Recognised& found) {
     throw FileError(
         "unknown_shape",
         fmt::format(
-            "{}: table pours has no shape that tapline knows; the nearest is {}",
+            "{}: table pours matches no schema that tapline knows; the nearest is {}",
             database.file().string(),
             found.name
         ),

@@ -172,7 +172,9 @@ std::vector<std::int64_t> Slicer::left_rows_of(Database& slice) const {
             found.push_back(left.integer(0));
         } else if (ids.integer(0) <= top) {
             // Central has settled another pour by that number.
-            rows_moved(live, fmt::format("rowid {} was a pour's before", ids.integer(0)));
+            rows_moved(
+                live, fmt::format("rowid {} was already used by another pour", ids.integer(0))
+            );
         }
     }
     return found;
@@ -204,13 +206,15 @@ Database Slicer::take(const std::vector<std::int64_t>& rows) const {
         throw Error(
             ErrorKind::bug,
             "rows_changed",
-            fmt::format("{}: a slice lost rows while it was copied", live.file().string()),
+            fmt::format(
+                "{}: a migration batch lost rows while it was copied", live.file().string()
+            ),
             "The pours are unchanged. Run this again with --writer-stopped, and send "
             "`tapline-agent journal check --json` to the developers."
         );
     }
     if (after != before) {
-        rows_moved(live, "rows of a slice got other numbers");
+        rows_moved(live, "rows were renumbered in a migration batch");
     }
     return slice;
 }

@@ -73,7 +73,7 @@ TEST_CASE("A byte order mark and CRLF change nothing") {
 TEST_CASE("Bytes that aren't text are refused with their line") {
     CHECK(
         complaint("a;b", "a\xFF") ==
-        "t0002_settle_money.sql:17: expected UTF-8; the line has bytes that aren't"
+        "t0002_settle_money.sql:17: expected UTF-8; the line has bytes that aren't valid UTF-8"
     );
     CHECK(
         complaint("a;b", std::string_view("a\0b", 3)).find(":17: expected text") !=
