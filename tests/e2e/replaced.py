@@ -204,6 +204,18 @@ class Replaced(unittest.TestCase):
         self.pour(5)
         wait_until(lambda: self.stage.settled() == self.stage.oracle.written, 30, "those of both files arrive")
 
+    def test_no_pour_is_lost_when_a_copy_is_moved_over_the_journal_and_the_tap_keeps_its_connection(self):
+        copy, tap = self.copy(), self.keep_pouring()
+        os.rename(copy, self.journal)
+        self.assertRegex(self.trouble(), f"{tap.pid}.*still pours into the old file")
+        before = self.stage.settled()
+        wait_until(lambda: self.stage.settled() > before + 300, 30, "its pours go on arriving")
+        stats = run_command("tapline-agent", ["journal", "stats", self.journal, "--json"])
+        self.assertIn('"companion_removed"', stats.stdout + stats.stderr)
+        os.kill(tap.pid, signal.SIGSTOP)
+        wait_until(lambda: self.stage.settled() >= 30 + len(tap.lines()), 30, "all that it has committed arrive")
+        tap.sigkill()
+
     def test_status_names_a_trigger_that_trims_pours_and_came_after_the_adoption(self):
         sql(self.journal, "CREATE TRIGGER trim_old AFTER INSERT ON pours BEGIN DELETE FROM pours WHERE seq < new.seq - 99; END")
         self.assertIn("trim_old", self.trouble())

@@ -111,8 +111,8 @@ std::optional<Pid> user_with_other_companions(const std::filesystem::path& journ
     const int descriptor = file ? ::fileno(file.get()) : -1;
     // A connection in WAL mode keeps a shared lock on both the journal and its -shm while it lives.
     const auto user = lock_holder(descriptor, F_WRLCK, journal_lock_bytes);
-    if (!user || lock_holder(descriptor, F_RDLCK, journal_lock_bytes) ||
-        !header_says_wal(descriptor)) {
+    if (!file || (user && (lock_holder(descriptor, F_RDLCK, journal_lock_bytes) ||
+                           !header_says_wal(descriptor)))) {
         return std::nullopt;
     }
     const auto real = std::filesystem::canonical(journal, missing);
@@ -124,7 +124,11 @@ std::optional<Pid> user_with_other_companions(const std::filesystem::path& journ
         return std::nullopt;
     }
     const auto shm = open_to_ask(shm_of(real));
-    return !shm || lock_holder(::fileno(shm.get()), F_WRLCK, shm_lock_bytes) ? std::nullopt : user;
+    const auto of_shm = shm ? lock_holder(::fileno(shm.get()), F_WRLCK, shm_lock_bytes) : user;
+    if (!user) {
+        return of_shm;  // a checkpoint of ours would move that program's pours into the wrong file
+    }
+    return of_shm ? std::nullopt : user;
 }
 
 std::optional<Pid> writer_of(const std::filesystem::path& journal) {
@@ -151,8 +155,8 @@ unsigned read_marks_of(const std::filesystem::path& journal) {
     return marks;
 }
 
-bool others_have(const FileKey& shm) {
-    return lock_holder(own_descriptor(shm), F_WRLCK, shm_lock_bytes).has_value();
+bool others_have(const FileKey& file, LockedBytes bytes) {
+    return lock_holder(own_descriptor(file), F_WRLCK, bytes).has_value();
 }
 
 std::string describe_process(Pid pid, const std::string& command) {

@@ -52,13 +52,14 @@ using Pid = std::int64_t;
 /// A bit for each read mark that another process holds, unless that process is writing.
 [[nodiscard]] unsigned read_marks_of(const std::filesystem::path& journal);
 
-/// Who has the journal open with a -wal or -shm other than those beside it. Locks also show the
-/// processes that a sandbox hides. A process that is just opening the journal looks the same for a
-/// moment. nullopt also if this process has it open; no other thread may open it during the call.
+/// Who has the journal open with a -wal or -shm other than those beside it, or has those open with
+/// a journal that was replaced. Locks also show the processes that a sandbox hides. A process that
+/// is just opening the journal looks the same for a moment. nullopt also if this process has it
+/// open; no other thread may open it during the call.
 [[nodiscard]] std::optional<Pid> user_with_other_companions(const std::filesystem::path& journal);
 
-/// Whether another process has this -shm open.
-[[nodiscard]] bool others_have(const FileKey& shm);
+/// Whether another process has this -shm open, or with journal_lock_bytes, this journal.
+[[nodiscard]] bool others_have(const FileKey& file, LockedBytes bytes = shm_lock_bytes);
 
 /// "process 812 (/usr/bin/python3 /opt/tap/main.py)": the program, without its options, for a
 /// password may be among them. `command` is its /proc/PID/cmdline.

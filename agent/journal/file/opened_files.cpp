@@ -121,7 +121,7 @@ std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal)
         ErrorKind::refused,
         "companion_removed",
         fmt::format(
-            "{}: {} has it open with a -wal or -shm that isn't beside it any more",
+            "{}: it, its -wal or its -shm was removed or replaced while {} has it open",
             journal.string(),
             describe_process(*user)
         ),
@@ -147,6 +147,9 @@ bool OpenedFiles::lost_wal() const {
 
 bool OpenedFiles::is_still_used() const {
     const auto now = key_of(database_.file());
+    if (main_ && now != main_ && others_have(*main_, journal_lock_bytes)) {
+        return true;
+    }
     // Where the new file got our -shm, those who have that open may be using the new file.
     const bool ours_is_gone = !now || (now != main_ && companion_of(database_, "-shm") != shm_);
     return ours_is_gone && shm_ && others_have(*shm_);
