@@ -77,6 +77,17 @@ constexpr std::int64_t longest_wal_in_little_room = 64;
 /// Longer only after somebody kept it from being reset: the writer itself copies back 1000 pages.
 constexpr std::int64_t usual_wal_bytes = std::int64_t{5} << 20U;
 
+/// A removed journal is copied again at most this often, and for at most a fiftieth of the time.
+constexpr std::chrono::seconds between_copies{5};
+constexpr int rest_after_copy = 50;
+
+std::filesystem::perms permissions_of_journal(const std::filesystem::path& file) {
+    using std::filesystem::perms;
+    std::error_code missing;
+    const auto status = std::filesystem::status(file, missing);
+    return missing ? perms::owner_read | perms::owner_write : status.permissions();
+}
+
 void refuse_lost_end(Database& database) {
     if (const auto lost = lost_end(database); !lost.empty()) {
         throw damaged_error(fmt::format("{}: {}", database.file().string(), lost));
@@ -108,6 +119,7 @@ class SqliteJournal final : public Journal {
         : restored_(is_newer_than_its_lock(file)),
           lock_(access == Access::work ? std::make_unique<FileLock>(file) : nullptr),
           main_(key_of(file)),
+          mode_(permissions_of_journal(file)),
           database_(lock_ ? Database(after_last_stop(file, *lock_)) : open_to_look(file)),
           left_wal_mode_(database_.text(sql_journal_mode_now) != "wal" && !restored_),
           revisions_(check_revision(database_, access)),
@@ -167,15 +179,24 @@ class SqliteJournal final : public Journal {
                files_.should_leave(newest == acked);
     }
 
+    bool is_displaced() const override {
+        return key_of(database_.file()) != main_ || files_.lost_wal();
+    }
+
     std::string keep_unsent(Seq acked) override {
-        const bool still_there = key_of(database_.file()) == main_ && !files_.lost_wal();
-        if (still_there || rows_.max_seq() <= acked) {
+        if (!is_displaced() || rows_.max_seq() <= acked) {
             return {};
         }
         const Seq newest = rows_.max_seq();
         if (kept_through_ != newest || !key_of(kept_)) {
-            kept_ = save_copy();
+            const std::string superseded = std::exchange(kept_, save_copy());
             kept_through_ = newest;
+            std::error_code ignored;
+            // A tap that writes through its group must be able to use the copy.
+            std::filesystem::permissions(kept_, mode_, ignored);
+            if (superseded != kept_) {
+                std::filesystem::remove(superseded, ignored);
+            }
         }
         // A copy that isn't older than the -wal is known to have all its pours (wal_file.cpp).
         static_cast<void>(::utimensat(AT_FDCWD, kept_.c_str(), nullptr, 0));
@@ -239,10 +260,32 @@ class SqliteJournal final : public Journal {
         return make_backup(database_, spare_directory_ / database_.file().filename()).string();
     }
 
-    /// Once: later pours are sent from here, or saved when the agent stops.
+    /// At once, and again whenever a pour has stayed unsent from one look to the next. A failed
+    /// copy is no reason to leave the file: its pours can still be sent.
     void save_removed(Seq acked) {
+        const auto began = std::chrono::steady_clock::now();
+        if (began < copy_again_at_) {
+            return;
+        }
+        std::string copy;
+        try {
+            if (std::exchange(newest_at_last_look_, rows_.max_seq()) > acked || !removed_told_) {
+                copy = keep_unsent(acked);
+            }
+        } catch (const Error& failure) {
+            if (!std::exchange(no_copy_told_, true)) {
+                spdlog::error(
+                    "{}: its unsent pours can't be copied, so don't restart the tap's program or "
+                    "this machine: {}",
+                    database_.file().string(),
+                    printable(failure.what())
+                );
+            }
+        }
+        const auto ended = std::chrono::steady_clock::now();
+        copy_again_at_ =
+            std::max(ended + between_copies, ended + (ended - began) * rest_after_copy);
         if (!std::exchange(removed_told_, true)) {
-            const auto copy = keep_unsent(acked);
             spdlog::error(
                 "{}: it was replaced or removed, and the tap's program still pours into the old "
                 "file. Its pours are sent from there until that program is restarted; run `sudo "
@@ -290,6 +333,7 @@ class SqliteJournal final : public Journal {
     bool restored_;                   ///< a copy was put here; copies aren't in WAL mode
     std::unique_ptr<FileLock> lock_;  ///< nullptr: for looking only
     std::optional<FileKey> main_;
+    std::filesystem::perms mode_;
     std::filesystem::path spare_directory_;
     Database database_;
     bool left_wal_mode_;
@@ -307,6 +351,9 @@ class SqliteJournal final : public Journal {
     bool salvaged_;
     std::string kept_;  ///< the last copy that keep_unsent made
     Seq kept_through_ = 0;
+    Seq newest_at_last_look_ = 0;
+    std::chrono::steady_clock::time_point copy_again_at_;
+    bool no_copy_told_ = false;
     bool removed_told_ = false;
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns

@@ -76,6 +76,8 @@ class Journal : public JournalReader {
     /// True when the path no longer names the file that is open: somebody swapped it; or its -wal,
     /// and all pours of ours are acked.
     [[nodiscard]] virtual bool swapped() = 0;
+    /// Its name, or that of its -wal, no longer leads to what is open.
+    [[nodiscard]] virtual bool is_displaced() const = 0;
 
     /// When the path names another file by now, or none: rows behind `acked` are nowhere but in the
     /// one that is open, and go with it. They are kept in a copy of it beside the path; its name,

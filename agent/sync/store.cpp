@@ -1,6 +1,8 @@
 #include "agent/sync/store.hpp"
 
 #include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/spdlog.hpp"
 
 namespace asio = boost::asio;
 
@@ -16,7 +18,17 @@ asio::awaitable<void> Store::open() {
 }
 
 asio::awaitable<void> Store::close() {
-    auto job = [this] { journal_.reset(); };
+    auto job = [this] {
+        try {
+            // Whatever the reason for closing it, a removed file can't be opened again.
+            if (journal_ && journal_->is_displaced()) {
+                static_cast<void>(journal_->keep_unsent(journal_->identity().acked_through));
+            }
+        } catch (const Error& failure) {
+            spdlog::error("a removed journal couldn't be saved: {}", printable(failure.what()));
+        }
+        journal_.reset();
+    };
     co_await run_on(storage_, job);
 }
 

@@ -32,7 +32,7 @@ constexpr std::chrono::milliseconds copy_look_period = 100ms;
 /// `cp -p` sets the owner and the mode after the last byte.
 constexpr int looks_at_whole_copy = 2;
 constexpr std::chrono::milliseconds shut_out_patience = 5min;
-/// Some 30 s: the tap is closed meanwhile.
+/// Up to some 30 s: the tap is closed meanwhile.
 constexpr int most_keep_tries = 5;
 constexpr std::int64_t shortest_heartbeat_s = 2;  // what a small fleet is told during a hold
 constexpr std::int64_t longest_heartbeat_s = 3'600;

@@ -49,6 +49,14 @@ asio::awaitable<std::string> Syncer::look_for_damage() {
         co_return found;
     }
     try {
+        if (states_.has_file()) {
+            // The check opens the path, which would be another file than the one that we serve.
+            auto ask = [](journal::Journal& journal) { return journal.is_displaced(); };
+            const bool displaced = co_await store_.with(ask);
+            if (displaced) {
+                co_return found;
+            }
+        }
         auto job = [&mending = options_.mending] { return mending.check(); };
         found = co_await run_on(options_.mending.thread, job);
     } catch (const Error& failure) {
@@ -135,11 +143,16 @@ asio::awaitable<void> Syncer::heed(std::string central, std::string minimum) {
     if (!raising.run) {
         co_return;
     }
-    auto work = [&raising, central, minimum](journal::Journal&) {
-        raising.remember(central, minimum);
+    auto work = [&raising, central, minimum](journal::Journal& journal) {
+        // Both this and a migration go by the path, whose directory may be gone.
+        const bool at_its_path = !journal.is_displaced();
+        if (at_its_path) {
+            raising.remember(central, minimum);
+        }
+        return at_its_path;
     };
-    co_await store_.with(work);
-    const bool may_try = clock_.now_mono() >= migration_.not_before;
+    const bool in_place = co_await store_.with(work);
+    const bool may_try = in_place && clock_.now_mono() >= migration_.not_before;
     std::string target = raising.target(status_.revision, central);
     if (target.empty() || !may_try || !states_.running()) {
         co_return;

@@ -216,6 +216,33 @@ class Replaced(unittest.TestCase):
         wait_until(lambda: self.stage.settled() >= 30 + len(tap.lines()), 30, "all that it has committed arrive")
         tap.sigkill()
 
+    def test_a_removed_journal_that_is_still_in_use_is_saved_again_with_its_mode(self):
+        self.agent.stop()
+        os.chmod(self.journal, 0o660)
+        self.agent.start()
+        tap = self.keep_pouring()
+        self.stage.central.sigkill()
+        for suffix in ("", "-wal", "-shm"):
+            os.remove(self.journal + suffix)
+        copies = lambda: glob.glob(f"{self.journal}.tapline-backup-*Z")
+        first = wait_until(copies, 60, "it saves them")[0]
+        wait_until(lambda: first not in copies(), 120, "a later copy replaces the first")
+        self.agent.sigkill()
+        tap.sigkill()
+        self.assertEqual(os.stat(min(copies())).st_mode & 0o777, 0o660)
+
+    def test_a_removed_journal_that_cannot_be_copied_is_still_sent(self):
+        os.mkdir(self.stage.path("app"))
+        self.journal = self.stage.new_journal("app/pours.db")
+        self.agent = self.stage.add_agent(self.journal, state_dir=self.stage.path("none")).start()
+        self.keep_pouring()
+        self.stage.central.sigkill()
+        shutil.rmtree(self.stage.path("app"), ignore_errors=True)
+        wait_until(lambda: "can't be copied" in self.agent.log_text(), 60, "the copy fails")
+        before = self.stage.settled()
+        self.stage.central.start()
+        wait_until(lambda: self.stage.settled() > before + 50, 60, "its pours arrive")
+
     def test_status_names_a_trigger_that_trims_pours_and_came_after_the_adoption(self):
         sql(self.journal, "CREATE TRIGGER trim_old AFTER INSERT ON pours BEGIN DELETE FROM pours WHERE seq < new.seq - 99; END")
         self.assertIn("trim_old", self.trouble())

@@ -99,6 +99,8 @@ class MemoryJournal final : public journal::Journal {
 
     [[nodiscard]] bool needs_check() override { return file_.needs_check; }
 
+    bool is_displaced() const override { return false; }
+
     [[nodiscard]] bool swapped() override { return file_.swapped; }
 
     [[nodiscard]] bool read_only() const override { return file_.read_only; }
