@@ -194,8 +194,13 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
     }
     std::string snapshot = pg::snapshot_of(failed);
     settle::TakenOver before;
-    settle::drop_open_pours(copy);
-    if (has_table(failed, visits) && has_table(copy, visits)) {
+    // A table of the bar's own design may have a name that we know, and mean something else.
+    const bool known_tables = !has_own_tables(copy);
+    const auto settled = own_settled_tables(copy);
+    if (known_tables) {
+        settle::drop_open_pours(copy);
+    }
+    if (known_tables && has_table(failed, visits) && has_table(copy, visits)) {
         if (is_written(writes_, visits)) {
             carry_locks(failed, copy, since_);
         } else {
@@ -205,6 +210,10 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
     }
     for (const std::string& name : in_order(copy, tables_)) {
         const pg::SharedTable table = pg::shared_table(failed, copy, name);
+        if (settled.contains(name)) {
+            reasons_[name] = "new rows aren't carried over, because their pours are charged again";
+            continue;
+        }
         if (table.key.empty()) {
             reasons_[name] = "rows of a table without a primary key can't be carried over";
             continue;
@@ -232,6 +241,9 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
         carried_.added[name] += static_cast<std::int64_t>(added.size());
         keys_[name].insert(keys_[name].end(), added.begin(), added.end());
         pg::pass_sequences(copy, name);
+        if (!known_tables) {
+            continue;
+        }
         if (name == "public.transactions") {
             add_payments(copy, added, before);
         } else if (name == "public.guests" || name == "public.kegs") {
@@ -251,9 +263,11 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
         );
         pg::pass_sequences(copy, name);
     }
-    settle::Carried pours = settle::carry_pours(failed, copy, before, pours_);
+    settle::Carried pours = settle::carry_pours(
+        failed, copy, before, known_tables ? pours_ : settle::Pours::sent_again
+    );
     for (const char* table : settle::tables_with_states) {
-        const bool there = has_table(failed, table) && has_table(copy, table);
+        const bool there = known_tables && has_table(failed, table) && has_table(copy, table);
         const std::int64_t rows = !there || is_written(writes_, table)
                                       ? 0
                                       : settle::carry_states(failed, copy, table, since_);

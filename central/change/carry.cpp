@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "central/bar/choose.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -26,6 +27,10 @@ ORDER BY 1, a.attnum
 constexpr std::string_view has_receipts_sql =
     "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('tapline.receipt') "
     "AND attname = 'pour_id' AND atttypid = 'uuid'::regtype)";
+constexpr std::string_view named_tables_sql = R"sql(
+SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND regexp_split_to_array(lower(c.relname), '\W+') <@ regexp_split_to_array(lower($1), '\W+')
+)sql";
 constexpr std::string_view has_cursors_sql =
     "SELECT to_regclass('tapline.cursor') IS NOT NULL AND to_regclass('tapline.backup') IS NOT "
     "NULL";
@@ -405,6 +410,25 @@ std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
                      cents / 100,
                      std::abs(cents) % 100
                  );
+}
+
+bool has_own_tables(pg::Session& session) {
+    return session.run(has_cursors_sql)[0].boolean(0) &&
+           !session.run(has_receipts_sql)[0].boolean(0);
+}
+
+std::set<std::string> own_settled_tables(pg::Session& session) {
+    std::set<std::string> tables;
+    if (has_own_tables(session)) {
+        const bar::Rules& rules = *bar::choose_rules(session).rules;
+        const std::string writing = fmt::format(
+            "{} {} {} {}", rules.book.sql, rules.fill.sql, rules.charge.sql, rules.draw.sql
+        );
+        for (const pg::Row row : session.query(named_tables_sql, writing)) {
+            tables.emplace(row.text(0));
+        }
+    }
+    return tables;
 }
 
 std::int64_t decisions_since(pg::Session& failed, pg::Session& copy) {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -66,6 +67,13 @@ struct Subject {
 /// Devices send pours since the backup again, and those are charged by what the copy knows of kegs
 /// and prices. Empty: that is the same.
 [[nodiscard]] std::string charged_otherwise(pg::Session& failed, pg::Session& copy);
+
+/// Whether settling goes into tables of the bar's own design, whatever their names.
+[[nodiscard]] bool has_own_tables(pg::Session& session);
+
+/// Those of such tables that the rules' writing statements name. Pours are sent again after a
+/// restore, so newer rows of these would count them twice.
+[[nodiscard]] std::set<std::string> own_settled_tables(pg::Session& session);
 
 /// What people decided about quarantined pours and the copy doesn't know.
 [[nodiscard]] std::int64_t decisions_since(pg::Session& failed, pg::Session& copy);

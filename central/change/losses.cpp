@@ -168,6 +168,7 @@ void Losses::look_at_restored(
         }
     }
     std::vector<Loss> all;
+    const auto settled = own_settled_tables(copy);
     for (const std::string& name : lost) {
         const auto reason = reasons.find(name);
         all.push_back(
@@ -176,6 +177,9 @@ void Losses::look_at_restored(
              was_there(base, name) ? at_risk(name).beside(failed, copy)
                                    : dropped(failed, name, now)}
         );
+        if (settled.contains(name) || settled.contains(name.substr(0, name.rfind('.')))) {
+            all.back().rows->doubt = "these differences include pours, which taps will send again";
+        }
     }
     for (const std::string& each : not_sent_again(failed, copy)) {
         all.push_back({"pours", each});

@@ -19,7 +19,7 @@ SET CONSTRAINTS ALL IMMEDIATE;
 -- What the bar's triggers did is among the rows below, so they must not do it again.
 CREATE TEMP TABLE silenced ON COMMIT DROP AS
     SELECT tgrelid::regclass AS name, tgname, tgenabled FROM pg_trigger JOIN pg_proc p ON p.oid = tgfoid
-    WHERE NOT tgisinternal AND tgenabled IN ('O', 'A') AND pronamespace::regnamespace::text <> 'tapline';
+    WHERE NOT tgisinternal AND tgenabled IN ('O', 'A') AND pronamespace::regnamespace::text !~ '^tapline(_rekey[0-9]+)?$';
 SELECT format('ALTER TABLE ONLY %s DISABLE TRIGGER %I', name, tgname) FROM silenced \gexec
 )sql";
 constexpr std::string_view script_end = R"sql(

@@ -27,6 +27,8 @@ SELECT format('ALTER TABLE ONLY %I.%I DISABLE TRIGGER %I;', n.nspname, c.relname
         CASE t.tgenabled WHEN 'A' THEN 'ALWAYS TRIGGER' ELSE 'TRIGGER' END, t.tgname)
 FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE NOT t.tgisinternal AND t.tgenabled IN ('O', 'A') AND n.nspname <> 'tapline' AND pg_has_role(c.relowner, 'USAGE')
+    -- Those of a key conversion give a copied row its other key.
+    AND (SELECT pronamespace::regnamespace::text FROM pg_proc WHERE oid = t.tgfoid) !~ '^tapline_rekey[0-9]+$'
 )sql";
 constexpr std::string_view sequences_sql = R"sql(
 SELECT quote_ident(a.attname), pg_get_serial_sequence($1, a.attname)

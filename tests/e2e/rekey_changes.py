@@ -14,8 +14,8 @@ import unittest
 from lab import wait_until
 from lab.change_case import WORD
 from lab.long_run import only_long
-from lab.programs import ROOT, clean_environment, program
-from lab.rekey_case import EXAMPLE, TRIGGERS_OFF, RekeyCase
+from lab.programs import ROOT, TapSim, clean_environment, program
+from lab.rekey_case import CARDS, EXAMPLE, TRIGGERS_OFF, RekeyCase
 
 RECOVER = "change", "recover", "--confirm", WORD
 UNPAIR = TRIGGERS_OFF + "UPDATE guests SET invited_by_uuid = gen_random_uuid()"
@@ -81,7 +81,38 @@ class Changes(RekeyCase):
         self.assertEqual(self.head(), "rekey1_contract")
         online = self.events("c0001") + self.events("c0002")
         self.assertEqual((online.count("held"), online.count("baseline")), (0, 1))
+        settled = self.one("SELECT count(sent_as) FROM pours")
+        wait_until(lambda: self.one("SELECT count(sent_as) FROM pours") > settled, 60, "a pour follows the contract")
         self.assert_each_pour_is_charged_once(tap)
+
+        self.rows("INSERT INTO cards (uid, guest_uuid) SELECT 'new', guest_uuid FROM guests LIMIT 1")
+        self.restore()
+        self.assertEqual((self.head(), self.one("SELECT count(guest_id) FROM cards WHERE uid = 'new'")), ("by_uuid", 1))
+        self.assert_each_pour_is_charged_once(tap, self.one_more_pour())
+        self.good("rekey", "verify")
+
+    def one_more_pour(self):
+        """It makes the agent talk to central before its next heartbeat."""
+        tap = TapSim(self.directory, f"{self.directory}/journal1.db", "late", cards=CARDS, count=1, seed=99)
+        tap.run()
+        return tap
+
+    def restore(self):
+        """Accepts the losses, and runs the SQL that applies them again."""
+        hint = self.verb(*RECOVER, "--restore")[1]["error"]["hint"]
+        done = self.good(*RECOVER, "--restore", *(f"--lose={word}" for word in re.findall(r"--lose '?([^ ']+)", hint)))
+        for file in done["lost_rows_files"]:
+            subprocess.run(["psql", "-Xq", "-f", file, self.url], check=True)
+
+    def test_a_restore_beside_tables_of_the_bars_own_design_charges_no_pour_twice(self):
+        self.ready("rekey1_promote", start="rekey1_dual")
+        self.assertEqual(self.run_it()[0], 0)
+        tap = self.pouring(self.serve().url)
+        wait_until(lambda: self.one("SELECT count(sent_as) FROM pours") > 3, 60, "pours are settled")
+        self.assert_each_pour_is_charged_once(tap)
+        self.rows("INSERT INTO guests (name) VALUES ('Cem')")
+        self.restore()
+        self.assert_each_pour_is_charged_once(tap, self.one_more_pour())
 
     def test_phases_go_back_across_changes_and_keep_what_was_written_since(self):
         self.ready("rekey1_dual")
