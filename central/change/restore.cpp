@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "central/access/environment.hpp"
 #include "central/backup/properties.hpp"
 #include "central/backup/restore.hpp"
 #include "central/change/carry.hpp"
@@ -126,6 +127,13 @@ class Restoring {
                 }
                 settings_left_.push_back(of_live.at(i));
             }
+        }
+        // The backup may be from before the database became production.
+        pg::Session live(connect_);
+        pg::Session copy(at_copy());
+        const auto environment = access::environment_of(live).environment;
+        if (environment > access::environment_of(copy).environment) {
+            static_cast<void>(access::set_environment(copy, environment));
         }
     }
 

@@ -56,6 +56,13 @@ class LostRows(ChangeCase):
         return [self.sql(f"SELECT * FROM {table} ORDER BY 1, 2") for table in tables]
 
     @begins_with(notes_are_approved)
+    def test_a_database_that_became_production_after_the_backup_stays_production(self):
+        self.assertEqual(self.good("environment")["environment"], "dev")
+        self.good("environment", "production")
+        self.good(*BACK, "--restore")
+        self.assertEqual(self.good("environment")["environment"], "production")
+
+    @begins_with(notes_are_approved)
     def test_a_downgrade_accepts_the_listed_rows_and_no_later_one(self):
         self.sql(f'UPDATE memo SET note = $${ODD}$$ WHERE "No" <= 3')
         self.sql("INSERT INTO tabs VALUES (1, 349.50)")
