@@ -71,7 +71,13 @@ void Losses::look_before_step(pg::Session& session) {
         return;
     }
     const auto base = change_.columns.get<Columns>();
-    lock_writers_out(session, read_columns(session));
+    const Columns columns = read_columns(session);
+    lock_writers_out(session, columns);
+    for (const auto& [table, kept] : common(base, columns)) {
+        if (kept != base.at(table)) {
+            narrowed_.insert(table);
+        }
+    }
     const Fingerprint now = fingerprint(session, base, [&](const auto& name) {
         return !looked_ || !was_there(base, name) || newer_.contains(name);
     });
@@ -229,6 +235,16 @@ void Losses::show(const Loss& loss) {
     LostRows rows = *loss.rows;
     const auto& lines = rows.lines;
     const std::string& unlisted = rows.unlisted;
+    if (narrowed_.contains(loss.name)) {
+        std::cerr << fmt::format(
+            "{}: the change removed a column, and its downgrade may not bring the values back. "
+            "They can't be listed. To get them from the backup, add --restore\n",
+            loss.name
+        );
+        if (lines.empty() && unlisted.empty()) {
+            return;
+        }
+    }
     if (lines.empty()) {
         std::cerr << fmt::format(
             "{}: no rows are listed or saved, because {}\n",

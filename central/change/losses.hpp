@@ -73,6 +73,7 @@ class Losses {
     const Change& change_;
     Record& record_;
     const std::vector<std::string>& signed_off_;
+    std::set<std::string> narrowed_;  ///< tables that lack a column of before the change
     std::set<std::string> told_;
     std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
     std::set<std::string> shown_;

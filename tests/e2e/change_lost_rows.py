@@ -128,5 +128,20 @@ class LostRows(ChangeCase):
         self.good(*BACK, "--restore", *flags)
 
 
+class DroppedColumn(ChangeCase):
+    def test_values_that_came_after_the_rehearsal_lead_to_the_restore_that_has_them(self):
+        drop = ("-- tapline: allow data_loss: it is empty\n-- tapline: allow breaks_clients: nobody reads it\n"
+                "ALTER TABLE guests DROP COLUMN patronymic;")
+        self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", drop,
+                                                "ALTER TABLE guests ADD COLUMN patronymic varchar(50);"))
+        self.prepared()
+        self.stage.cluster.rows("UPDATE guests SET patronymic = 'late'")
+        self.good("change", "run", "--confirm", WORD)
+        code, _, shown = self.verb(*BACK)
+        self.assertEqual((code, "add --restore" in shown), (3, True), shown)
+        self.good(*BACK, "--restore")
+        self.assertEqual(self.stage.cluster.rows("SELECT DISTINCT patronymic FROM guests"), [("late",)])
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)
