@@ -312,7 +312,7 @@ class Measuring {
             "backup",
             young,
             found ? fmt::format("{}, verified, {} h old", found->id, age.count())
-                  : "no backup is verified",
+                  : "no backup is verified in " + printable(backups_.directory().string()),
             young ? "" : "`tapline-central backup take`"};
     }
 

@@ -82,8 +82,7 @@ void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& stan
     standing.json["database_is"] = place;
     standing.text += fmt::format("the database is {}\n", place);
     if (!plan.files.empty()) {
-        standing.text +=
-            fmt::format("its revision files (--dir) are in {}\n", printable(plan.files));
+        standing.text += fmt::format("its revision files are in {}\n", printable(plan.files));
     }
     if (const std::string hold = hold_of(connect); !hold.empty()) {
         standing.json["hold"] = hold;
