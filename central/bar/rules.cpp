@@ -347,7 +347,9 @@ Target target_of(const Rules& rules) {
     const auto begin = sql.find(insert);
     const auto open = sql.find('(', std::min(begin, sql.size()));
     const auto close = sql.find(')', std::min(open, sql.size()));
-    if (close == std::string_view::npos) {
+    // Without a list of columns, the first parenthesis belongs to the query.
+    if (close == std::string_view::npos ||
+        std::min(sql.find("SELECT ", begin), sql.find("select ", begin)) < open) {
         bad_rules(rules.name, "`book` isn't an INSERT that names its columns");
     }
     const auto from = begin + insert.size();

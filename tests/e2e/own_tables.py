@@ -182,6 +182,7 @@ class OwnTables(unittest.TestCase):
             ("i.tap, i.keg, i.ml, i.amount", "i.keg, i.tap, i.ml + 1, i.amount", "mixes up columns"),
             ("s.pour_id = i.pour_id", "s.pour_id = 'other'", "charged twice"),
             ("c.card_no = upper(i.card)  --", "true OR c.card_no = upper(i.card)  --", "rows for 3 pours"),
+            (re.search(r"INTO sales \(.*?\)", right)[0], "INTO sales", "names its columns"),
             ("SET credit", "SET credits", "section `charge`"),
             ("upper(i.card)", "i.card", "finds no card"),
             ("sales.pour_id, ", "sales.till, ", "sales.till is missing"),
