@@ -8,7 +8,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = ("agent", "central", "common", "bench")
 JOURNAL = ("agent/journal", "agent/journal/file", "agent/journal/pours", "agent/journal/schema")
 
-# What a folder may include of ours, besides itself (ARCHITECTURE.md, "Who may include whom").
+# What a folder may include of ours, besides itself (ARCHITECTURE.md, "Rooms").
 ALLOWED = {
     "common": set(),
     "common/revision": {"common"},
@@ -97,7 +97,7 @@ def include_rule(path, text):
         if folder.startswith(("bench", "tests")) or target == folder:
             continue
         if target not in ALLOWED.get(folder, set()):
-            yield f"{path}: may not include {match.group(1)} (ARCHITECTURE.md, who may include whom)"
+            yield f"{path}: may not include {match.group(1)} (ARCHITECTURE.md, Rooms)"
     for pattern, homes in FENCES.items():
         if re.search(r"^#include " + pattern, text, flags=re.M) and not str(path).startswith(homes):
             yield f"{path}: {pattern} is included outside its fence"
