@@ -6,7 +6,7 @@ import re
 import subprocess
 import unittest
 
-from lab.change_case import WORD, ChangeCase, revision
+from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
 
 BACK = ("change", "recover", "--confirm", WORD)
@@ -54,13 +54,6 @@ class LostRows(ChangeCase):
 
     def rows(self, *tables):
         return [self.sql(f"SELECT * FROM {table} ORDER BY 1, 2") for table in tables]
-
-    @begins_with(notes_are_approved)
-    def test_a_database_that_became_production_after_the_backup_stays_production(self):
-        self.assertEqual(self.good("environment")["environment"], "dev")
-        self.good("environment", "production")
-        self.good(*BACK, "--restore")
-        self.assertEqual(self.good("environment")["environment"], "production")
 
     @begins_with(notes_are_approved)
     def test_a_downgrade_accepts_the_listed_rows_and_no_later_one(self):
@@ -141,6 +134,17 @@ class DroppedColumn(ChangeCase):
         self.assertEqual((code, "add --restore" in shown), (3, True), shown)
         self.good(*BACK, "--restore")
         self.assertEqual(self.stage.cluster.rows("SELECT DISTINCT patronymic FROM guests"), [("late",)])
+
+
+class Environment(ChangeCase):
+    def test_a_database_that_became_production_after_the_backup_stays_production(self):
+        self.commit_with_snapshot(aaaa=MORE)
+        self.good("backup", "take")
+        self.approved()
+        self.good("change", "run", "--confirm", WORD)
+        self.good("environment", "production")
+        self.good(*BACK, "--restore")
+        self.assertEqual(self.good("environment")["environment"], "production")
 
 
 if __name__ == "__main__":
