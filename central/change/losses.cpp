@@ -17,6 +17,9 @@ namespace tapline::change {
 
 namespace {
 
+constexpr const char* includes_pours =
+    "these differences include pours, which taps will send again";
+
 std::string on_one_line(std::string text) {
     std::ranges::replace(text, '\n', ' ');
     return text;
@@ -173,6 +176,8 @@ void Losses::look_at_restored(
             lost.insert(name);
         }
     }
+    // A key conversion's maps only follow the bar's rows, which are listed themselves.
+    std::erase_if(lost, [](const std::string& name) { return name.starts_with("tapline_rekey"); });
     std::vector<Loss> all;
     const auto settled = own_settled_tables(copy);
     for (const std::string& name : lost) {
@@ -184,7 +189,7 @@ void Losses::look_at_restored(
                                    : dropped(failed, name, now)}
         );
         if (settled.contains(name) || settled.contains(name.substr(0, name.rfind('.')))) {
-            all.back().rows->doubt = "these differences include pours, which taps will send again";
+            all.back().rows->doubt = includes_pours;
         }
     }
     for (const std::string& each : not_sent_again(failed, copy)) {
@@ -294,7 +299,9 @@ void Losses::refuse(const std::vector<Loss>& lost) {
         }
         if (!signed_off) {
             refused.push_back(what);
-            flags += " --lose " + (word.empty() ? in_shell_quotes(loss.name) : word);
+            // Each new pour would change the word before it can be typed.
+            const bool by_name = word.empty() || loss.rows->doubt == includes_pours;
+            flags += " --lose " + (by_name ? in_shell_quotes(loss.name) : word);
         }
     }
     if (refused.empty()) {
