@@ -63,9 +63,9 @@ void add_options(CLI::App& app, Options& options) {
     app.add_option("--journal", options.tap.journal, "The SQLite file")->required();
     app.add_option("--release", options.release, "The tap release to simulate")
         ->check(CLI::IsMember(names_of_releases()));
-    app.add_flag("--create", options.create, "First do what that release does at its start");
+    app.add_flag("--create", options.create, "First set up the journal as that release does");
     app.add_option("--count", options.count, "Good pours to write; planted bad ones come on top");
-    app.add_option("--seconds", options.seconds, "Write for so long instead");
+    app.add_option("--seconds", options.seconds, "Write for this many seconds; overrides --count");
     app.add_option("--rate", options.rate, "Pours per second; 0 is full speed")
         ->check(CLI::NonNegativeNumber);
     app.add_option(

@@ -206,7 +206,7 @@ void add_history_verb(CLI::App& app, Context& context) {
     CLI::App* verb =
         add_list_verb(app, context, "history", "list the revisions, newest first", options);
     add_database_options(*verb, context);
-    verb->add_option("-r,--rev-range", options->range, "FROM:TO; ends may be left open, or current")
+    verb->add_option("-r,--rev-range", options->range, "FROM and TO may each be empty or 'current'")
         ->type_name("FROM:TO");
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->add_flag("-i,--indicate-current", options->mark_current, "mark the current revisions");

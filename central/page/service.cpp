@@ -158,7 +158,7 @@ void require_zone(pg::Session& session, const std::string& zone) {
             ErrorKind::usage,
             "bad_zone",
             fmt::format("zone under [page]: '{}' isn't the name of a time zone", printable(zone)),
-            "name a place of the zone, for instance Europe/Berlin"
+            "use a time zone name such as Europe/Berlin"
         );
     }
 }

@@ -96,7 +96,7 @@ Bounds bounds_of(pg::Session& session, const std::string& day, const std::string
                 "'{}' is a zone that PostgreSQL reads with the opposite sign: UTC+1 is west",
                 printable(zone, 40)
             ),
-            "name a place of the zone, for instance Europe/Berlin"
+            "use a time zone name such as Europe/Berlin"
         );
     }
     try {

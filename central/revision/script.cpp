@@ -148,8 +148,8 @@ void refuse_pieces(const Revision& revision, Direction direction) {
         "offline_pieces",
         fmt::format("{} commits in pieces, and a script can't", revision.file),
         fmt::format(
-            "make one script up to it and one from it, and in between run `tapline-central {} {}` "
-            "on the database",
+            "make separate scripts for the steps before and after this revision; between them, "
+            "run `tapline-central {} {}` on the database",
             to_string(direction),
             direction == Direction::upgrade ? revision.id : std::string("-1")
         )

@@ -207,7 +207,7 @@ HalfDone StepRunner::begin_or_resume() {
                 ErrorKind::refused,
                 "half_done_changed",
                 fmt::format(
-                    "what this database has done of {} since {} was changed in the file",
+                    "{} is partly applied (since {}), and that part of the file was changed",
                     revision_.file,
                     known->began_at
                 ),
@@ -345,8 +345,8 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
             ErrorKind::pg,
             "index_missing",
             fmt::format(
-                "{} line {}: PostgreSQL says the index {} is made, and no valid one of that name "
-                "is on {}",
+                "{} line {}: PostgreSQL reported success, but there is no valid index {} "
+                "on {}",
                 revision_.file,
                 one.line,
                 piece.alone.name,
