@@ -171,6 +171,9 @@ class SqliteJournal final : public Journal {
             save_removed(acked);
             return false;
         }
+        if (files_.lost_wal() && key_of(database_.file()) == main_) {
+            static_cast<void>(renew_copy(acked));
+        }
         if (!key_of(database_.file())) {
             // The syncer may be waiting for central, and a kill meanwhile would lose the file.
             static_cast<void>(keep_unsent(acked));
@@ -262,14 +265,14 @@ class SqliteJournal final : public Journal {
 
     /// At once, and again whenever a pour has stayed unsent from one look to the next. A failed
     /// copy is no reason to leave the file: its pours can still be sent.
-    void save_removed(Seq acked) {
+    std::string renew_copy(Seq acked) {
         const auto began = std::chrono::steady_clock::now();
         if (began < copy_again_at_) {
-            return;
+            return {};
         }
         std::string copy;
         try {
-            if (std::exchange(newest_at_last_look_, rows_.max_seq()) > acked || !removed_told_) {
+            if (std::exchange(newest_at_last_look_, rows_.max_seq()) > acked) {
                 copy = keep_unsent(acked);
             }
         } catch (const Error& failure) {
@@ -285,6 +288,11 @@ class SqliteJournal final : public Journal {
         const auto ended = std::chrono::steady_clock::now();
         copy_again_at_ =
             std::max(ended + between_copies, ended + (ended - began) * rest_after_copy);
+        return copy;
+    }
+
+    void save_removed(Seq acked) {
+        const std::string copy = renew_copy(acked);
         if (!std::exchange(removed_told_, true)) {
             spdlog::error(
                 "{}: it was replaced or removed, and the tap's program still pours into the old "
@@ -351,7 +359,7 @@ class SqliteJournal final : public Journal {
     bool salvaged_;
     std::string kept_;  ///< the last copy that keep_unsent made
     Seq kept_through_ = 0;
-    Seq newest_at_last_look_ = 0;
+    Seq newest_at_last_look_ = std::numeric_limits<Seq>::max();
     std::chrono::steady_clock::time_point copy_again_at_;
     bool no_copy_told_ = false;
     bool removed_told_ = false;

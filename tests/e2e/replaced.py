@@ -231,6 +231,12 @@ class Replaced(unittest.TestCase):
         tap.sigkill()
         self.assertEqual(os.stat(min(copies())).st_mode & 0o777, 0o660)
 
+    def test_pours_that_go_into_a_removed_wal_are_saved_while_central_is_away(self):
+        self.keep_pouring()
+        self.stage.central.sigkill()
+        os.remove(self.journal + "-wal")
+        wait_until(lambda: glob.glob(f"{self.journal}.tapline-backup-*Z"), 60, "it saves them")
+
     def test_a_removed_journal_that_cannot_be_copied_is_still_sent(self):
         os.mkdir(self.stage.path("app"))
         self.journal = self.stage.new_journal("app/pours.db")
