@@ -109,11 +109,10 @@ void Device::ended(std::exception_ptr failure) {
         return;
     }
     try {
-        try {
-            std::rethrow_exception(failure);
-        } catch (const asio::multiple_exceptions& several) {
-            std::rethrow_exception(several.first_exception());
-        }
+        std::rethrow_exception(failure);
+    } catch (const asio::multiple_exceptions& several) {
+        // Loops are joined two at a time, so three interrupted ones are wrapped twice.
+        ended(several.first_exception());
     } catch (const boost::system::system_error& error) {
         if (!run_->killed || error.code() != asio::error::operation_aborted) {
             throw;
