@@ -19,6 +19,8 @@ namespace {
 /// A reading is kept for so many times as long as it took, up to longest_cache.
 constexpr int rest_factor = 200;
 constexpr std::chrono::milliseconds longest_cache{60'000};
+/// Below so many devices a reading is too short to be worth a second connection.
+constexpr std::size_t large_fleet = 1'000;
 
 bool is_production(pg::Session& session) {
     return access::environment_of(session).environment == access::Environment::production;
@@ -70,7 +72,8 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
         return snapshot_;
     }
     Morning& morning = snapshot_.morning;
-    morning = read_morning(session, options_.change.directory);
+    pg::Session* second = morning.devices.size() >= large_fleet ? second_() : nullptr;
+    morning = read_morning(session, second, options_.change.directory);
     morning.server_certificate_ends = options_.fleet_certificate_ends;
     snapshot_.findings = judge(morning, options_.change.backup_age_h);
     try {

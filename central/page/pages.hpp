@@ -1,6 +1,8 @@
 // Answers GET: reads what a page shows and hands it to its view. For one thread.
 #pragma once
 
+#include <functional>
+
 #include "central/page/door.hpp"
 #include "common/clock.hpp"
 
@@ -13,8 +15,12 @@ struct Snapshot {
 
 class Pages {
   public:
+    /// Gives another session like the one that the calls get, or null if none can be had.
+    using SecondSession = std::function<pg::Session*()>;
+
     /// options outlive this.
-    explicit Pages(const Options& options) : options_(options) {}
+    Pages(const Options& options, SecondSession second)
+        : options_(options), second_(std::move(second)) {}
 
     /// What needs no database: the style sheet and the choice of a language. Takes the address
     /// apart, so it comes before answer().
@@ -33,6 +39,7 @@ class Pages {
     [[nodiscard]] Page overview(View& view, pg::Session& session);
 
     const Options& options_;
+    SecondSession second_;
     Snapshot snapshot_;
     MonoTime fresh_until_;
 };

@@ -17,8 +17,11 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 [[nodiscard]] std::string in_zone(pg::Session& session, const std::string& time);
 
 /// All but `keeps` and the server's certificate. A part that fails is named in Morning::unread;
-/// only a lost connection throws.
-[[nodiscard]] Morning read_morning(pg::Session& session, const std::string& changes_directory);
+/// only a lost connection throws. `second`, unless it is null, reads yesterday's takings and the
+/// hours on another thread meanwhile; in a large chain they are half of the work.
+[[nodiscard]] Morning read_morning(
+    pg::Session& session, pg::Session* second, const std::string& changes_directory
+);
 
 /// By name. only: one name, or nullopt for all. Error{data, "too_many_rows"} beyond max_devices.
 [[nodiscard]] std::vector<Device> read_devices(

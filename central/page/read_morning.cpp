@@ -1,4 +1,5 @@
 #include <functional>
+#include <future>
 
 #include <fmt/format.h>
 
@@ -98,24 +99,28 @@ AND coalesce(corrected_at, settled_at) >= $1::timestamptz GROUP BY 1, 2
 
 class MorningReader {
   public:
-    explicit MorningReader(pg::Session& session)
-        : session_(session), calendar_(session.run(calendar_sql)) {
+    MorningReader(pg::Session& session, pg::Result calendar)
+        : session_(session), calendar_(std::move(calendar)) {
         morning_.now = when_of(now());
         morning_.yesterday = when_of(yesterday());
         morning_.today = when_of(today());
     }
 
-    Morning read(const std::string& changes_directory) {
+    Morning read_present(const std::string& changes_directory) {
         constexpr std::size_t recent_changes = 10;
         part("safety", [&] { read_safety(); });
         part("devices", [&] { morning_.devices = read_devices(session_, std::nullopt); });
         part("quarantine", [&] { morning_.quarantine = read_quarantine_kinds(session_); });
         part("kegs", [&] { read_kegs(); });
-        part("yesterday", [&] { read_takings(); });
-        part("arrival", [&] { read_hours(); });
         part("changes", [&] {
             morning_.changes = read_changes(session_, changes_directory, recent_changes);
         });
+        return std::move(morning_);
+    }
+
+    Morning read_past() {
+        part("yesterday", [&] { read_takings(); });
+        part("arrival", [&] { read_hours(); });
         return std::move(morning_);
     }
 
@@ -248,8 +253,21 @@ std::string in_zone(pg::Session& session, const std::string& time) {
                         : std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
 }
 
-Morning read_morning(pg::Session& session, const std::string& changes_directory) {
-    return MorningReader(session).read(changes_directory);
+Morning read_morning(
+    pg::Session& session, pg::Session* second, const std::string& changes_directory
+) {
+    const pg::Result calendar = session.run(calendar_sql);
+    MorningReader of_past(second != nullptr ? *second : session, calendar);
+    auto reading =
+        std::async(second != nullptr ? std::launch::async : std::launch::deferred, [&of_past] {
+            return of_past.read_past();
+        });
+    Morning morning = MorningReader(session, calendar).read_present(changes_directory);
+    Morning past = reading.get();
+    morning.takings = std::move(past.takings);
+    morning.hours = std::move(past.hours);
+    morning.unread.merge(past.unread);
+    return morning;
 }
 
 }  // namespace tapline::page

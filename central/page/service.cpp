@@ -30,8 +30,8 @@ constexpr std::size_t max_connections_of_address = 64;
 constexpr std::size_t max_form_bytes = std::size_t{8} * 1024;
 constexpr std::chrono::seconds upkeep_pause{30};
 
-// One process and no compiler for each statement: the other cores are settling's. The page reads
-// recent rows, which are in memory, so looking them up beats scanning a year of pours.
+// One process and no compiler for each statement: either would cost more than it saves. The page
+// reads recent rows, which are in memory, so looking them up beats scanning a year of pours.
 constexpr const char* reading_sql =
     "SET default_transaction_read_only = on; SET statement_timeout = '2s'; SET lock_timeout = "
     "'200ms';"
@@ -55,23 +55,39 @@ pg::ConnectOptions connect_options(const Settings& settings) {
     return options;
 }
 
-/// A thread with a database session and options that only it uses.
-class Worker {
+/// A database session that connects again after a failover or a restore.
+class KeptSession {
   public:
-    Worker(Options of_page, const char* setup_sql, std::string zone)
-        : options(std::move(of_page)), setup_sql_(setup_sql), zone_(std::move(zone)) {}
+    KeptSession(const Settings& settings, const char* setup_sql, std::string zone)
+        : connect_(connect_options(settings)), setup_sql_(setup_sql), zone_(std::move(zone)) {}
 
-    /// Connects again after a failover or a restore.
-    pg::Session& session() {
+    pg::Session& get() {
         if (!session_ || !session_->is_alive()) {
             session_.reset();
-            pg::Session fresh(connect_options(options.settings));
+            pg::Session fresh(connect_);
             fresh.run(setup_sql_);
             fresh.query(set_zone_sql, zone_);
             session_ = std::move(fresh);
         }
         return *session_;
     }
+
+    void drop() { session_.reset(); }
+
+  private:
+    pg::ConnectOptions connect_;
+    const char* setup_sql_;
+    std::string zone_;
+    std::optional<pg::Session> session_;
+};
+
+/// A thread with a database session and options that only it uses.
+class Worker {
+  public:
+    Worker(Options of_page, const char* setup_sql, std::string zone)
+        : options(std::move(of_page)), session_(options.settings, setup_sql, std::move(zone)) {}
+
+    pg::Session& session() { return session_.get(); }
 
     /// An error ends one request or one round of upkeep, never the process that settles.
     std::optional<Error> attempt(const std::function<void()>& work) {
@@ -86,7 +102,7 @@ class Worker {
         if (failure && failure->kind() != ErrorKind::usage &&
             failure->kind() != ErrorKind::refused) {
             spdlog::warn("page: {}", printable(failure->what()));
-            session_.reset();
+            session_.drop();
         }
         return failure;
     }
@@ -107,9 +123,7 @@ class Worker {
     asio::thread_pool thread{1};
 
   private:
-    const char* setup_sql_;
-    std::string zone_;
-    std::optional<pg::Session> session_;
+    KeptSession session_;
 };
 
 gateway::ServerOptions server_options(const Options& options) {
@@ -267,6 +281,16 @@ class Service::Impl {
         return std::move(done.response);
     }
 
+    /// It only saves time, so the page does without it where connections are scarce.
+    pg::Session* second_session() {
+        try {
+            return &second_reader_.get();
+        } catch (const Error& failure) {
+            spdlog::debug("page: no second session: {}", printable(failure.what()));
+            return nullptr;
+        }
+    }
+
     void share_changes() {
         actor_.later([this] { copy_changes(actor_.session(), options_.change.directory); });
     }
@@ -295,7 +319,8 @@ class Service::Impl {
     gateway::Server server_;
     Worker reader_{options_, reading_sql, options_.settings.zone};
     Worker actor_{options_, acting_sql, "UTC"};  // as the verbs have it
-    Pages pages_{reader_.options};
+    KeptSession second_reader_{options_.settings, reading_sql, options_.settings.zone};
+    Pages pages_{reader_.options, [this] { return second_session(); }};
     Actions actions_;
     mutable std::mutex mutex_;
     std::vector<metrics::Gauge> gauges_;

@@ -165,6 +165,24 @@ class Morning(PageCase):
         self.sql("ALTER TABLE pours ADD till int NOT NULL DEFAULT 0; ALTER TABLE pours ALTER till DROP DEFAULT")
         self.assertIn("pours.till", dict(site.get("/").needs())["no_rules"])
 
+    def test_a_large_fleet_is_read_by_two_sessions_and_by_one_if_the_role_may_have_no_more(self):
+        furnish(self.stage.cluster, 1_000, 3_000)
+        self.sql(f"ALTER ROLE {PAGE_ROLE} CONNECTION LIMIT 2")
+        site = self.serve()
+        sessions = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{PAGE_ROLE}'"
+        site.get("/")
+        wait_until(lambda: self.sql(sessions) == [(2,)], 30, "reader and actor are connected")
+        by_one = site.get("/")
+        self.assertNotIn("unread", dict(by_one.needs()))
+        self.assertTrue(by_one.rows("yesterday"))
+        self.sql(f"ALTER ROLE {PAGE_ROLE} CONNECTION LIMIT 3")
+        self.assertEqual(site.get("/").rows("yesterday"), by_one.rows("yesterday"))
+        self.assertEqual(self.sql(sessions), [(3,)])
+        migration = self.stage.cluster.connect()
+        self.addCleanup(migration.close)
+        migration.cursor().execute("BEGIN; LOCK pours")
+        self.assertIn("could not be read", site.get("/").text("yesterday"))
+
     def test_a_full_queue_turns_visitors_away_while_pours_are_settled(self):
         furnish(self.stage.cluster, 1)
         site = self.serve()
