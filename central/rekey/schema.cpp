@@ -68,6 +68,8 @@ LEFT JOIN pg_constraint k ON k.conindid = c.oid AND k.contype IN ('p', 'u')
 WHERE i.indrelid = ANY ($1::regclass[]) AND NOT i.indisexclusion ORDER BY c.relname
 )sql";
 
+// Foreign keys act in the order of their triggers' names, which is the order of their creation. It
+// decides whether a cascade removes a row before another key objects to it, so the copies keep it.
 constexpr std::string_view references_sql = R"sql(
 SELECT k.conrelid::regclass, quote_ident(k.conname), l.own, k.confrelid::regclass, l.theirs,
     substr(pg_get_constraintdef(k.oid),
@@ -79,7 +81,8 @@ FROM pg_constraint k, LATERAL (
     FROM unnest(k.conkey, k.confkey) WITH ORDINALITY u (n, m, place)
     JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = u.n
     JOIN pg_attribute f ON f.attrelid = k.confrelid AND f.attnum = u.m) l (own, theirs)
-WHERE k.contype = 'f' AND k.conrelid = ANY ($1::regclass[]) ORDER BY k.conname
+WHERE k.contype = 'f' AND k.conrelid = ANY ($1::regclass[])
+ORDER BY (SELECT min(tgname) FROM pg_trigger WHERE tgconstraint = k.oid), k.conname
 )sql";
 
 // Bits of tgtype: 1 for each row, 2 before, 16 update. A constraint trigger can't be replaced, and

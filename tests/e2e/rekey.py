@@ -162,6 +162,16 @@ class Rekey(RekeyCase):
         self.up("rekey1_expand")
         self.assertEqual(self.verb(*self.moving("downgrade", "rekey1_map"))[1]["error"]["kind"], "not_alone")
 
+    def test_a_cascade_still_acts_before_a_younger_key_that_would_refuse_the_delete(self):
+        self.create(SMALL + "ALTER TABLE cards ADD buyer_id int REFERENCES guests;")
+        self.write_phases("guests")
+        for move, target in (self.up, "rekey1_promote"), (self.down, "rekey1_map"):
+            move(target)
+            guest = self.one("INSERT INTO guests DEFAULT VALUES RETURNING guest_id")
+            self.rows("INSERT INTO cards (guest_id, buyer_id) VALUES (%s, %s)", (guest, guest))
+            self.rows("DELETE FROM guests WHERE guest_id = %s", (guest,))
+            self.assertEqual(self.one("SELECT count(*) FROM cards"), 40)
+
     def test_an_exhausted_identity_goes_on_as_a_bigint(self):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
