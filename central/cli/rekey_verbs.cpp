@@ -90,6 +90,11 @@ class Rekey {
             out_.json["revisions"].push_back({{"id", phases[i].id}, {"file", path}});
             out_.text += path + "\n";
         }
+        if (options_.contract) {
+            out_.text +=
+                "the contract changes the order of the columns; check that no program inserts or "
+                "reads by position\n";
+        }
         const std::string name = rekey::read_step_name(phases.front().id)->conversion;
         out_.add_command(
             "next",

@@ -48,6 +48,15 @@ constexpr std::string_view functions_sql = R"sql(
                 OR p.pronamespace::regnamespace::text <> 'tapline' AND p.prosrc ~* m.old_pattern
                     AND (g.oid IS NOT NULL OR p.prosrc ~* m.name_pattern)))sql";
 
+// The new columns are the last ones, so such an INSERT would put its values into other columns.
+constexpr std::string_view positional_sql = R"sql(
+        UNION SELECT format('the function %s inserts into %s without a column list', p.oid::regproc, m.name)
+        FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
+        WHERE p.pronamespace::regnamespace::text !~ '^tapline($|_rekey)' AND p.oid::regproc::text <> ALL ({ignored})
+            AND p.prosrc ~* ('insert[[:space:]]+into([[:space:]]+[^[:space:](]*)?' || m.name_pattern
+                || '[[:space:](]*(as[[:space:]]+[^[:space:](]+[[:space:](]+)?'
+                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'))sql";
+
 constexpr std::string_view guard_sql = R"sql(
 DECLARE
     reasons text;
@@ -86,6 +95,7 @@ std::string blockers_sql(const Conversion& conversion, const ContractTerms& term
     return fmt::format(
         fmt::runtime(std::string(dependents_sql)
                          .append(functions_sql)
+                         .append(positional_sql)
                          .append(conversion.is_uuid() ? users_sql : "")),
         fmt::arg("schema", conversion.schema()),
         fmt::arg("name", conversion.name),

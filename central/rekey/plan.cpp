@@ -67,6 +67,7 @@ class Planner {
             add_pairs(member);
             add_twins(member);
             add_notes(member);
+            note_column_order(member);
         }
         form_groups();
         return std::move(plan_);
@@ -272,6 +273,29 @@ class Planner {
         }
         if (table.is_published) {
             note("published", member, "its subscribers need the new columns first");
+        }
+    }
+
+    /// Programs that know nothing of a bigint go on after the contract, but find its columns last.
+    void note_column_order(const Member& member) {
+        Names before, after;
+        for (const Column& column : schema_.tables.at(member.name).columns) {
+            before.push_back(column.name);
+            if (!has(member.old_columns(), column.name)) {
+                after.push_back(column.name);
+            }
+        }
+        std::ranges::copy(member.old_columns(), std::back_inserter(after));
+        if (!is_uuid() && after != before) {
+            note(
+                "column_order",
+                member,
+                fmt::format(
+                    "the contract moves {} to the end, so every INSERT and COPY needs a column "
+                    "list",
+                    joined(member.old_columns())
+                )
+            );
         }
     }
 

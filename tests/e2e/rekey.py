@@ -172,6 +172,19 @@ class Rekey(RekeyCase):
             self.rows("DELETE FROM guests WHERE guest_id = %s", (guest,))
             self.assertEqual(self.one("SELECT count(*) FROM cards"), 40)
 
+    def test_an_insert_by_position_is_announced_and_blocks_the_contract_from_a_function(self):
+        inserts = {"bare": "INSERT INTO cards VALUES (7, 1)", "quoted": 'insert into public."cards" AS c (SELECT 7, 1)',
+                   "listed": "INSERT INTO cards(table_no) VALUES (1)", "other": "INSERT INTO old_cards VALUES (1)"}
+        self.create(SMALL + "".join(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE plpgsql AS 'BEGIN {sql}; END';"
+                                    for name, sql in inserts.items()))
+        notes = self.good("rekey", "plan", "--table", "cards", "--to", "bigint")["notes"]
+        self.assertEqual(coded(notes), {("column_order", "cards")})
+        self.up(self.write_phases("cards", "--to", "bigint")[-1])
+        self.assertEqual(self.good("rekey", "status")["contract_blockers"],
+                         [f"the function {name} inserts into public.cards without a column list"
+                          for name in ("bare", "quoted")])
+        self.contract("--ignore", "bare", "--ignore", "quoted")
+
     def test_an_exhausted_identity_goes_on_as_a_bigint(self):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
