@@ -271,6 +271,20 @@ class Planner {
         for (const std::string& trigger : table.loud_triggers) {
             note("trigger_fires", member, "the fill will fire its trigger " + trigger);
         }
+        for (const std::string& check : table.unproven_checks) {
+            note(
+                "unvalidated_check",
+                member,
+                "the fill will fail at any row that violates " + check + "; validate it first"
+            );
+        }
+        for (const std::string& function : table.whole_row_functions) {
+            note(
+                "whole_row",
+                member,
+                "the function " + function + " may fail as soon as the table has more columns"
+            );
+        }
         if (table.is_published) {
             note("published", member, "its subscribers need the new columns first");
         }

@@ -22,6 +22,11 @@ SELECT c.oid::regclass, CASE WHEN c.reltuples > 0 THEN c.reltuples::bigint ELSE 
         WHEN c.relforcerowsecurity THEN 'forces row security, which would hide rows from the fill'
         WHEN EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid) THEN 'has a rule, which could redirect the fill'
         WHEN c.relreplident = 'i' THEN 'has an index as its replica identity'
+        WHEN c.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index
+                WHERE indrelid = c.oid AND indisprimary AND c.relreplident = 'd')
+            AND EXISTS (SELECT FROM pg_publication_tables JOIN pg_publication USING (pubname)
+                WHERE pubupdate AND schemaname = n.nspname AND tablename = c.relname)
+            THEN 'is published without a replica identity, so the fill can''t update it'
         WHEN EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND NOT indisvalid) THEN 'has an invalid index; drop it'
         WHEN c.oid::regclass::text ~ '[[:cntrl:]]' THEN 'has a control character in its name' END,
     (SELECT quote_ident(a.attname) FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = i.indkey[0]
@@ -93,6 +98,20 @@ FROM pg_trigger WHERE tgrelid = ANY ($1::regclass[]) AND NOT tgisinternal AND tg
     AND tgtype & 16 <> 0 AND tgattr::text = '' ORDER BY tgname
 )sql";
 
+// PostgreSQL tests such a check on every row that an UPDATE writes, whichever column it sets.
+constexpr std::string_view unproven_checks_sql = R"sql(
+SELECT conrelid::regclass, quote_ident(conname) FROM pg_constraint
+WHERE conrelid = ANY ($1::regclass[]) AND contype = 'c' AND NOT convalidated ORDER BY conname
+)sql";
+
+// Triggers that insert NEW.* or OLD.*, and functions that build the table's row from a list.
+constexpr std::string_view whole_row_functions_sql = R"sql(
+SELECT g.tgrelid::regclass, p.oid::regproc::text FROM pg_trigger g JOIN pg_proc p ON p.oid = g.tgfoid
+WHERE g.tgrelid = ANY ($1::regclass[]) AND p.prosrc ~* '\minsert\M[^;]*(\mselect|\mvalues\s*\(|,)\s*\(?(new|old)\)?\.\*'
+UNION SELECT c.oid::regclass, p.oid::regproc::text FROM pg_class c JOIN pg_proc p ON p.prorettype = c.reltype
+WHERE c.oid = ANY ($1::regclass[]) AND p.prosrc !~* '(\mselect\s+|\mreturning\s+|\.)\*' ORDER BY 2
+)sql";
+
 constexpr std::string_view ossp_sql =
     "SELECT extnamespace::regnamespace FROM pg_extension WHERE extname = 'uuid-ossp'";
 
@@ -133,6 +152,12 @@ void read_parts(pg::Session& session, pg::ArrayBuilder& names, Schema& schema) {
         } else {
             table(row).loud_triggers.push_back(text(row, 1));
         }
+    }
+    for (const pg::Row row : session.query(unproven_checks_sql, names)) {
+        table(row).unproven_checks.push_back(text(row, 1));
+    }
+    for (const pg::Row row : session.query(whole_row_functions_sql, names)) {
+        table(row).whole_row_functions.push_back(text(row, 1));
     }
 }
 

@@ -185,6 +185,25 @@ class Rekey(RekeyCase):
                           for name in ("bare", "quoted")])
         self.contract("--ignore", "bare", "--ignore", "quoted")
 
+    def test_the_plan_names_what_would_break_at_the_expand_or_stop_the_fill(self):
+        self.create(SMALL + """ALTER TABLE guests ADD CHECK (name <> 'Ben') NOT VALID;
+            CREATE TABLE history (LIKE cards);
+            CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS
+                'BEGIN INSERT INTO history SELECT OLD.*; RETURN NULL; END';
+            CREATE TRIGGER keep AFTER DELETE ON cards FOR EACH ROW EXECUTE FUNCTION keep();
+            CREATE FUNCTION listed() RETURNS SETOF cards LANGUAGE sql AS 'SELECT card_id, guest_id FROM cards';
+            CREATE FUNCTION starred() RETURNS SETOF cards LANGUAGE sql AS 'SELECT * FROM cards';
+            CREATE TABLE doors (id serial PRIMARY KEY); CREATE TABLE visits (door_id int NOT NULL REFERENCES doors);
+            CREATE INDEX ON visits (door_id);""")
+        self.rows("CREATE PUBLICATION everything FOR TABLE visits, doors")
+        plan = self.good("rekey", "plan")
+        self.assertIn(("unvalidated_check", "guests"), coded(plan["notes"]))
+        self.assertEqual([each["message"].split()[2] for each in plan["notes"] if each["code"] == "whole_row"],
+                         ["public.keep", "public.listed"])
+        self.assertEqual(coded(plan["refused"]), {("unsupported", "doors")})
+        self.rows("ALTER TABLE visits REPLICA IDENTITY FULL")
+        self.assertEqual(self.good("rekey", "plan")["refused"], [])
+
     def test_an_exhausted_identity_goes_on_as_a_bigint(self):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
