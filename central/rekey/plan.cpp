@@ -18,7 +18,10 @@ std::string new_column_name(const Table& table, const std::string& column, bool 
     const std::string suffix = uuid ? "_uuid" : "_big";
     if (uuid && (name == "id" || name.ends_with("_id")) && name.size() + 2 <= max_name_bytes) {
         std::string usual = clipped_name(name.substr(0, name.size() - 2) + "uuid");
-        if (table.column(usual) == nullptr) {
+        // If there is an integer `host` beside `host_id`, it may need the name `host_uuid` itself.
+        const Column* rival =
+            name.size() > 3 ? table.column(clipped_name(name.substr(0, name.size() - 3))) : nullptr;
+        if (table.column(usual) == nullptr && (rival == nullptr || !rival->is_integer())) {
             return usual;
         }
     }

@@ -204,6 +204,11 @@ class Rekey(RekeyCase):
         self.rows("ALTER TABLE visits REPLICA IDENTITY FULL")
         self.assertEqual(self.good("rekey", "plan")["refused"], [])
 
+    def test_two_references_never_get_the_same_new_name(self):
+        self.small_at("rekey1_dual", "ALTER TABLE guests ADD host int REFERENCES guests;")
+        self.assertEqual(self.rows("UPDATE guests SET host = 1, host_id = 2 WHERE guest_id = 1 "
+                                   "RETURNING host_uuid = guest_uuid, host_id_uuid = guest_uuid"), [(True, False)])
+
     def test_an_exhausted_identity_goes_on_as_a_bigint(self):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
