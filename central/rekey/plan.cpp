@@ -91,7 +91,7 @@ class Planner {
         const Table& table = schema_.tables.at(name);
         const Names columns = table.primary() != nullptr ? table.primary()->columns : Names{};
         const Column* key = columns.empty() ? nullptr : table.column(columns[0]);
-        if (key == nullptr || !key->is_integer() || key->type == plan_.conversion.type) {
+        if (key == nullptr || !key->is_integer() || is_converted({name, key->name})) {
             if (named) {
                 refuse("no_integer_key", "it has no integer primary key to convert");
             }
@@ -135,6 +135,14 @@ class Planner {
             }
         }
         return places;
+    }
+
+    /// A bigint key still runs out while a column that refers to it is narrower.
+    [[nodiscard]] bool is_converted(const Place& key) const {
+        return std::ranges::all_of(holders_of(key), [this](const Place& place) {
+            return schema_.tables.at(place.first).column(place.second)->type ==
+                   plan_.conversion.type;
+        });
     }
 
     [[nodiscard]] bool is_on_the_wire(const Place& place) const {

@@ -209,6 +209,15 @@ class Rekey(RekeyCase):
         self.assertEqual(self.rows("UPDATE guests SET host = 1, host_id = 2 WHERE guest_id = 1 "
                                    "RETURNING host_uuid = guest_uuid, host_id_uuid = guest_uuid"), [(True, False)])
 
+    def test_integer_references_to_a_bigint_key_are_widened(self):
+        self.create(SMALL.replace("guest_id serial", "guest_id bigint GENERATED ALWAYS AS IDENTITY"))
+        self.up(self.write_phases("guests", "--to", "bigint")[-1])
+        self.contract("--ignore", "edited")
+        self.rows("SELECT setval('guests_guest_id_seq', 3000000000); INSERT INTO guests DEFAULT VALUES")
+        self.assertEqual(self.one("INSERT INTO cards (guest_id) SELECT max(guest_id) FROM guests RETURNING guest_id"),
+                         3_000_000_001)
+        self.refused("key_refused", "rekey", "write", "guests", "--to", "bigint", "--dir", self.files)
+
     def test_an_exhausted_identity_goes_on_as_a_bigint(self):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
