@@ -62,8 +62,11 @@ int main(int argc, char** argv) {
     } catch (const CLI::ParseError& error) {
         return tapline::cli::report_usage(json, error.what());
     } catch (const std::exception& error) {
-        fmt::print(stderr, "tapline-agent: {}\n", error.what());
-        return failed;
+        // fmt throws when a write fails, and the next line reports that with its own exit code.
+        if (std::ferror(stdout) == 0) {
+            fmt::print(stderr, "tapline-agent: {}\n", error.what());
+            return failed;
+        }
     }
     return tapline::exit_code_after_output("tapline-agent", exit_code);
 }

@@ -11,14 +11,20 @@
 namespace tapline {
 
 int exit_code_after_output(const char* program, int code) {
-    if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) {
+    // If an earlier write failed, errno has long been overwritten.
+    const int cause = std::fflush(stdout) == 0 ? 0 : errno;
+    if (cause == 0 && std::ferror(stdout) == 0) {
         return code;
     }
     const Error error(
         ErrorKind::storage_full,
         "output_lost",
-        fmt::format("the output can't be written: {}", std::strerror(errno)),
-        "Make room where the output goes, then run this again."
+        fmt::format(
+            "the output can't be written: {}",
+            cause == 0 ? "its disk is full or its reader has ended" : std::strerror(cause)
+        ),
+        "The command may have done its work. Send the output to a disk with room, or to a program "
+        "that reads all of it."
     );
     fmt::print(stderr, "{}", render_error(program, error));
     return exit_code(error.kind());

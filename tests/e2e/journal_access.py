@@ -148,6 +148,17 @@ class JournalAccess(unittest.TestCase):
         self.assertEqual(done.returncode, 5)
         self.assertIn("can't be written", done.stderr)
 
+    def test_a_reader_that_has_ended_is_not_called_a_full_disk(self):
+        reading, writing = os.pipe()
+        os.close(reading)
+        self.addCleanup(os.close, writing)
+        # SIGPIPE stays ignored, as central's long commands have it, and each line is written at once.
+        done = subprocess.run(["stdbuf", "-oL", program("tapline-agent"), "journal", "stats", self.journal],
+                              stdout=writing, stderr=subprocess.PIPE, text=True, check=False,
+                              env=clean_environment(), restore_signals=False)
+        self.assertEqual(done.returncode, 5, done.stderr)
+        self.assertIn("its reader has ended", done.stderr)
+
     def test_pours_are_saved_from_a_card_that_takes_no_writes_any_more(self):
         if not IS_ROOT or not may_mount(self.directory):
             self.skipTest("a read-only disk needs a mount")
