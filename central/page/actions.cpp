@@ -1,6 +1,7 @@
 #include "central/page/actions.hpp"
 
 #include <algorithm>
+#include <cctype>
 
 #include "central/change/approve.hpp"
 #include "central/fleet/code.hpp"
@@ -47,15 +48,21 @@ settle::Override values_instead(const Action& action) {
     return instead;
 }
 
+/// Two pours that both lack a card aren't therefore one guest's, so a blank equals no other.
+std::string compared_value(const std::string& value, std::int64_t id) {
+    const bool blank = std::ranges::none_of(value, [](unsigned char c) { return std::isalnum(c); });
+    return blank ? "\n" + std::to_string(id) : value;
+}
+
 /// What the pour has in the places that the person replaces.
 std::vector<std::string> replaced_values(
     const settle::QuarantineItem& item, const settle::Override& instead
 ) {
     const PourLine line = line_of(item.raw);
     return {
-        instead.card_uid.empty() ? "" : line.card,
+        instead.card_uid.empty() ? "" : compared_value(line.card, item.id),
         instead.tap_id || !instead.keg_id.empty() ? item.controller + " " + line.tap : "",
-        instead.volume_ml ? line.volume_ml : ""};
+        instead.volume_ml ? compared_value(line.volume_ml, item.id) : ""};
 }
 
 /// One more than max_decided_at_once if there are more.

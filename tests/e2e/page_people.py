@@ -137,6 +137,19 @@ class People(PageCase):
         self.assertEqual(sum(tried), 501)
         self.assertLessEqual(max(tried), 500)
 
+    def test_one_card_or_volume_does_not_stand_for_all_that_are_missing(self):
+        furnish(self.stage.cluster, 1)
+        tap = Sender(self.stage.central, "a")
+        tap.pour(2, card_uid="")
+        tap.pour(2, volume_ml="")
+        anna = self.person(self.serve(), "anna", "settle")
+        for code, in self.sql("SELECT DISTINCT code FROM tapline.quarantine"):
+            typed = {"volume": "500"} if code.startswith("volume") else {"card": CARD}
+            answer = anna.submit(f"/quarantine?code={code}", RESOLVE, reason="x", **typed)
+            self.assertEqual(self.sql("SELECT 1 FROM pours"), [], code)
+            self.assertEqual(answer.refusal, (403, "mixed_pours"))
+        self.assertIn("Charged (pours: 1)", anna.submit("/pour?id=1", RESOLVE, card=CARD, reason="x").text())
+
     def certificate(self, name, signer=None, days=2):
         """One file with the key and the certificate."""
         path = self.stage.path(f"{name}-{os.urandom(4).hex()}.pem")
