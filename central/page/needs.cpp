@@ -135,6 +135,8 @@ std::vector<Need> needs_of(const Device& device, When now, bool held) {
             "tapline-central controllers approve " + in_shell_quotes(device.name));
     } else if (!device.fork.empty()) {
         add("fork", device.fork_since, "tapline-central controllers forks");
+    } else if (!device.heard.known() && device.status == "enrolled") {
+        add("unheard", {}, "tapline-agent doctor");
     } else if (device.heard.known() && now.utc_s - device.heard.utc_s > silent_after_s) {
         add("silent", device.heard, "tapline-agent doctor");
     } else if (device.stuck_since.known() && !held) {

@@ -95,6 +95,15 @@ class Morning(PageCase):
         self.assertIn("new disks", needs["hold"])
         self.assertNotIn("stuck", needs, "pours are meant to wait during a hold")
 
+    def test_a_device_that_was_enrolled_and_never_reported_needs_somebody(self):
+        self.sql("INSERT INTO tapline.controller (name, status) VALUES ('new', 'enrolled'), ('invited', 'pending')")
+        site = self.serve()
+        needs = site.get("/").needs()
+        self.assertEqual([kind for kind, _ in needs], ["backup", "unheard"])
+        self.assertRegex(needs[1][1], "^new is enrolled, but has not reported yet.*tapline-agent doctor")
+        Sender(self.stage.central, "new")
+        self.assertEqual(site.get("/device?name=new").needs(), [])
+
     def test_a_fresh_keg_is_forecast_at_its_pace_since_it_was_tapped(self):
         furnish(self.stage.cluster, 1)
         self.sql("UPDATE kegs SET current_volume_ml = 30000; UPDATE taps SET keg_id = NULL;"

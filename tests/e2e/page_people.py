@@ -187,6 +187,7 @@ class People(PageCase):
         facts = anna.get("/device?name=bar-3").facts()
         self.assertEqual((facts["Access"], facts["May report for taps"]), ("enrolled", "3, 4"))
         self.assertEqual(self.recorded()[0], ("anna@example.org", "/enrol", "done"))
+        self.assertEqual([kind for kind, _ in anna.get("/device?name=bar-3").needs()], ["unheard"])
 
         port = self.serve(f'cert = "{tls}/server.pem"\nkey = "{tls}/server.pem"').port
         self.assertEqual(through(right).get("/").refusal, (403, "proxy_not_trusted"))
