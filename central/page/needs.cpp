@@ -174,6 +174,13 @@ Findings judge(const Morning& morning, std::int64_t backup_age_h) {
             all.insert(all.end(), needs.begin(), needs.end());
         }
     }
+    for (std::size_t i = 0; i < morning.kegs.size(); ++i) {
+        // A keg from which nothing was poured for a day has no bar, and isn't the unnamed one's.
+        const Keg& keg = morning.kegs[i];
+        if (keg.left_ml <= 0 && keg.last_pour.known() && bars.contains(keg.bar)) {
+            bars[keg.bar].empty_kegs.push_back(i);
+        }
+    }
     add_beer_needs(morning, all);
     Findings findings;
     keep_oldest(std::move(all), findings);
@@ -181,9 +188,7 @@ Findings judge(const Morning& morning, std::int64_t backup_age_h) {
         state.name = name;
         findings.bars.push_back(std::move(state));
     }
-    std::ranges::stable_sort(findings.bars, std::greater(), [](const BarState& state) {
-        return state.troubled.size();
-    });
+    std::ranges::stable_sort(findings.bars, std::greater(), &BarState::troubles);
     return findings;
 }
 

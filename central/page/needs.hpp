@@ -23,8 +23,11 @@ struct Need {
 struct BarState {
     std::string name;
     std::int64_t devices = 0;
-    std::int64_t behind = 0;            ///< devices that may still have pours of yesterday
-    std::vector<std::size_t> troubled;  ///< places in Morning::devices
+    std::int64_t behind = 0;              ///< devices that may still have pours of yesterday
+    std::vector<std::size_t> troubled;    ///< places in Morning::devices
+    std::vector<std::size_t> empty_kegs;  ///< places in Morning::kegs
+
+    [[nodiscard]] std::size_t troubles() const { return troubled.size() + empty_kegs.size(); }
 };
 
 struct Findings {

@@ -21,7 +21,7 @@ Slice first_rows(const View& view, std::size_t rows, std::size_t most, const cha
         rows > most ? paragraph(link_to(list, view.say("list.more"))) : Html()};
 }
 
-Html troubled_devices(const View& view, const Morning& morning, const BarState& state) {
+Html troubles_of(const View& view, const Morning& morning, const BarState& state) {
     Html lines;
     const std::size_t shown = std::min(state.troubled.size(), morning_devices_per_bar);
     for (std::size_t i = 0; i < shown; ++i) {
@@ -33,7 +33,12 @@ Html troubled_devices(const View& view, const Morning& morning, const BarState& 
         }
         lines += html("<div>{}</div>", {line});
     }
-    return lines + (shown < state.troubled.size() ? "…" : "");
+    const std::size_t kegs = std::min(state.empty_kegs.size(), morning_devices_per_bar);
+    for (std::size_t i = 0; i < kegs; ++i) {
+        const Html tap = link_to("/kegs", morning.kegs[state.empty_kegs[i]].tap);
+        lines += html("<div>{}: {}</div>", {tap, view.say("bars.keg_empty")});
+    }
+    return lines + (shown + kegs < state.troubles() ? "…" : "");
 }
 
 Html bars_table(
@@ -42,12 +47,12 @@ Html bars_table(
     Table table(view, {"column.bar", "#part.devices", "#column.troubled", "column.which"});
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const BarState& state = findings.bars[i];
-        const Html troubled = view.say.number(std::ssize(state.troubled));
+        const Html troubled = view.say.number(static_cast<std::int64_t>(state.troubles()));
         table.add(
             {bar_name(view, state.name),
              view.say.number(state.devices),
-             state.troubled.empty() ? troubled : warning(troubled),
-             troubled_devices(view, morning, state)}
+             state.troubles() == 0 ? troubled : warning(troubled),
+             troubles_of(view, morning, state)}
         );
     }
     return table.whole("devices.none") + slice.links;

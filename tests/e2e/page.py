@@ -39,6 +39,9 @@ class Morning(PageCase):
         for kind, line in needs:
             self.assertRegex(line, expected[kind])
         self.assertEqual(site.get("/device?name=pi-3").needs(), needs[1:2])
+        worst = site.get("/").rows("bars")[0]
+        self.assertEqual((worst["Bar"], worst["Need somebody"]), ("Old Town", "3"))
+        self.assertRegex(worst["Which"], "^pi-3: silent.*pi-7: certificate.*Tap 12: keg empty$")
         self.assertEqual([one["controller"] for one in self.good("fleet")["silent"]], ["pi-3"])
 
         self.assertIn("pi-3 не выходит на связь", site.get("/", {"Accept-Language": "uk, ru-RU;q=0.8"}).text())
