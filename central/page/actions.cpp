@@ -138,6 +138,10 @@ http::Response decide_on_pours(Action& action) {
             break;
         }
     }
+    if (action.outcome == "done" &&
+        std::ranges::count(results, "waiting", &settle::MoveResult::outcome) > 0) {
+        action.outcome = "still_waiting";
+    }
     return answer_with(action.visit, decided_page(view, results, more));
 }
 

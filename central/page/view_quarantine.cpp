@@ -136,9 +136,14 @@ Page pour_page(
     facts += fact(say("column.device"), device_link(item.controller));
     facts += fact(say("column.tap"), line.tap) + fact(say("column.card"), line.card) +
              fact(say("column.ml"), line.volume_ml);
+    const bool by_word =
+        item.state == "settled" && !decisions.empty() && decisions.back().action == "resolve";
     Html body = html(
-        "<section><dl>{}</dl><details><summary>{}</summary>{}</details></section>",
-        {facts, say("quarantine.raw"), verbatim(item.raw)}
+        "<section><dl>{}</dl>{}<details><summary>{}</summary>{}</details></section>",
+        {facts,
+         by_word ? paragraph(say("quarantine.replaced")) : Html(),
+         say("quarantine.raw"),
+         verbatim(item.raw)}
     );
     if (waits) {
         body += decision_forms(view, hidden("id", item.id), 1, production);

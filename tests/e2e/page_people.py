@@ -117,6 +117,9 @@ class People(PageCase):
         self.assertIn("quarantine: 3", anna.get("/").text(), "an action ends the cache")
 
         self.assertIn("not charged (pours: 3)", anna.submit(KIND, "/quarantine/retry", reason="x").text())
+        self.assertEqual(self.recorded()[0], ("anna", "/quarantine/retry", "still_waiting"))
+        self.assertEqual(["may have given another card" in anna.get(f"/pour?id={n}").text() for n in (1, 2)],
+                         [True, False])
         form = {**anna.get(KIND).form(RESOLVE), "card": CARD, "reason": "the house pays"}
         tap.pour(card_uid="came after she looked")
         self.assertEqual(anna.submit(KIND, RESOLVE, card=CARD, reason="x").refusal, (403, "mixed_pours"))
