@@ -7,6 +7,26 @@ namespace tapline::page {
 
 namespace {
 
+/// For the letters of the page's languages: ASCII, Latin-1 and Cyrillic, in UTF-8.
+std::string in_lower_case(std::string text) {
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const auto lead = static_cast<unsigned char>(text[at]);
+        if (lead >= 'A' && lead <= 'Z') {
+            text[at] = static_cast<char>(lead - 'A' + 'a');
+        } else if ((lead == 0xC3 || lead == 0xD0) && at + 1 < text.size()) {
+            int letter = (lead & 0x1F) << 6 | (text[at + 1] & 0x3F);
+            if ((letter >= u'À' && letter <= u'Þ') || (letter >= u'А' && letter <= u'Я')) {
+                letter += u'а' - u'А';
+            } else if (letter >= u'Ѐ' && letter <= u'Џ') {
+                letter += u'ё' - u'Ё';
+            }
+            text[at] = static_cast<char>(0xC0 | letter >> 6);
+            text[++at] = static_cast<char>(0x80 | (letter & 0x3F));
+        }
+    }
+    return text;
+}
+
 Html device_state(const View& view, const Device& device, bool held) {
     Html troubles;
     for (const Need& need : needs_of(device, view.now, held)) {
@@ -64,14 +84,15 @@ Html identity(const View& view, const DeviceDetails& details) {
 
 std::vector<const Device*> selected_devices(const View& view, const Morning& morning) {
     const std::string kind = view.query.text("need");
-    const std::string part = view.query.trimmed("find");
+    const std::string part = in_lower_case(view.query.trimmed("find"));
     const auto only_bar =
         view.query.has("bar") ? std::optional(view.query.text("bar")) : std::nullopt;
     std::vector<const Device*> troubled;
     std::vector<const Device*> others;
     for (const Device& device : morning.devices) {
-        const bool found = device.name.find(part) != std::string::npos ||
-                           device.bar.find(part) != std::string::npos;
+        const bool found = part.empty() ||
+                           in_lower_case(device.name).find(part) != std::string::npos ||
+                           in_lower_case(device.bar).find(part) != std::string::npos;
         if (!found || (only_bar && device.bar != *only_bar)) {
             continue;
         }
@@ -122,6 +143,10 @@ Page devices_page(
     const Html list =
         table.whole(morning.unread.contains("devices") ? "frame.unread" : "devices.none");
     Html title = say("part.devices");
+    if (view.query.has("bar")) {
+        const std::string name = view.query.text("bar");
+        title += ": " + (name.empty() ? say("bars.unnamed") : Html(name));
+    }
     if (const std::string key = "short." + view.query.text("need"); say.has(key)) {
         title += ": " + say(key);
     }

@@ -3,6 +3,7 @@
 import csv
 import io
 import unittest
+import urllib.parse
 
 from lab import wait_until
 from lab.chain import Sender, furnish, plant_seven_problems
@@ -134,6 +135,14 @@ class Morning(PageCase):
         self.assertEqual((page.headers["Refresh"], site.get(page.link("Stop")).headers["Refresh"]), ("30", None))
         self.sql("UPDATE tapline.controller SET last_seen = now()")
         self.assertEqual(site.get("/").body, page.body, "one reading serves everybody")
+
+    def test_the_search_ignores_case_and_the_list_of_a_bar_names_it(self):
+        furnish(self.stage.cluster, 60)
+        self.good("controllers", "bar", "Ёрш Öl", "pi-1")
+        site = self.serve()
+        for typed, found in (("hafen", 20), ("невский", 20), ("НЕВСКИЙ", 20), ("ёрш öl", 1), ("PI-60", 1), ("ж", 0)):
+            self.assertEqual(len(site.get("/devices?find=" + urllib.parse.quote(typed)).rows()), found, typed)
+        self.assertRegex(site.get("/devices?bar=Hafen").text(), "^Devices: Hafen")
 
     def test_what_people_typed_stays_text(self):
         furnish(self.stage.cluster, 2, 30)
