@@ -87,6 +87,17 @@ std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& fi
             add_value(arrived, delays[i], hour.pours[i]);
         }
     }
+    metrics::Gauge backup = time_gauge(
+        "tapline_backup_timestamp_seconds", "The last verified backup; 0: none.", morning.backup
+    );
+    metrics::Gauge window = time_gauge(
+        "tapline_window_timestamp_seconds", "The next change window; 0: none.", morning.window_from
+    );
+    // A zero would say that there is none.
+    if (morning.unread.contains("safety")) {
+        backup.values.clear();
+        window.values.clear();
+    }
     return {
         needs,
         troubled,
@@ -95,14 +106,8 @@ std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& fi
         money,
         open,
         arrived,
-        time_gauge(
-            "tapline_backup_timestamp_seconds", "The last verified backup; 0: none.", morning.backup
-        ),
-        time_gauge(
-            "tapline_window_timestamp_seconds",
-            "The next change window; 0: none.",
-            morning.window_from
-        ),
+        backup,
+        window,
         time_gauge(
             "tapline_page_read_timestamp_seconds", "When these figures were read.", morning.now
         )};

@@ -11,7 +11,7 @@ import yaml
 from lab import free_port, wait_until
 from lab.chain import furnish, plant_seven_problems
 from lab.long_run import only_long
-from lab.page_case import PageCase, Visitor
+from lab.page_case import NASTY, PAGE_ROLE, PageCase, Visitor
 from lab.programs import ROOT
 
 RULES = pathlib.Path(ROOT, "monitoring/tapline-rules.yml")
@@ -36,6 +36,17 @@ class Monitoring(PageCase):
         self.assertEqual(used - {name.partition("{")[0] for name in series}, set())
         self.assertEqual([float(value) for name, value in series.items() if name.startswith("tapline_needs")], [1] * 7)
         self.assertEqual(float(series['tapline_bar_troubled_devices{bar="Old Town"}']), 2)
+
+    def test_typed_names_stay_labels_and_a_backup_that_cannot_be_read_is_not_reported_as_none(self):
+        furnish(self.stage.cluster, 1, 30)
+        self.sql("UPDATE tapline.controller SET bar = %(x)s; UPDATE taps SET display_name = %(x)s;"
+                 f"REVOKE ALL ON tapline.backup FROM {PAGE_ROLE}", {"x": NASTY + "\\"})
+        series = self.scrape()
+        label = (NASTY + "\\\\").replace('"', '\\"').replace("\n", "\\n")
+        self.assertIn(f'tapline_bar_troubled_devices{{bar="{label}"}}', series)
+        self.assertIn(f'tapline_keg_lasts_seconds{{tap="{label}"}}', series)
+        self.assertIn('tapline_needs{kind="unread"}', series)
+        self.assertNotIn("tapline_backup_timestamp_seconds", series)
 
     @only_long("page_monitoring.central_exports_every_metric_that_the_board_and_the_rules_use")
     def test_every_alert_fires_in_a_troubled_bar_and_none_in_a_healthy_one(self):
