@@ -89,7 +89,7 @@ void add_central_needs(
 
 void keep_oldest(std::vector<Need> all, Findings& findings) {
     std::ranges::stable_sort(all, {}, [](const Need& need) {
-        return need.since.known() ? need.since.utc_s : INT64_MAX;
+        return std::pair(need.since.known() ? need.since.utc_s : INT64_MAX, need.margin);
     });
     std::map<std::string, std::size_t> last_shown;
     for (Need& need : all) {
@@ -148,9 +148,11 @@ std::vector<Need> needs_of(const Device& device, When now, bool held) {
     }
     if (device.free_bytes > 0 && room_of(device.free_bytes) != "ample") {
         add("room", {}, "tapline-agent doctor", std::to_string(device.free_bytes >> 20));
+        needs.back().margin = device.free_bytes;
     }
     if (device.certificate_ends.known()) {
         add("certificate", {}, "tapline-agent doctor", device.certificate_ends.day());
+        needs.back().margin = device.certificate_ends.utc_s;
     }
     return needs;
 }

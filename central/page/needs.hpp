@@ -18,6 +18,8 @@ struct Need {
     std::string bar{};
     std::int64_t more = 0;  ///< of this kind that are left out after this one
     std::string advice{};   ///< in a device's own words
+    /// Orders those of a kind that have no time: the least is shown first.
+    std::int64_t margin = 0;
 };
 
 struct BarState {

@@ -108,6 +108,15 @@ class Morning(PageCase):
         Sender(self.stage.central, "new")
         self.assertEqual(site.get("/device?name=new").needs(), [])
 
+    def test_of_many_full_cards_and_old_certificates_the_most_urgent_are_shown(self):
+        furnish(self.stage.cluster, 7)
+        self.sql("UPDATE tapline.journal SET free_bytes = CASE controller WHEN 'pi-7' THEN 5 ELSE 250 END << 20;"
+                 "UPDATE tapline.certificate SET created_at = now() - interval '170 days',"
+                 " not_after = now() + make_interval(days => CASE controller WHEN 'pi-6' THEN 1 ELSE 20 END)")
+        first = dict(reversed(self.serve().get("/").needs()))
+        self.assertIn("pi-7 is nearly full: 5 MiB", first["room"])
+        self.assertIn("pi-6 has not renewed", first["certificate"])
+
     def test_a_fresh_keg_is_forecast_at_its_pace_since_it_was_tapped(self):
         furnish(self.stage.cluster, 1)
         self.sql("UPDATE kegs SET current_volume_ml = 30000; UPDATE taps SET keg_id = NULL;"
