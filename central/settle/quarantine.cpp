@@ -261,8 +261,14 @@ Decision settle_item(
     return *rows[0].decision;
 }
 
+/// is_as_recorded: none of the pour's values was replaced. Otherwise the replacement may be what
+/// failed, and the row keeps its own cause.
 MoveResult conclude(
-    pg::Session& session, const Item& item, const Decision& decision, const std::string& pour_id
+    pg::Session& session,
+    const Item& item,
+    const Decision& decision,
+    const std::string& pour_id,
+    bool is_as_recorded
 ) {
     MoveResult result;
     result.id = item.id;
@@ -270,7 +276,9 @@ MoveResult conclude(
         result.outcome = "waiting";
         result.code = rejection->code;
         result.detail = printable(rejection->detail);
-        session.exec(note_reason, item.id, result.code, result.detail);
+        if (is_as_recorded) {
+            session.exec(note_reason, item.id, result.code, result.detail);
+        }
         if (result.code == test_pour_code) {
             result.outcome = "dismissed";
             session.exec(mark_dismissed, item.id);
@@ -372,7 +380,7 @@ MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const Operat
     options.price_from_journal = word.price_from_journal;
     std::string pour_id;
     const auto decision = settle_item(session, item, pour, "", options, pour_id);
-    auto result = conclude(session, item, decision, pour_id);
+    auto result = conclude(session, item, decision, pour_id, true);
     log(session, item, "retry", word, result);
     transaction.commit();
     return result;
@@ -420,7 +428,9 @@ MoveResult resolve_quarantined(
     refuse_settled_twin(session, id, row);
     const auto pour = repair(row, item.hash, words);
     const auto decision = settle_item(session, item, pour, instead.keg_id, options, pour_id);
-    auto result = conclude(session, item, decision, pour_id);
+    const bool is_as_recorded =
+        instead.card_uid.empty() && !instead.tap_id && !instead.volume_ml && instead.keg_id.empty();
+    auto result = conclude(session, item, decision, pour_id, is_as_recorded);
     log(session, item, "resolve", word, result);
     transaction.commit();
     return result;

@@ -153,6 +153,15 @@ TEST_CASE("a volume is never made up") {
     CHECK(room.bar.number("SELECT count(*) FROM tapline.quarantine") == 1);
 }
 
+TEST_CASE("a mistyped replacement doesn't become the cause for which a pour waits") {
+    QuarantineRoom room;
+    const auto id = room.keep("card_uid", Text{"DEADBEEF"});
+    settle::Override instead;
+    instead.tap_id = 0;
+    CHECK(settle::resolve_quarantined(room.session, id, instead, word).code == "tap_out_of_range");
+    CHECK(settle::find_quarantined(room.session, id).code == "unknown_card");
+}
+
 TEST_CASE("a conflict that is another pour gets an id of its own") {
     QuarantineRoom room;
     room.journal.add(pour(1, "a", 1'000));
