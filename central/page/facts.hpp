@@ -81,6 +81,9 @@ struct QuarantineKind {
     std::int64_t newest_id = 0;
 };
 
+/// A keg that will be empty sooner than this needs somebody.
+inline constexpr std::int64_t keg_warning_s = 6 * hour_s;
+
 struct Keg {
     std::string tap;
     std::string beer;
@@ -163,6 +166,8 @@ struct Morning {
     std::vector<QuarantineKind> quarantine;
     std::optional<std::int64_t> kegs_on_tap;  ///< nullopt: the rules don't tell
     std::vector<Keg> kegs;                    ///< those that are empty soonest
+    std::int64_t empty_kegs = 0;              ///< of all kegs on tap, also those not listed
+    std::int64_t low_kegs = 0;                ///< the same for those within keg_warning_s
     std::map<std::string, Takings> takings;   ///< by bar
     std::vector<Hour> hours;
     When backup;  ///< when the newest verified one was begun

@@ -10,7 +10,6 @@ namespace tapline::page {
 namespace {
 
 constexpr std::int64_t silent_after_s = 180;  // as `fleet` has it: three of the longest heartbeats
-constexpr std::int64_t keg_warning_s = 6 * hour_s;
 constexpr std::int64_t certificate_warning_s = 30 * day_s;
 /// A daily backup is a day old, and a little more, just before the next one is verified.
 constexpr std::int64_t backup_grace_s = 2 * hour_s;
@@ -102,6 +101,21 @@ void keep_oldest(std::vector<Need> all, Findings& findings) {
     }
 }
 
+/// Only the first kegs of a large chain are read, but all are counted.
+void count_unlisted(const std::string& kind, std::int64_t all, Findings& findings) {
+    const auto listed = findings.counts.find(kind);
+    const std::int64_t unlisted = all - (listed == findings.counts.end() ? 0 : listed->second);
+    if (unlisted <= 0) {
+        return;
+    }
+    findings.counts[kind] = all;
+    auto& needs = findings.needs;
+    const auto last = std::ranges::find(needs.rbegin(), needs.rend(), kind, &Need::kind);
+    if (last != needs.rend()) {
+        last->more += unlisted;
+    }
+}
+
 }  // namespace
 
 std::string room_of(std::int64_t free_bytes) {
@@ -186,6 +200,8 @@ Findings judge(const Morning& morning, std::int64_t backup_age_h) {
     add_beer_needs(morning, all);
     Findings findings;
     keep_oldest(std::move(all), findings);
+    count_unlisted("keg_empty", morning.empty_kegs, findings);
+    count_unlisted("keg_low", morning.low_kegs, findings);
     for (auto& [name, state] : bars) {
         state.name = name;
         findings.bars.push_back(std::move(state));

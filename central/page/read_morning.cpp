@@ -61,13 +61,16 @@ WHERE q.state = 'waiting'
 AND coalesce(q.corrected_at, q.recorded_at, q.created_at) <@ tstzrange($1::timestamptz, $2::timestamptz) LIMIT $3
 )sql";
 
-// {0} the rules' `on tap`, {1} the type of keys; $1 now, $2 limit. A keg is in the bar that pours
-// it. The pace of a fresh keg is that since it was tapped, over at least an hour.
+// {0} the rules' `on tap`, {1} the type of keys; $1 now, $2 limit, $3 keg_warning_s. A keg is in
+// the bar that pours it. The pace of a fresh keg is that since it was tapped, over at least an
+// hour.
 constexpr std::string_view kegs_sql = R"sql(
 SELECT left(coalesce(k.name::text, k.tap::text), 100), left(k.beer::text, 100), coalesce(k.ml::int, 0), coalesce(k.day_ml, 0), k.last_pour, k.kegs,
     (SELECT c.bar FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller WHERE j.journal_id = k.journal::uuid),
-    k.pace_s
+    k.pace_s, k.empty, k.low
 FROM (SELECT t.tap, t.name, t.beer, t.ml, r.day_ml, r.last_pour, r.journal, count(*) OVER () AS kegs,
+        count(*) FILTER (WHERE t.ml <= 0) OVER () AS empty,
+        count(*) FILTER (WHERE t.ml > 0 AND t.ml::float8 * coalesce(h.pace_s, 86400) < $3::float8 * r.day_ml) OVER () AS low,
         coalesce(h.pace_s, 86400) AS pace_s,
         CASE WHEN t.ml <= 0 THEN 0 ELSE t.ml::float8 * coalesce(h.pace_s, 86400) / nullif(r.day_ml, 0) END AS lasts_s
     FROM ({0}
@@ -174,9 +177,12 @@ class MorningReader {
         if (on_tap.empty()) {
             return;
         }
-        const pg::Result rows =
-            session_.query(fmt::format(kegs_sql, on_tap, key_type()), now(), max_kegs);
+        const pg::Result rows = session_.query(
+            fmt::format(kegs_sql, on_tap, key_type()), now(), max_kegs, keg_warning_s
+        );
         morning_.kegs_on_tap = rows.empty() ? 0 : rows[0].integer(5);
+        morning_.empty_kegs = rows.empty() ? 0 : rows[0].integer(8);
+        morning_.low_kegs = rows.empty() ? 0 : rows[0].integer(9);
         for (const pg::Row row : rows) {
             morning_.kegs.push_back(
                 {std::string(row.text(0)),

@@ -127,6 +127,13 @@ class Morning(PageCase):
         self.assertRegex(page.rows("kegs")[0]["Will be empty"], "^in about (1 h|6. min)$")
         self.assertIn("keg_low", dict(page.needs()))
 
+    def test_empty_and_low_kegs_are_counted_beyond_those_that_are_listed(self):
+        furnish(self.stage.cluster, 300, 3_000, days=1)
+        site = self.serve()
+        for left_ml, kind in (0, "keg_empty"), (10, "keg_low"):
+            self.sql("UPDATE kegs SET current_volume_ml = %s", (left_ml,))
+            self.assertIn("More of this kind: 295", dict(site.get("/").needs())[kind])
+
     def test_an_outage_of_the_whole_fleet_gives_short_lists_that_lead_to_the_rest(self):
         furnish(self.stage.cluster, 1001)
         self.sql("UPDATE tapline.controller SET last_seen = now() - interval '2 days';"
