@@ -6,6 +6,8 @@
 -- tapline: facts
 -- The visit knows its guest; what a card still says of one is of an earlier year. A pour from before the bar had visits is paid
 -- by who had the card then.
+-- A visit whose card is lost gets another one. Its rows in pours still name the lost card. If two visits of a card were open
+-- at the pour's time, the one that closed first had the card: the other one got it afterwards.
 SELECT i.ord,
     p.pour_id, p.card_uid, p.tap_id, p.volume_ml,
     c.card_uid, CASE WHEN v.visit_id IS NOT NULL AND c.status <> 'lost' THEN 'active' ELSE c.status END,
@@ -17,10 +19,15 @@ FROM unnest($1::text[], $2::text[], $3::int[], $4::timestamptz[])
 LEFT JOIN pours p ON p.client_tx_id = i.client_tx_id
 LEFT JOIN cards c ON c.card_uid = i.card_uid
 LEFT JOIN LATERAL (
-    SELECT o.visit_id, o.guest_id FROM visits o
-    WHERE o.card_uid = c.card_uid AND (i.at IS NULL OR o.opened_at <= i.at + interval '5 seconds'
-        AND (o.closed_at IS NULL OR o.closed_at >= i.at - interval '5 seconds'))
-    ORDER BY o.opened_at <= i.at AND (o.closed_at IS NULL OR o.closed_at >= i.at) DESC NULLS LAST, o.opened_at DESC
+    SELECT o.visit_id, o.guest_id FROM (
+        SELECT w.visit_id, w.guest_id, w.opened_at, w.closed_at FROM visits w WHERE w.card_uid = c.card_uid
+        UNION ALL
+        SELECT w.visit_id, w.guest_id, w.opened_at, w.closed_at FROM visits w
+        WHERE c.status = 'lost' AND w.visit_id = ANY (ARRAY(SELECT l.visit_id FROM pours l WHERE l.card_uid = c.card_uid))) o
+    WHERE i.at IS NULL OR o.opened_at <= i.at + interval '5 seconds'
+        AND (o.closed_at IS NULL OR o.closed_at >= i.at - interval '5 seconds')
+    ORDER BY CASE WHEN o.opened_at <= i.at AND (o.closed_at IS NULL OR o.closed_at >= i.at)
+        THEN coalesce(o.closed_at, 'infinity') END NULLS LAST, o.closed_at DESC NULLS FIRST, o.opened_at DESC
     LIMIT 1) v ON true
 LEFT JOIN LATERAL (
     SELECT h.old_guest_id FROM tapline.card_guest_history h

@@ -271,6 +271,35 @@ TEST_CASE("the visit of the pour's time pays, also after it was closed and the c
     }
 }
 
+TEST_CASE("a card that replaces a lost one brings no pour of its last guest along") {
+    RulesRoom room("0016");
+    room.bar.guest(2, 10'000);
+    room.later.visit(1, 1, "8c5efc0c", "2026-11-20T16:00:00Z", a_minute_after);
+    // Open during the pour, but with another card: it got this one after the first visit's end.
+    room.later.visit(2, 2, "8c5efc0c", an_hour_before);
+    room.add(1, "pour-1");
+    CHECK(room.settle_all().quarantined.empty());
+    CHECK(room.bar.balance_cents(1) == 10'000 - 450);
+    CHECK(room.bar.balance_cents(2) == 10'000);
+}
+
+TEST_CASE("a pour is charged to its visit after the card was lost and the visit got another") {
+    RulesRoom room("0016");
+    room.session.run("DELETE FROM tapline.card_guest_history");  // the card never had a guest
+    room.later.visit(1, 1, "8c5efc0c", an_hour_before);
+    room.later.authorise(1, 1, an_hour_before);
+    room.session.run(
+        "UPDATE cards SET status = 'lost';"
+        " INSERT INTO cards (card_uid, status) VALUES ('0badcafe', 'assigned_to_visit');"
+        " UPDATE visits SET card_uid = '0badcafe'"
+    );
+    room.add(1, "pour-1");
+    room.add(2, "pour-2");
+    CHECK(room.settle_all().quarantined.empty());
+    CHECK(room.bar.balance_cents(1) == 10'000 - 2 * 450);
+    CHECK(room.later.left_open() == 0);
+}
+
 TEST_CASE("two pours of one visit with the same short id are both settled") {
     RulesRoom room("0004");
     room.later.visit(1, 1, "8c5efc0c", an_hour_before);
