@@ -10,6 +10,7 @@
 #include "central/settle/group.hpp"
 #include "central/settle/prepare.hpp"
 #include "common/clock.hpp"
+#include "common/error.hpp"
 
 namespace tapline::offline {
 
@@ -70,6 +71,37 @@ std::string first_fault(pg::Session& copy, const std::string& journal_id) {
     return faults.empty() ? std::string() : std::string(faults[0].text(0));
 }
 
+/// Replayed pours find no pending row and seldom empty a keg, so they never run some statements
+/// that the bar's next pours will. PostgreSQL at least checks their syntax, names and types.
+std::string first_invalid_statement(pg::Session& copy) {
+    const bar::Rules& rules = *bar::choose_rules(copy).rules;
+    for (const bar::Text* text :
+         {&rules.spellings,
+          &rules.lock_visits,
+          &rules.open_pours,
+          &rules.fill,
+          &rules.empty_taps,
+          &rules.idle_taps}) {
+        if (text->empty()) {
+            continue;
+        }
+        try {
+            copy.run("PREPARE tapline_rehearsal AS " + text->sql);
+            copy.run("DEALLOCATE tapline_rehearsal");
+        } catch (const Error& error) {
+            if (error.kind() == ErrorKind::unreachable) {
+                throw;
+            }
+            return fmt::format(
+                "section `{}` of the settling rules: {}",
+                text->name.substr(0, text->name.rfind(' ')),
+                error.what()
+            );
+        }
+    }
+    return {};
+}
+
 void take(Replayed& replayed, const settle::Outcome& outcome) {
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         replayed.refused = problem->code;
@@ -118,6 +150,9 @@ std::vector<Replayed> replay_samples(pg::Session& copy) {
         }
         if (replayed.refused.empty()) {
             replayed.refused = first_fault(copy, journal_id);
+        }
+        if (replayed.refused.empty()) {
+            replayed.refused = first_invalid_statement(copy);
         }
         all.push_back(std::move(replayed));
     }

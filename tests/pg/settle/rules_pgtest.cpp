@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/bar/choose.hpp"
+#include "central/offline/replay.hpp"
 #include "central/reconcile/read_accounts.hpp"
 #include "central/settle/release.hpp"
 #include "tests/pg/settle/later_bar.hpp"
@@ -433,6 +434,30 @@ TEST_CASE("a revision of the bar brings its own rules and takes them back, besid
     CHECK(ack(send(room.settler, room.journal.controller(), room.journal.batch(3, 3)))
               .quarantined.empty());
     CHECK(room.bar.balance_cents(1) == 10'000 - 3 * 450);
+}
+
+TEST_CASE("a rehearsal finds a mistake in a statement that only authorised pours run") {
+    RulesRoom room("0012");
+    room.later.visit(1, 1, "8c5efc0c", an_hour_before);
+    room.session.query(
+        "INSERT INTO tapline.sample (revision, slot, raw) VALUES ('j0001', 0, convert_to($1, "
+        "'UTF8'))",
+        wire::encode_row(pour(1, "pour-1", 1'000))
+    );
+    const auto replay = [&room] {
+        bar::forget_rules();
+        const auto replayed = offline::replay_samples(room.session);
+        REQUIRE(replayed.size() == 1);
+        return replayed[0];
+    };
+    CHECK_FALSE(replay().is_broken());
+    room.session.run(
+        "INSERT INTO tapline.settling_rules (name, body) VALUES ('typo', E'-- Rules: typo\\n"
+        "-- Based On: bar_0012\\n-- tapline: fill\\nUPDATE pours SET duration = 1')"
+    );
+    const auto broken = replay();
+    CHECK(broken.is_broken());
+    CHECK_THAT(broken.refused, Catch::Contains("section `fill`") && Catch::Contains("duration"));
 }
 
 TEST_CASE("rules can use the columns that a later release of the tap added to its journal") {
