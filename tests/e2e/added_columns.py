@@ -63,6 +63,7 @@ class AddedColumns(unittest.TestCase):
                     self.restart(program, agent, journal)
                     self.pour(journal)
                     self.arrives(f"{program} of {order}")
+                self.assertEqual(self.stage.cluster.one("SELECT count(*) FROM tapline.receipt"), self.poured)
                 self.assertEqual(agent.stop(), 0)
 
     def restart(self, program, agent, journal):
