@@ -118,6 +118,22 @@ std::string allowed(const std::string& sql) {
     return text;
 }
 
+/// plan.sql without tapline's own steps, each of which begins with the line "-- ID (FILE)".
+std::string bars_sql(const std::string& sql, const Json& steps) {
+    std::string text;
+    std::istringstream lines(sql);
+    std::size_t next = 0;
+    bool own = false;
+    for (std::string line; std::getline(lines, line);) {
+        if (next < steps.size() &&
+            line.starts_with(fmt::format("-- {} (", steps[next].at("id").get<std::string>()))) {
+            own = steps[next++].at("lineage") == "tapline";
+        }
+        text += own ? "" : line + "\n";
+    }
+    return text;
+}
+
 std::map<std::string, std::int64_t> rehearsed_ms(const Change& found) {
     std::map<std::string, std::int64_t> times;
     if (found.rehearsal) {
@@ -226,8 +242,8 @@ std::string review_text(const Record& record, const Change& found) {
     for (const std::string& line : found.planned().kept_in_hold) {
         text += printable(line) + "\n";
     }
-    return text + allowed(file_text(record, "plan.sql")) + way_back_text(found) +
-           found.several_roles();
+    return text + allowed(bars_sql(file_text(record, "plan.sql"), planned.at("steps"))) +
+           way_back_text(found) + found.several_roles();
 }
 
 std::string review_sections(const Record& record, const Change& found) {

@@ -47,6 +47,13 @@ class Guidance(ChangeCase):
         self.assertEqual([one["database"] for one in self.state()["kept_databases"]], ["bar_c0001_restored"])
 
     @begins_with(ChangeCase.is_backed_up)
+    def test_the_plan_of_an_onboarding_shows_no_lint_of_taplines_own_steps(self):
+        plan = ["change", "plan", "--title", "x", "--stamp", "0001_m1_baseline", "--config", self.config]
+        planned = run_command("tapline-central", plan, env={"DATABASE_URL": self.pilot()}).stdout
+        self.assertIn("tapline's own tables", planned)
+        self.assertNotIn("lint", planned)
+
+    @begins_with(ChangeCase.is_backed_up)
     def test_the_first_request_after_idle_sessions_were_ended_is_answered(self):
         self.assertEqual(self.stage.central.get("/v1/status")[0], 200)
         self.assertTrue(self.stage.cluster.one("SELECT bool_or(pg_terminate_backend(pid, 20000)) "
