@@ -74,7 +74,7 @@ void LostFiles::save(const std::string& key, const LostRows& rows, bool added) {
         deletes = unless_in_doubt(one->deletes, one->doubt) + deletes;
         others += "\n";
         for (const std::string& line : one->lines) {
-            others += fmt::format("-- {}\n", printable(line, line.size()));
+            others += fmt::format("-- {}\n", printable(line, std::string::npos));
         }
         others += unless_in_doubt(one->sql, one->doubt);
     }

@@ -72,6 +72,7 @@ class LostRows(ChangeCase):
         before = self.rows("memo", "tabs")
         done = self.good(*BACK, *flags, *later, *cut)
         self.assertEqual(done["way"], "downgrade")
+        self.assertNotIn("…", "".join(pathlib.Path(file).read_text("utf-8") for file in done["lost_rows_files"]))
         self.sql(UP)
         self.apply_again(done)
         self.assertEqual(self.rows("memo", "tabs"), before)
