@@ -131,6 +131,7 @@ bool take_run(Change& change, const Event& event) {
         );
     } else if (event.kind == "recovering") {
         change.taken_back_by = {event.who, event.at};
+        change.rollback = event.data.is_object() ? event.data : Json::object();
         change.before_recovering = {change.state, change.failure};
         change.state = State::failed;
         change.failure = "a rollback was started but didn't finish";

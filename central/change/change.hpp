@@ -61,6 +61,7 @@ struct Change {
     /// A way back that was refused leaves it as it was.
     std::pair<State, std::string> before_recovering;
     Person taken_back_by;  ///< who began a way back that hasn't ended; empty: nobody
+    Json rollback;         ///< what the last "recovering" event says; null: there was none
 
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;

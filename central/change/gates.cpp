@@ -140,6 +140,15 @@ class Measuring {
         const bool before_stamp = !plan_.stamp.empty() && heads_ == plan_.rows_before;
         const bool same = digest_of(plan_) == plan_.digest &&
                           (before_stamp ? has_planned_steps(plan_, input_.set) : left.has_value());
+        if (!same && digest_of(plan_) == plan_.digest && input_.change.state >= State::running &&
+            steps_to_do(plan_, input_.set, heads_, NewerFiles::left_out)) {
+            return {
+                "plan",
+                false,
+                "there are revision files that were added after it was planned",
+                "check out the commit that was planned, or move the newer files away and commit "
+                "that; they can return when this change is over"};
+        }
         return {
             "plan",
             same,

@@ -6,6 +6,7 @@
 #include <fstream>
 #include <iterator>
 #include <set>
+#include <utility>
 
 #include <fcntl.h>
 #include <sys/file.h>
@@ -191,7 +192,18 @@ int number_of(const std::string& id) {
 
 }  // namespace
 
-Lock::Lock(const fs::path& directory) {
+std::string Holder::text() const {
+    return fmt::format(
+        "{} has been running `change {}` since {} (process {})",
+        printable(who),
+        printable(verb),
+        printable(since),
+        pid
+    );
+}
+
+Lock::Lock(const fs::path& directory, std::string verb, std::string who)
+    : me_{std::move(verb), std::move(who), format_utc(system_clock().now_utc()), ::getpid(), {}} {
     if (!fs::exists(directory)) {
         make_secret_directory(directory);
         give_to_directory_owner(directory);
@@ -204,17 +216,57 @@ Lock::Lock(const fs::path& directory) {
     give_to_directory_owner(file);
     if (::flock(handle_, LOCK_EX | LOCK_NB) != 0) {
         ::close(handle_);
+        const Holder other = holder(directory).value_or(Holder());
         throw Error(
             ErrorKind::refused,
             "change_busy",
-            fmt::format("another process is working on the changes in {}", directory.string()),
+            fmt::format(
+                "another process is working on the changes in {}{}",
+                directory.string(),
+                other.verb.empty() ? "" : ": " + other.text()
+            ),
             "`tapline-central change status` shows what is running; wait for it to finish"
         );
     }
+    describe_holder();
 }
 
 Lock::~Lock() {
+    me_ = {};
+    describe_holder();
     ::close(handle_);
+}
+
+void Lock::work_on(const std::string& id) {
+    me_.change = id;
+    describe_holder();
+}
+
+/// A full disk must not stop a rollback, so a failure only leaves the holder unnamed.
+void Lock::describe_holder() const {
+    if (::ftruncate(handle_, 0) == 0 && !me_.verb.empty()) {
+        const std::string text = fmt::format(
+            "{}\n{}\n{}\n{}\n{}\n", me_.verb, printable(me_.who), me_.since, me_.change, me_.pid
+        );
+        [[maybe_unused]] const auto written = ::pwrite(handle_, text.data(), text.size(), 0);
+    }
+}
+
+std::optional<Holder> Lock::holder(const fs::path& directory) {
+    if (!is_held(directory)) {
+        return std::nullopt;
+    }
+    std::ifstream in(directory / "lock");
+    Holder found;
+    for (std::string* line : {&found.verb, &found.who, &found.since, &found.change}) {
+        std::getline(in, *line);
+    }
+    return in >> found.pid ? found : Holder();
+}
+
+bool Lock::is_at_work(const fs::path& directory, const std::string& id) {
+    const auto found = holder(directory);
+    return found && (found->verb.empty() || found->change == id);
 }
 
 bool Lock::is_held(const fs::path& directory) {

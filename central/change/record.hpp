@@ -2,7 +2,7 @@
 // hash of the previous line. The first line records where earlier changes ended at that time,
 // because a later rollback appends lines to them.
 //
-//   DIR/lock             held while a verb works on any change of the directory
+//   DIR/lock             held while a verb works on any change of the directory; names its holder
 //   DIR/c0007/events     lines {"hash":"…","prev":"…","n":1,…}; hash = SHA-256 of all bytes of the
 //                        line behind it
 //   DIR/c0007/plan.json  files that an event names with their SHA-256
@@ -39,20 +39,47 @@ struct Author {
     std::string from;
 };
 
+/// What the process that has the Lock says of itself. Everything is empty if it says nothing.
+struct Holder {
+    std::string verb;  ///< "rehearse"
+    std::string who;
+    std::string since;  ///< ISO 8601, UTC
+    std::int64_t pid = 0;
+    std::string change;  ///< which it runs or rolls back; empty: none, or not yet confirmed
+
+    /// "anna@pi-shop has been running `change rehearse` since … (process 4711)"
+    [[nodiscard]] std::string text() const;
+};
+
 /// Only one process works on the changes of a directory.
 class Lock {
   public:
     /// Throws Error{refused, "change_busy"}; makes the directory, mode 0700.
-    explicit Lock(const std::filesystem::path& directory);
+    explicit Lock(
+        const std::filesystem::path& directory, std::string verb = {}, std::string who = {}
+    );
     ~Lock();
     Lock(const Lock&) = delete;
     Lock& operator=(const Lock&) = delete;
 
     /// Whether somebody has it now.
     [[nodiscard]] static bool is_held(const std::filesystem::path& directory);
+    /// nullopt: nobody has it now.
+    [[nodiscard]] static std::optional<Holder> holder(const std::filesystem::path& directory);
+    /// Whether a living process runs that change or rolls it back. One that waits at a prompt
+    /// doesn't; one that says nothing of itself may.
+    [[nodiscard]] static bool is_at_work(
+        const std::filesystem::path& directory, const std::string& id
+    );
+
+    /// Call it before the event that begins a run or a rollback.
+    void work_on(const std::string& id);
 
   private:
+    void describe_holder() const;
+
     int handle_ = -1;
+    Holder me_;
 };
 
 class Record {

@@ -172,18 +172,23 @@ std::string way_text(const Change& change, const std::vector<Event>& events, boo
 }
 
 std::string report_markdown(
-    const Change& change, const std::vector<Event>& events, bool cut, const std::string& next
+    const Change& change,
+    const std::vector<Event>& events,
+    bool cut,
+    const std::string& next,
+    bool taken_back_now
 ) {
     const Plan plan = change.plan.value_or(Plan());
     std::string text = fmt::format(
-        "# {}: {}\n\n| | |\n|---|---|\n| database | {} |\n| state | {} |\n| plan | `{}` |\n",
+        "# {}: {}\n\n| | |\n|---|---|\n| database | {} |\n| state | {}{} |\n| plan | `{}` |\n",
         change.id,
         plain(plan.title),
         plain(plan.database),
-        to_string(change.state),
+        taken_back_now ? "being taken back" : to_string(change.state),
+        cut && change.state != State::failed ? ", but its process has ended" : "",
         plain(plan.digest)
     );
-    if (!change.failure.empty()) {
+    if (!change.failure.empty() && !taken_back_now) {
         text += fmt::format("| failure | {} |\n", plain(change.failure));
     }
     for (const auto& [role, person] : change.people) {

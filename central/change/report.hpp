@@ -15,12 +15,13 @@ namespace tapline::change {
 );
 
 /// Markdown with the tables of GitHub's dialect. Whatever the record holds stays text: none of it
-/// becomes markup. next: our own advice, in Markdown.
+/// becomes markup. next: our own advice, in Markdown. taken_back_now: a rollback is under way.
 [[nodiscard]] std::string report_markdown(
     const Change& change,
     const std::vector<Event>& events,
     bool cut = false,
-    const std::string& next = {}
+    const std::string& next = {},
+    bool taken_back_now = false
 );
 
 /// The same as one HTML file that loads nothing.

@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "central/change/lost_files.hpp"
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
+#include "central/change/way_back.hpp"
 #include "central/hold/hold.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -127,9 +129,49 @@ void add_kept_databases(const Connect& connect, const Plan& plan, Standing& stan
     standing.json["kept_databases"] = kept;
 }
 
+/// The terminal that named them may be gone.
+void add_lost_files(const Record& record, Standing& standing) {
+    const auto files = lost_files_of(record);
+    standing.json["lost_rows_files"] = files;
+    if (!files.empty()) {
+        standing.text += fmt::format(
+            "the rollback saved SQL that applies the lost rows again; unless somebody has done so, "
+            "read each file, run it once and delete it: {}\n",
+            fmt::join(files, ", ")
+        );
+    }
+}
+
+/// Without the options of the first attempt, the second would take another way.
+std::string finish_rollback(const Change& found) {
+    return fmt::format(
+        "`change recover {0}{1}{2}` finishes the rollback; only if you want to keep the change "
+        "after all, run `change run {0}`",
+        found.id,
+        found.rollback.value("why", "").ends_with("by --restore") ? " --restore" : "",
+        found.rollback.value("charge_again", false) ? " --charge-again" : ""
+    );
+}
+
 }  // namespace
 
+std::string next_among(const std::string& directory, const Change& found, bool cut) {
+    if (found.state == State::closed) {
+        if (const std::string newest = newest_begun(directory, found.planned());
+            newest != found.id) {
+            return fmt::format(
+                "nothing: it is over; it can be rolled back only after {}, which came later", newest
+            );
+        }
+    }
+    return next_of(found, cut);
+}
+
 std::string next_of(const Change& found, bool cut) {
+    // "to": only some phases of a key conversion were to go back.
+    if (!found.taken_back_by.who.empty() && !found.rollback.contains("to")) {
+        return finish_rollback(found);
+    }
     if (cut) {
         return fmt::format(
             "`change run {0}` resumes from there, and `change recover {0}` rolls it back", found.id
@@ -195,7 +237,7 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
     const Change found = fold(record.id(), record.events());
     const Plan& plan = found.planned();
     const bool begun = found.state == State::running || found.state == State::verifying;
-    const bool held = Lock::is_held(directory);
+    const bool held = Lock::is_at_work(directory, found.id);
     const bool cut = begun && !held;
     const bool taken_back = held && !found.taken_back_by.who.empty();
     Standing standing;
@@ -248,7 +290,23 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
     if (is_over(found.state)) {
         add_kept_databases(connect, plan, standing);
     }
-    const std::string next = next_of(found, cut);
+    if (found.state == State::recovered) {
+        add_lost_files(record, standing);
+    }
+    std::string next = next_among(directory, found, cut);
+    if (const auto holder = Lock::holder(directory); holder && !held) {
+        standing.json["busy"] = {
+            {"verb", holder->verb},
+            {"who", holder->who},
+            {"since", holder->since},
+            {"pid", holder->pid}};
+        standing.text += holder->text() + "\n";
+        const bool may_ask =
+            holder->change.empty() && (holder->verb == "run" || holder->verb == "recover");
+        next = may_ask ? "that command has changed nothing yet and may be waiting for its "
+                         "confirmation word: answer it, or end that process"
+                       : "wait for that command to end";
+    }
     standing.json["next"] = next;
     standing.text += fmt::format("next: {}\n", next);
     return standing;

@@ -33,6 +33,9 @@ inline constexpr const char* blocked_advice =
 /// What to do now. cut: whoever ran it is gone.
 [[nodiscard]] std::string next_of(const Change& found, bool cut);
 
+/// As next_of(), but it knows whether a later change of the directory stands in a rollback's way.
+[[nodiscard]] std::string next_among(const std::string& directory, const Change& found, bool cut);
+
 /// One line; empty: nobody is configured.
 [[nodiscard]] std::string contacts_text(const Settings& settings);
 

@@ -71,7 +71,8 @@ WayBack choose(pg::Session& session, const Change& found) {
     return {Way::downgrade, "proven by the rehearsal on restored rows"};
 }
 
-/// The last change that the same database still has in it.
+}  // namespace
+
 std::string newest_begun(const std::string& directory, const Plan& plan) {
     std::string newest;
     for (const std::string& id : list_changes(directory)) {
@@ -84,8 +85,6 @@ std::string newest_begun(const std::string& directory, const Plan& plan) {
     }
     return newest;
 }
-
-}  // namespace
 
 const char* name_of(Way way) {
     switch (way) {
@@ -117,7 +116,11 @@ void require_recoverable(const std::string& directory, const Change& found) {
             ErrorKind::refused,
             "not_the_newest",
             fmt::format("{} came after {}", newest, found.id),
-            "a rollback would also revert that one; fix forward instead: docs/runbooks/hotfix.md"
+            fmt::format(
+                "changes are rolled back newest first: begin with `change recover {}`. To keep "
+                "that one, fix forward instead: docs/runbooks/hotfix.md",
+                newest
+            )
         );
     }
     if (!begun) {
@@ -169,6 +172,22 @@ bool is_untouched(const pg::ConnectOptions& connect, const std::string& heads) {
     } catch (const Error&) {
         return false;
     }
+}
+
+void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record) {
+    const Change found = fold(record.id(), record.events());
+    if (found.taken_back_by.who.empty() ||
+        found.rollback.value("way", "") != name_of(Way::restore)) {
+        return;
+    }
+    if (pg::Session session(connect); is_swapped(session, record)) {
+        return;
+    }
+    if (found.before_recovering.first == State::closed) {
+        // Nobody looks for the hold of a closed change.
+        end_hold(connect, "change " + found.id);
+    }
+    record.add("stays", {{"why", "the restore was interrupted before it replaced the database"}});
 }
 
 void step_back(

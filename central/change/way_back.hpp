@@ -43,4 +43,11 @@ void step_back(
 /// What a recovery that was killed after its swap had written down before it.
 [[nodiscard]] Restored restored_before(const Record& record);
 
+/// The last change that the plan's database still has in it; empty: none.
+[[nodiscard]] std::string newest_begun(const std::string& directory, const Plan& plan);
+
+/// If the last restore was interrupted before its swap, records that it has changed nothing. The
+/// next attempt then replaces its saved SQL: both scripts would apply a balance's difference twice.
+void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record);
+
 }  // namespace tapline::change

@@ -41,7 +41,9 @@ std::string too_few_people(const Context& context, const change::Change& found) 
 }
 
 void approve_change(const Context& context, const LookOptions& options) {
-    const change::Lock lock(options.common.changes(context));
+    const change::Lock lock(
+        options.common.changes(context), "approve", change::change_author().who
+    );
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record.id(), record.events());
     const change::Author me = change::change_author();
@@ -65,7 +67,9 @@ void approve_change(const Context& context, const LookOptions& options) {
 }
 
 void abandon(const Context& context, const LookOptions& options) {
-    const change::Lock lock(options.common.changes(context));
+    const change::Lock lock(
+        options.common.changes(context), "abandon", change::change_author().who
+    );
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record.id(), record.events());
     change::require_waiting(found);
@@ -81,7 +85,7 @@ void abandon(const Context& context, const LookOptions& options) {
 /// For a timer: each change is told of once, when its window opens within a day. A key
 /// conversion is also announced a week ahead.
 void remind(const Context& context, const LookOptions& options) {
-    const change::Lock lock(options.common.changes(context));
+    const change::Lock lock(options.common.changes(context), "remind", change::change_author().who);
     if (options.common.id.empty() &&
         change::list_changes(options.common.changes(context)).empty()) {
         return;
@@ -130,12 +134,19 @@ void print_changes(const Context& context, const LookOptions& options) {
             text += fmt::format("{}  damaged: `tapline-central audit verify`\n", id);
             continue;
         }
-        const bool cut =
-            (found.state == change::State::running || found.state == change::State::verifying) &&
-            !change::Lock::is_held(directory);
+        const bool at_work = change::Lock::is_at_work(directory, id);
+        const bool turned = !found.taken_back_by.who.empty();
+        std::string_view remark;
+        if (turned) {
+            remark = at_work ? " (it is being taken back)"
+                             : " (the rollback was interrupted: see `change status`)";
+        } else if (!at_work && (found.state == change::State::running || found.state == change::State::verifying)) {
+            remark = " (the run was interrupted: see `change status`)";
+        }
         json.push_back(
             {{"change", id},
              {"state", change::to_string(found.state)},
+             {"taken_back_now", turned && at_work},
              {"title", found.planned().title},
              {"database", found.planned().database},
              {"planned_at", record.events().front().at}}
@@ -143,11 +154,11 @@ void print_changes(const Context& context, const LookOptions& options) {
         text += fmt::format(
             "{}  {:<10} {}  {}: {}{}\n",
             id,
-            change::to_string(found.state),
+            turned && at_work ? "recovering" : change::to_string(found.state),
             record.events().front().at.substr(0, 10),
             found.planned().database,
             found.planned().title,
-            cut ? " (the run was interrupted: see `change status`)" : ""
+            remark
         );
     }
     print(context, {{"changes", json}}, text.empty() ? "no changes\n" : text);
@@ -160,13 +171,14 @@ void report_change(const Context& context, const LookOptions& options) {
         events.push_back(change::event_json(event));
     }
     const change::Change found = change::fold(record.id(), record.events());
-    const bool busy = change::Lock::is_held(options.common.changes(context));
+    const bool busy = change::Lock::is_at_work(options.common.changes(context), record.id());
     const bool turned = !found.taken_back_by.who.empty();
     const bool cut = !busy && (turned || found.state == change::State::running ||
                                found.state == change::State::verifying);
-    const std::string next =
-        busy && turned ? "wait: it is being taken back" : change::next_of(found, cut);
-    std::string text = change::report_markdown(found, record.events(), cut, next) +
+    const std::string next = busy && turned
+                                 ? "wait: it is being taken back"
+                                 : change::next_among(options.common.changes(context), found, cut);
+    std::string text = change::report_markdown(found, record.events(), cut, next, busy && turned) +
                        change::review_sections(record, found);
     if (options.html) {
         text = change::report_html(found.id + ": " + found.planned().title, text);

@@ -41,7 +41,7 @@ std::string plan_text(const std::string& id, const change::Plan& plan, std::stri
 
 void run_plan(const Context& context, const PlanOptions& options) {
     const std::string directory = options.common.changes(context);
-    const change::Lock lock(directory);
+    const change::Lock lock(directory, "plan", change::change_author().who);
     const pg::ConnectOptions connect = context.connect_options();
     const change::Settings& settings = context.settings().change;
     const auto [plan, statements, sql] = change::make_plan(connect, settings, directory, options);

@@ -112,7 +112,12 @@ change::Restored take_back(
     change::Record& record,
     const change::WayBack& choice
 ) {
-    record.add("recovering", {{"way", change::name_of(choice.way)}, {"why", choice.why}});
+    change::withdraw_cut_restore(context.connect_options(), record);
+    Json begun{{"way", change::name_of(choice.way)}, {"why", choice.why}};
+    if (options.charge_again) {
+        begun["charge_again"] = true;
+    }
+    record.add("recovering", begun);
     const std::string heads = backup::heads_of(session);
     const change::Change change = change::fold(record.id(), record.events());
     try {
@@ -148,18 +153,21 @@ void recover_phases(
     const Context& context,
     const RecoverOptions& options,
     pg::Session& session,
-    change::Record& record
+    change::Record& record,
+    change::Lock& lock
 ) {
     const auto back = change::find_phases(session, record, options.phases == "current" ? 1 : 2);
     const std::string database = change::identify(session).name;
     require_word(database, options.common.confirm, database + " goes back to " + back.target);
     const change::Site site = options.common.site(context);
     const std::string why = "asked for by --phases " + options.phases;
+    lock.work_on(record.id());
     change::take_phases_back(site, record, back.target, why);
     if (!back.earlier_change.empty()) {
         ChangeOptions earlier = options.common;
         earlier.id = back.earlier_change;
         change::Record other = earlier.record(context, change::Record::Trust::any);
+        lock.work_on(other.id());
         change::take_phases_back(site, other, back.target, why);
     }
     print(
@@ -180,7 +188,7 @@ void recover_phases(
 
 void recover(const Context& context, const RecoverOptions& options) {
     const std::string directory = options.common.changes(context);
-    const change::Lock lock(directory);
+    change::Lock lock(directory, "recover", change::change_author().who);
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record.id(), record.events());
     change::require_recoverable(directory, found);
@@ -190,7 +198,7 @@ void recover(const Context& context, const RecoverOptions& options) {
     const change::DatabaseLock alone(context.connect_options());
     change::require_own_heads(session, found);
     if (!options.phases.empty()) {
-        return recover_phases(context, options, session, record);
+        return recover_phases(context, options, session, record, lock);
     }
     const change::WayBack choice = change::choose_way_back(session, record, options.by_restore);
     const std::string way = change::name_of(choice.way);
@@ -202,6 +210,7 @@ void recover(const Context& context, const RecoverOptions& options) {
             options.common.confirm,
             fmt::format("{} goes back by {}", plan.database, way)
         );
+        lock.work_on(record.id());
         restored = take_back(context, options, session, record, choice);
     } else {
         change::end_hold(context.connect_options(), "change " + found.id);

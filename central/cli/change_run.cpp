@@ -10,6 +10,7 @@
 #include "central/change/migrate.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/standing.hpp"
+#include "central/change/way_back.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/duration.hpp"
 #include "central/cli/typed_word.hpp"
@@ -75,7 +76,7 @@ void check_options(const change::Change& found, const RunOptions& options) {
 }
 
 void run_change(Context& context, const RunOptions& options) {
-    const change::Lock lock(options.common.changes(context));
+    change::Lock lock(options.common.changes(context), "run", change::change_author().who);
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record.id(), record.events());
     require_runnable(found);
@@ -125,6 +126,8 @@ void run_change(Context& context, const RunOptions& options) {
             "nothing was changed; the output above shows how to pass the gate"
         );
     }
+    change::withdraw_cut_restore(site.connect, record);
+    lock.work_on(record.id());
     record.add("started", {{"gates", change::gates_json(gates)}});
     change::notify(site.settings, record, "started");
     const bool good = change::migrate(site, how, record, set);

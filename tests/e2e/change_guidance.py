@@ -1,13 +1,18 @@
 """At every point of a change, the operator sees where it stands and what to do."""
 
+import fcntl
+import os
+import pty
+import subprocess
 import unittest
 
-from lab.change_case import WORD, ChangeCase, revision
+from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
-from lab.programs import run_command
+from lab.programs import clean_environment, program, run_command
 
 NOTE = revision("aaaa", "0001_m1_baseline", "ALTER TABLE kegs ADD COLUMN note text;",
                 "ALTER TABLE kegs DROP COLUMN note;")
+LATER = revision("bbbb", "aaaa", "CREATE TABLE later (id int PRIMARY KEY);", "DROP TABLE later;")
 
 
 class Guidance(ChangeCase):
@@ -45,6 +50,61 @@ class Guidance(ChangeCase):
         self.assertGreater(self.state()["kept_databases"][0]["age_days"], 2000)
         self.stage.cluster.rows("ALTER DATABASE bar_failed_2020_01_01_c0001 RENAME TO bar_c0001_restored")
         self.assertEqual([one["database"] for one in self.state()["kept_databases"]], ["bar_c0001_restored"])
+
+    def at_the_prompt(self, verb):
+        """A colleague's command that waits for the confirmation word."""
+        terminal, its_end = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        waiting = subprocess.Popen([program("tapline-central"), "change", verb, "--config", self.config],
+                                   env={**clean_environment(), "DATABASE_URL": self.stage.database_url},
+                                   stdin=its_end, stdout=its_end, stderr=its_end)
+        self.addCleanup(waiting.wait)
+        self.addCleanup(waiting.kill)
+        os.close(its_end)
+        shown = b""
+        while b"to go on" not in shown:
+            shown += os.read(terminal, 4096)
+        return waiting
+
+    @begins_with(ChangeCase.more_is_approved)
+    def test_a_command_at_its_prompt_is_named_and_does_not_pass_for_the_run_that_was_killed(self):
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.migrated"})[0], -9)
+        waiting = self.at_the_prompt("recover")
+        code, said, _ = self.verb("change", "status")
+        self.assertEqual((code, said["cut"], said.get("hold")), (1, True, "change c0001"))
+        self.assertEqual((said["busy"]["verb"], said["busy"]["pid"]), ("recover", waiting.pid))
+        self.assertIn("confirmation", said["next"])
+        self.assertIn(f"process {waiting.pid}", self.refused("change_busy", "change", "run")["message"])
+
+    @begins_with(ChangeCase.is_backed_up)
+    def test_a_rollback_is_not_called_failed_and_after_a_kill_its_own_command_finishes_it(self):
+        self.commit(aaaa=MORE)
+        self.approved()
+        self.assertEqual(self.run_it()[0], 0)
+        back = ("change", "recover", "--restore", "--confirm", WORD)
+        self.assertEqual(self.verb(*back, env={"TAPLINE_TEST_STOP_AT": "change.held"})[0], -9)
+        self.shown_everywhere("change recover c0001 --restore")
+        self.assertIn("the rollback was interrupted", self.text("list"))
+        with open(self.stage.path("changes/lock"), "rb") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # as if its process were still alive
+            for text in (self.text("list"), self.text("report")):
+                self.assertIn("being taken back", text)
+                self.assertNotRegex(text, "failed|didn't finish")
+        self.commit(bbbb=LATER)
+        self.assertIn("added after it was planned", self.text("run", "--gates"))
+        self.stage.cluster.rows("INSERT INTO more VALUES (1)")
+        self.refused("would_be_lost", *back)
+        self.assertEqual(self.state()["state"], "closed")
+        self.assertIsNone(self.stage.cluster.one("SELECT tapline.hold_reason()"))
+
+    @begins_with(ChangeCase.more_is_approved)
+    def test_an_older_change_names_the_one_that_has_to_go_back_first(self):
+        self.assertEqual(self.run_it()[0], 0)
+        self.commit(bbbb=LATER)
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        self.assertIn("only after c0002", self.text("status", "c0001"))
+        self.assertIn("`change recover c0002`", self.refused("not_the_newest", "change", "recover", "c0001")["hint"])
 
     @begins_with(ChangeCase.is_backed_up)
     def test_the_plan_of_an_onboarding_shows_no_lint_of_taplines_own_steps(self):

@@ -98,6 +98,17 @@ class LostRows(ChangeCase):
         self.assertEqual(self.sql("INSERT INTO vouchers DEFAULT VALUES RETURNING id"), [(2,)])
         self.assertEqual((self.rows("items"), self.sql(balances.format(-45))), ([[(1, 1)]], before[1]))
 
+    @begins_with(notes_are_approved)
+    def test_a_restore_that_was_killed_leaves_no_second_script_that_credits_guests_again(self):
+        self.sql("UPDATE guests SET balance = balance + 50")
+        before = self.rows("guests")
+        back = (*BACK, "--restore", "--lose", "public.guests.balance")
+        self.assertEqual(self.verb(*back, env={"TAPLINE_TEST_STOP_AT": "change.swapping"})[0], -9)
+        done = self.good(*back)
+        self.apply_again(done)
+        self.assertEqual(self.rows("guests"), before)
+        self.assertEqual(self.state()["lost_rows_files"], done["lost_rows_files"])
+
     def doubling_is_approved(self):
         double = "-- tapline: allow whole_table_write: few\nUPDATE guests SET balance = balance * 2, last_name = 'x';"
         self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", double, "SELECT 1;"))
