@@ -63,11 +63,17 @@ std::optional<ChangeSummary> summary_of(
         // Asking takes the lock for a moment, so it is done only where the answer matters.
         const bool begun =
             found.state == change::State::running || found.state == change::State::verifying;
-        const bool cut = begun && !change::Lock::is_held(directory);
+        const bool turned = !found.taken_back_by.who.empty();
+        std::string state(to_string(found.state));
+        if ((begun || turned) && !change::Lock::is_at_work(directory, id)) {
+            state = "cut";
+        } else if (turned) {
+            state = "recovering";
+        }
         return ChangeSummary{
             id,
             printable(plan.title),
-            cut ? "cut" : std::string(to_string(found.state)),
+            std::move(state),
             record.events().back().at,
             plan.window.from,
             plan.window.until,
@@ -119,10 +125,12 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
     details.way_back = !found.rehearsal                   ? "unknown"
                        : found.rehearsal->way_back_proven ? "downgrade"
                                                           : "restore";
-    details.failure = found.failure;
-    details.next = change::next_of(found, cut);
+    const bool recovering = summary.state == "recovering";
+    details.failure = recovering ? "" : found.failure;
+    details.next =
+        recovering ? "wait: it is being taken back" : change::next_among(directory, found, cut);
     details.review = change::review_text(record, found);
-    details.report = change::report_markdown(found, events, cut, details.next) +
+    details.report = change::report_markdown(found, events, cut, details.next, recovering) +
                      change::review_sections(record, found);
     std::ifstream file(record.directory() / "plan.sql", std::ios::binary);
     details.sql.assign(std::istreambuf_iterator<char>(file), {});

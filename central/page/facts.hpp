@@ -126,7 +126,7 @@ struct Hour {
 struct ChangeSummary {
     std::string id;
     std::string title;
-    std::string state;  ///< a change::State, or "cut" or "broken"
+    std::string state;  ///< a change::State, or "cut", "recovering" or "broken"
     std::string at;     ///< of its last event, ISO 8601
     std::string window_from;
     std::string window_until;

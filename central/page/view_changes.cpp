@@ -90,7 +90,8 @@ Page change_page(const View& view, const ChangeSummary& summary, const ChangeDet
     return {
         summary.id + " " + summary.title,
         body,
-        summary.state == "running" || summary.state == "verifying"};
+        summary.state == "running" || summary.state == "verifying" ||
+            summary.state == "recovering"};
 }
 
 }  // namespace tapline::page

@@ -1,5 +1,6 @@
 """Who may use the page, and what its forms do."""
 
+import fcntl
 import getpass
 import os
 import pathlib
@@ -289,6 +290,20 @@ class People(PageCase):
         self.assertEqual(anna.post(APPROVE, form).refusal, (403, "clipped"))
         self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.started:1"})
         self.assertIn("partial-state.md", dict(anna.get("/").needs())["change_cut"])
+
+    def test_a_rollback_needs_somebody_only_once_its_process_is_gone(self):
+        self.commit_with_snapshot(aaaa=MORE)
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        back = ("change", "recover", "--restore", "--confirm", WORD)
+        self.assertEqual(self.verb(*back, env={"TAPLINE_TEST_STOP_AT": "change.held"})[0], -9)
+        site = self.serve()
+        self.assertIn("change_cut", dict(site.get("/").needs()))
+        with open(self.stage.path("changes/lock"), "rb") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)  # as if its process were still alive
+            self.assertFalse([kind for kind, _ in site.get("/").needs() if kind.startswith("change")])
+            self.assertIn("being taken back", site.get("/changes").text())
+            self.assertNotRegex(site.get("/change?id=c0001").text(), "failed|didn't finish")
 
 
 if __name__ == "__main__":
