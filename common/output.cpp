@@ -26,7 +26,8 @@ int exit_code_after_output(const char* program, int code) {
         "The command may have done its work. Send the output to a disk with room, or to a program "
         "that reads all of it."
     );
-    fmt::print(stderr, "{}", render_error(program, error));
+    // Not by fmt, which would throw if stderr goes to the same place.
+    std::fputs(render_error(program, error).c_str(), stderr);
     return exit_code(error.kind());
 }
 
