@@ -5,12 +5,16 @@
 
 -- tapline: tell
 -- $1 pour_id, each booked or filled by this transaction, in its order; $2 ml that came after the valve closed
+-- OFFSET 0 makes it look each pour up. A plan made for a nearly empty table would read all pours in the order of their guests.
 WITH paid AS (
     SELECT p.pour_id, p.client_tx_id, p.guest_id, p.card_uid, p.tap_id, p.visit_id, p.short_id, p.volume_ml, p.amount_charged,
         p.sync_status, p.synced_at, i.tail_ml, g.balance + sum(p.amount_charged) OVER (PARTITION BY p.guest_id ORDER BY i.ord DESC) AS had,
         round((p.volume_ml - i.tail_ml) * p.price_per_ml_at_pour, 2) AS without_tail
     FROM unnest($1::uuid[], $2::int[]) WITH ORDINALITY AS i(pour_id, tail_ml, ord)
-    JOIN pours p ON p.pour_id = i.pour_id JOIN guests g ON g.guest_id = p.guest_id)
+    CROSS JOIN LATERAL (SELECT o.pour_id, o.client_tx_id, o.guest_id, o.card_uid, o.tap_id, o.visit_id, o.short_id, o.volume_ml,
+            o.amount_charged, o.price_per_ml_at_pour, o.sync_status, o.synced_at
+        FROM pours o WHERE o.pour_id = i.pour_id OFFSET 0) p
+    JOIN guests g ON g.guest_id = p.guest_id)
 INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, details, "timestamp")
 SELECT gen_random_uuid(), 'stub', 'pos_stub_pour_notified', 'Pour', p.pour_id::text, json_build_object(
     'event_type', 'pour', 'event_id', p.pour_id, 'guest_id', p.guest_id, 'visit_id', p.visit_id,

@@ -22,6 +22,7 @@ CREATE TABLE visits (
 CREATE INDEX ix_visits_card_uid ON visits (card_uid);
 CREATE UNIQUE INDEX uq_visits_one_active_per_card ON visits (card_uid) WHERE status = 'active';
 ALTER TABLE pours ADD visit_id uuid CONSTRAINT fk_pours_visit_id_visits REFERENCES visits;
+CREATE INDEX ix_pours_visit_id ON pours (visit_id);
 )sql",
          "ALTER TABLE pours DROP visit_id; DROP TABLE visits"},
         {"0003",
@@ -36,6 +37,8 @@ ALTER TABLE pours ADD sync_status varchar(20) NOT NULL DEFAULT 'synced', ADD sho
 ALTER TABLE pours ALTER sync_status DROP DEFAULT, ALTER is_manual_reconcile DROP DEFAULT,
     ADD CONSTRAINT ck_pours_sync_status_values CHECK (sync_status IN ('pending_sync', 'synced', 'reconciled'));
 CREATE UNIQUE INDEX uq_pours_visit_short_id ON pours (visit_id, short_id) WHERE short_id IS NOT NULL;
+CREATE INDEX ix_pours_short_id ON pours (short_id);
+CREATE INDEX ix_pours_sync_status ON pours (sync_status);
 ALTER TABLE visits ADD lock_set_at timestamptz;
 )sql",
          "ALTER TABLE visits DROP lock_set_at;"

@@ -113,6 +113,51 @@ TEST_CASE("every pour of a backlog is charged, whatever the number of authorisat
     }
 }
 
+TEST_CASE("a pour reads none of the older ones, also by plans made while there were hardly any") {
+    constexpr int older = 2'000;
+    const std::string revision = GENERATE("0001", "0002", "0004", "0009", "0012", "0013", "0016");
+    INFO("at " << revision);
+    RulesRoom room(revision);
+    room.session.run("ALTER TABLE pours SET (autovacuum_enabled = off)");
+    if (revision >= "0002") {
+        room.later.visit(1, 1, "8c5efc0c", an_hour_before);
+    }
+    const auto settle_two = [&](Seq first) {
+        room.add(first, fmt::format("{:08}", first));
+        room.add(first + 1, fmt::format("{:08}", first + 1));
+        const auto batch = room.journal.batch(first, first + 1);
+        CHECK(ack(send(room.settler, room.journal.controller(), batch)).quarantined.empty());
+    };
+    settle_two(1);
+    room.session.run("VACUUM ANALYZE");
+    settle_two(3);
+    // Rows of the same guest and card; from 0002 on, of no visit.
+    room.session.query(
+        "INSERT INTO pours SELECT (jsonb_populate_record(p, jsonb_build_object('pour_id', "
+        "gen_random_uuid(),"
+        " 'client_tx_id', 'old ' || n, 'visit_id', NULL))).* FROM (SELECT p FROM pours p LIMIT 1) "
+        "one,"
+        " generate_series(1, $1::int) n",
+        older
+    );
+    if (revision >= "0004") {
+        room.later.authorise(1, 1, just_before);
+    }
+    settle_two(5);
+    // A session that ends hands in its statistics.
+    room.session.run(
+        "SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity"
+        " WHERE datname = current_database() AND pid <> pg_backend_pid()"
+    );
+    const auto read = room.bar.number(
+        "SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes i WHERE i.relid "
+        "= t.relid)::bigint"
+        " FROM pg_stat_user_tables t WHERE relid = 'pours'::regclass"
+    );
+    CHECK(read < older / 4);
+    CHECK(room.bar.balance_cents(1) == 10'000 - 6 * 450);
+}
+
 TEST_CASE("an authorised price is the one that is charged") {
     RulesRoom room("0012");
     room.later.visit(1, 1, "8c5efc0c", an_hour_before);
