@@ -208,7 +208,10 @@ class PhaseWriter {
             index.is_unique ? "UNIQUE " : "",
             name,
             member.name,
-            side == Side::new_columns ? renamed(index.body, member.renames()) : index.body
+            in_tablespace(
+                side == Side::new_columns ? renamed(index.body, member.renames()) : index.body,
+                index.tablespace
+            )
         );
     }
 

@@ -67,7 +67,8 @@ SELECT i.indrelid::regclass, quote_ident(c.relname), k.contype, i.indisunique,
     concat(format(' COMMENT ON CONSTRAINT %I ON %s IS ', c.relname, i.indrelid::regclass)
             || quote_literal(obj_description(k.oid, 'pg_constraint')) || ';',
         format(' COMMENT ON INDEX %s IS ', c.oid::regclass) || quote_literal(obj_description(c.oid, 'pg_class')) || ';',
-        CASE WHEN i.indisclustered THEN format(' ALTER TABLE %s CLUSTER ON %I;', i.indrelid::regclass, c.relname) END)
+        CASE WHEN i.indisclustered THEN format(' ALTER TABLE %s CLUSTER ON %I;', i.indrelid::regclass, c.relname) END),
+    (SELECT quote_ident(spcname) FROM pg_tablespace WHERE oid = c.reltablespace)
 FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid
 LEFT JOIN pg_constraint k ON k.conindid = c.oid AND k.contype IN ('p', 'u')
 WHERE i.indrelid = ANY ($1::regclass[]) AND NOT i.indisexclusion ORDER BY c.relname
@@ -133,7 +134,8 @@ void read_parts(pg::Session& session, pg::ArrayBuilder& names, Schema& schema) {
              row.boolean(3),
              names_in(row.text(4)),
              index_body(row.text(5)),
-             text(row, 6)}
+             text(row, 6),
+             text(row, 7)}
         );
     }
     for (const pg::Row row : session.query(references_sql, names)) {

@@ -27,9 +27,10 @@ struct Index {
     std::string name;
     Twin::Kind kind = Twin::Kind::index;
     bool is_unique = false;
-    Names columns;         ///< that it sorts by
-    std::string body;      ///< see index_body
-    std::string extras{};  ///< SQL for what is lost when it is dropped and made again
+    Names columns;             ///< that it sorts by
+    std::string body;          ///< see index_body
+    std::string extras{};      ///< SQL for what is lost when it is dropped and made again
+    std::string tablespace{};  ///< quoted; empty: the database's
 };
 
 struct ForeignKey {

@@ -152,6 +152,16 @@ std::string index_body(std::string_view definition) {
     return std::string(definition.substr(words[words.find("USING")].offset));
 }
 
+std::string in_tablespace(std::string body, const std::string& tablespace) {
+    if (tablespace.empty()) {
+        return body;
+    }
+    const Words words(body);
+    const std::size_t where = words.find("WHERE");
+    const std::size_t at = where < words.size() ? words[where].offset - 1 : body.size();
+    return body.insert(at, " TABLESPACE " + tablespace);
+}
+
 bool suits_any_type(std::string_view body, const Renames& columns) {
     const Words words(body);
     const std::size_t where = words.find("WHERE");

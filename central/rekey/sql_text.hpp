@@ -34,6 +34,8 @@ inline constexpr std::size_t max_name_bytes = 63;
 
 /// What follows the table in pg_get_indexdef: "USING btree (a) WHERE …".
 [[nodiscard]] std::string index_body(std::string_view definition);
+/// That body with a TABLESPACE clause, which pg_get_indexdef leaves out. Empty: without one.
+[[nodiscard]] std::string in_tablespace(std::string body, const std::string& tablespace);
 /// Whether that body only sorts by the columns or tests them for NULL, which suits a uuid too.
 [[nodiscard]] bool suits_any_type(std::string_view body, const Renames& columns);
 

@@ -218,6 +218,19 @@ class Rekey(RekeyCase):
                          3_000_000_001)
         self.refused("key_refused", "rekey", "write", "guests", "--to", "bigint", "--dir", self.files)
 
+    def test_copies_of_indexes_stay_in_the_tablespace_of_their_originals(self):
+        self.create(SMALL + "CREATE INDEX some_cards ON cards (guest_id) WHERE card_id IS NOT NULL;")
+        self.rows("ALTER SYSTEM SET allow_in_place_tablespaces = on")
+        self.rows("SELECT pg_reload_conf()")
+        wait_until(lambda: self.one("SHOW allow_in_place_tablespaces") == "on", 30, "the setting is read")
+        self.rows('''CREATE TABLESPACE "fast disk" LOCATION '' ''')
+        self.rows('ALTER INDEX ALL IN TABLESPACE pg_default SET TABLESPACE "fast disk"')
+        self.write_phases("guests")
+        for move, target in (self.up, "rekey1_promote"), (self.down, "rekey1_dual"):
+            move(target)
+            self.assertEqual(self.rows("SELECT indexname FROM pg_indexes WHERE tablename IN ('guests', 'cards')"
+                                       " AND tablespace IS NULL"), [])
+
     def test_an_exhausted_identity_goes_on_as_a_bigint(self):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
