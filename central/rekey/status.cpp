@@ -35,6 +35,8 @@ UNION ALL SELECT 'key ' || quote_ident(conname) FROM pg_constraint WHERE conreli
 UNION ALL SELECT 'index ' || quote_ident(relname) FROM pg_index JOIN pg_class c ON c.oid = indexrelid
     WHERE indrelid = to_regclass($1) AND indisvalid
 )sql";
+constexpr std::string_view function_sql =
+    "SELECT FROM pg_proc WHERE pronamespace = to_regnamespace($1) AND proname = $2";
 constexpr std::string_view old_uses_sql = R"sql(
 SELECT member, program, how, greatest(0, extract(epoch FROM now() - max(seen_at)))::bigint
 FROM (SELECT member, program, how, seen_at FROM {0}.old_use
@@ -165,7 +167,9 @@ Parts parts_of(pg::Session& session, const Conversion& conversion, const Member&
         }
     }
     parts.has_columns = missing_columns.empty();
-    for (const std::string& name : needed_triggers(conversion, member)) {
+    const std::string follow = fmt::format("follow{}", member.number);
+    const bool with_follow = !session.query(function_sql, conversion.schema(), follow).empty();
+    for (const std::string& name : needed_triggers(conversion, member, with_follow)) {
         expect("trigger ", name, parts.idle_triggers);
     }
     for (const Twin& twin : member.twins) {

@@ -428,24 +428,23 @@ std::string create_triggers(
 }
 
 std::string drop_triggers(const Conversion& conversion, const Member& member) {
-    Names names = needed_triggers(conversion, member);
-    if (conversion.is_uuid()) {
-        names.push_back(trigger_name(conversion, "follow"));
-    }
     std::string sql;
-    for (const std::string& name : names) {
+    for (const std::string& name : needed_triggers(conversion, member, true)) {
         sql += fmt::format("    DROP TRIGGER IF EXISTS \"{}\" ON {};\n", name, member.name);
     }
     return sql;
 }
 
-Names needed_triggers(const Conversion& conversion, const Member& member) {
+Names needed_triggers(const Conversion& conversion, const Member& member, bool with_follow) {
     if (!conversion.is_uuid()) {
         return {trigger_name(conversion, "follow")};
     }
     Names names{trigger_name(conversion, "pair"), trigger_name(conversion, "use")};
     if (member.has_key) {
         names.push_back(trigger_name(conversion, "remember"));
+    }
+    if (with_follow) {
+        names.push_back(trigger_name(conversion, "follow"));
     }
     return names;
 }

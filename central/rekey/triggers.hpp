@@ -22,8 +22,11 @@ struct BothWays {
 );
 /// Also where some are missing.
 [[nodiscard]] std::string drop_triggers(const Conversion& conversion, const Member& member);
-/// Those that no table of the conversion may lack, as the catalog names them.
-[[nodiscard]] Names needed_triggers(const Conversion& conversion, const Member& member);
+/// Those that the table may not lack, as the catalog names them. with_follow: the expand has made
+/// the function `follow<number>` for it, as it does beside the bar's own BEFORE triggers.
+[[nodiscard]] Names needed_triggers(
+    const Conversion& conversion, const Member& member, bool with_follow
+);
 [[nodiscard]] std::string drop_trigger_functions(const Conversion& conversion);
 
 /// Whether a trigger has to look up old ids in the map of this key.

@@ -231,6 +231,15 @@ class Rekey(RekeyCase):
             self.assertEqual(self.rows("SELECT indexname FROM pg_indexes WHERE tablename IN ('guests', 'cards')"
                                        " AND tablespace IS NULL"), [])
 
+    def test_verify_misses_no_trigger_that_runs_after_those_of_the_bar(self):
+        self.create(SMALL + "CREATE TRIGGER own BEFORE UPDATE ON cards FOR EACH ROW"
+                    " EXECUTE FUNCTION suppress_redundant_updates_trigger();")
+        self.write_phases("guests")
+        self.up("rekey1_dual")
+        self.assertEqual(self.findings(), set())
+        self.rows('DROP TRIGGER "~rekey1_follow" ON cards')
+        self.assertEqual(self.findings(), {("trigger_off", "public.cards")})
+
     def test_an_exhausted_identity_goes_on_as_a_bigint(self):
         self.create("CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY);"
                     "CREATE FUNCTION newest() RETURNS int LANGUAGE sql AS 'SELECT max(id) FROM t';")
