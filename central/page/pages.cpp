@@ -30,6 +30,10 @@ Page read_pour_page(const View& view, pg::Session& session) {
     const auto item = settle::find_quarantined(session, view.query.number("id").value_or(0));
     PourLine line = line_of(item.raw);
     line.arrived = when_of(in_zone(session, item.created_at));
+    const auto from_here = read_waiting(session, "", item.id - 1);
+    if (!from_here.empty() && from_here.front().id == item.id) {
+        line.poured = from_here.front().poured;
+    }
     auto decisions = settle::decisions_on(session, item.id);
     for (settle::PastDecision& past : decisions) {
         past.decided_at = in_zone(session, past.decided_at);
@@ -37,10 +41,13 @@ Page read_pour_page(const View& view, pg::Session& session) {
     return pour_page(view, item, line, decisions, is_production(session));
 }
 
-std::vector<std::string> named_in_the_morning(const Snapshot& snapshot) {
+std::vector<std::string> named_in_bars(
+    const Snapshot& snapshot, std::size_t begin, std::size_t end
+) {
     std::vector<std::string> names;
     const auto& bars = snapshot.findings.bars;
-    for (const BarState& state : std::span(bars).first(std::min(bars.size(), morning_bars))) {
+    for (std::size_t bar = begin; bar < std::min(bars.size(), end); ++bar) {
+        const BarState& state = bars[bar];
         for (std::size_t i = 0; i < std::min(state.troubled.size(), morning_devices_per_bar); ++i) {
             names.push_back(snapshot.morning.devices[state.troubled[i]].name);
         }
@@ -77,7 +84,7 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     morning.server_certificate_ends = options_.fleet_certificate_ends;
     snapshot_.findings = judge(morning, options_.change.backup_age_h);
     try {
-        morning.keeps = read_keep_times(session, named_in_the_morning(snapshot_));
+        morning.keeps = read_keep_times(session, named_in_bars(snapshot_, 0, morning_bars));
     } catch (const Error& error) {
         if (!session.is_open()) {
             throw;
@@ -97,6 +104,15 @@ Page Pages::overview(View& view, pg::Session& session) {
     const auto& [morning, findings] = snapshot(session);
     view.now = morning.now;
     if (view.path == "/bars") {
+        // They join the snapshot, so that each is read once for everybody who looks.
+        const Slice slice = slice_of(view, findings.bars.size());
+        auto names = named_in_bars(snapshot_, slice.begin, slice.end);
+        std::erase_if(names, [this](const std::string& name) {
+            return snapshot_.morning.keeps.contains(name);
+        });
+        if (!names.empty() && !morning.unread.contains("bars")) {
+            snapshot_.morning.keeps.merge(read_keep_times(session, names));
+        }
         return bars_page(view, morning, findings);
     }
     if (view.path == "/kegs") {

@@ -131,6 +131,7 @@ Page pour_page(
     facts += fact(say("column.why"), why_it_waits(view, item.code) + verbatim(item.detail));
     if (waits) {
         facts += fact(say("column.fix"), code_text(view, "fix", item.code));
+        facts += fact(say("column.poured_at"), time_of(line.poured));
         facts += fact(say("column.since"), time_ago(view, line.arrived));
     }
     facts += fact(say("column.device"), device_link(item.controller));

@@ -134,6 +134,21 @@ class Morning(PageCase):
             self.sql("UPDATE kegs SET current_volume_ml = %s", (left_ml,))
             self.assertIn("More of this kind: 295", dict(site.get("/").needs())[kind])
 
+    def test_each_bar_says_how_long_its_silent_devices_can_keep_pours(self):
+        furnish(self.stage.cluster, 240, 2_400)
+        self.sql("UPDATE tapline.controller SET last_seen = now() - interval '1 hour';"
+                 "UPDATE tapline.journal SET reported_at = now() - interval '1 hour';"
+                 "UPDATE tapline.cursor SET updated_at = now() - interval '1 hour'")
+        bars = [row["Which"] for row in self.serve().get("/bars").rows("devices")]
+        self.assertEqual([line.count("keep") for line in bars], [3] * 12, bars)
+
+    def test_a_waiting_pour_shows_the_time_that_the_list_has_for_it(self):
+        Sender(self.stage.central, "a").pour(2, card_uid="DEADBEEF")
+        self.sql("UPDATE tapline.quarantine SET corrected_at = now() - make_interval(days => seq::int)")
+        site = self.serve()
+        listed = [row["Poured at"] for row in site.get("/quarantine?code=unknown_card").rows() if "Poured at" in row]
+        self.assertEqual([site.get(f"/pour?id={number}").facts()["Poured at"] for number in (1, 2)], listed)
+
     def test_an_outage_of_the_whole_fleet_gives_short_lists_that_lead_to_the_rest(self):
         furnish(self.stage.cluster, 1001)
         self.sql("UPDATE tapline.controller SET last_seen = now() - interval '2 days';"
