@@ -1,4 +1,4 @@
-"""The commands of docs/revisions.md, "A day with it", run as they stand there."""
+"""The commands of docs/revisions.md, "Everyday workflow", run as they stand there."""
 
 import os
 import re
@@ -23,7 +23,7 @@ class Cookbook(unittest.TestCase):
     def blocks(self):
         with open(os.path.join(ROOT, "docs", "revisions.md"), encoding="utf-8") as page:
             text = page.read()
-        day = re.search(r"^## A day with it$(.*?)^### ", text, re.S | re.M).group(1)
+        day = re.search(r"^## Everyday workflow$(.*?)^### ", text, re.S | re.M).group(1)
         return re.findall(r"^```sh\n(.*?)^```$", day, re.S | re.M)
 
     def test_every_command_of_a_day_works_in_order(self):
