@@ -103,7 +103,7 @@ void add_journal_handover(CLI::App& journal_verbs, int& exit_code) {
     auto* verb = journal_verbs.add_subcommand(
         "handover", "Prove that the tap's old sync loop is off, and switch the agent on"
     );
-    add_journal_file(*verb, arguments->file, "The journal, adopted");
+    add_journal_file(*verb, arguments->file, "The journal; run `journal adopt` on it first");
     verb->add_option(
         "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
     );

@@ -43,8 +43,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
     verb->add_option(
         "--tap-gate",
         flags->tap_gate,
-        "When the tap may pour again. custody: once the agent has stored the last pour; ack: once "
-        "central has it"
+        "When the tap may pour again: 'custody' (once the agent has stored the last pour) or 'ack' "
+        "(once central has it)"
     );
     verb->add_option("--log-level", flags->log_level, "debug, info, warn or error");
     verb->add_option(
@@ -58,7 +58,7 @@ void add_run_verb(CLI::App& app, int& exit_code) {
     verb->add_option(
         "--first-retry-spread-s",
         flags->first_retry_spread_s,
-        "Random spread of the first retry after a successful session"
+        "After losing contact with central, retry at a random time within this many seconds"
     );
     verb->add_option(
         "--keep-days",

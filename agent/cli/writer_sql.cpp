@@ -48,7 +48,9 @@ void add_writer_sql(CLI::App& verb, WriterSql& options) {
         "refused if it would break one"
     );
     verb.add_option(
-        "--config", options.config, "Settings with more writer_statements (/etc/tapline/agent.toml)"
+        "--config",
+        options.config,
+        "Settings file whose writer_statements are tested too (default /etc/tapline/agent.toml)"
     );
 }
 

@@ -263,7 +263,8 @@ void add_change_recover(CLI::App& family, Context& context) {
     const auto options = std::make_shared<RecoverOptions>();
     CLI::App* verb = family.add_subcommand(
         "recover",
-        "roll back a failed or closed change: by downgrade if proven, otherwise by restore"
+        "roll back a failed or closed change: by downgrade if the rehearsal showed that to be "
+        "safe, otherwise by restoring its backup"
     );
     add_common_options(*verb, context);
     options->common.add_to(*verb);

@@ -177,7 +177,9 @@ void add_change_run(CLI::App& family, Context& context) {
     verb->add_option("--watch", options->watch, "monitor this long before the change is closed")
         ->type_name("10m");
     verb->add_option(
-            "--despite", options->despite, "a smoke check that may fail, exactly as it is written"
+            "--despite",
+            options->despite,
+            "skip this `smoke` query; give its text exactly as in the plan"
     )
         ->type_name("STATEMENT");
     verb->add_option(

@@ -222,10 +222,14 @@ void add_forks_verbs(CLI::App& family, Context& context) {
             print_forks(context, *flags);
         }
     });
-    CLI::App* verb = forks->add_subcommand("grant", "allow these sides of a fork to continue");
+    CLI::App* verb = forks->add_subcommand(
+        "grant", "choose which devices (sides of the fork) may continue to send the journal"
+    );
     add_common_options(*verb, context);
     add_journal(*verb, flags);
-    verb->add_option("--side", flags->sides, "its number; repeatable")->required()->type_name("N");
+    verb->add_option("--side", flags->sides, "a side's number from `controllers forks`; repeatable")
+        ->required()
+        ->type_name("N");
     add_fork_reason(*verb, flags);
     verb->footer(
         "Each side continues in its own epoch. Other sides are refused; they keep their pours, and "

@@ -339,7 +339,8 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
     );
     verb->add_option("id", options->id, "a pour's id from `quarantine list`")->required();
     verb->add_option("--card", options->instead.card_uid, "a card_uid from the cards table");
-    verb->add_option("--tap", options->tap_id, "tap_id")->check(CLI::Range(1, 2147483647));
+    verb->add_option("--tap", options->tap_id, "the number of the tap to use instead")
+        ->check(CLI::Range(1, 2147483647));
     verb->add_option("--volume", options->volume_ml, "the volume poured, in whole millilitres")
         ->check(CLI::Range(std::int64_t{0}, max_volume_ml))
         ->type_name("ML");

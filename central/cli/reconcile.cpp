@@ -363,7 +363,7 @@ void add_reconcile_verb(CLI::App& app, Context& context) {
         ->type_name("MONEY");
     verb->add_option("--from", options->price.from, "when that price took effect")
         ->type_name("TIME");
-    verb->add_option("--until", options->price.until, "until when")->type_name("TIME");
+    verb->add_option("--until", options->price.until, "when that price ended")->type_name("TIME");
     verb->footer(
         "Examples:\n"
         "  tapline-central reconcile\n"

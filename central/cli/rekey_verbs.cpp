@@ -410,7 +410,7 @@ void add_rekey_verbs(CLI::App& app, Context& context) {
     };
     CLI::App& plan =
         add("plan",
-            "show what a conversion would touch, need and refuse",
+            "show the tables, disk space and time of a conversion, and the keys it can't convert",
             "--table guests,kegs",
             &Rekey::plan);
     plan.add_option("--table", options->tables, "only the keys of these tables")->delimiter(',');

@@ -342,7 +342,12 @@ void add_merge_verb(CLI::App& app, Context& context) {
     CLI::App* verb = add_new_verb(
         app, context, "merge", "write a revision that joins heads and changes nothing", options
     );
-    verb->add_option("revisions", options->targets, "heads; 'heads' for all")->required();
+    verb->add_option(
+            "revisions",
+            options->targets,
+            "the revisions to merge; the word 'heads' means all heads"
+    )
+        ->required();
     verb->add_flag(
         "--show-steps", options->show_steps, "print the revisions to merge without writing a file"
     );

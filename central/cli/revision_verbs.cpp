@@ -203,8 +203,8 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
     verb->add_option(
             "revision",
             options->targets.front(),
-            "id, start of an id, branch label, head, heads, base, +N or -N, label@…; with --sql "
-            "FROM:TO"
+            "the target: an id, id prefix, branch label, head, heads, base, +N, -N or label@…; "
+            "with --sql, a range FROM:TO"
     )
         ->required(!up);
     verb->add_flag("--show-steps", options->show_steps, "print the steps without running them");
@@ -214,7 +214,11 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
             "run the preflight checks and print each statement and its locks; change nothing"
     )
         ->excludes("--show-steps");
-    verb->add_flag("--sql", options->sql, "print a script for psql, FROM:TO; no database is asked");
+    verb->add_flag(
+        "--sql",
+        options->sql,
+        "print a psql script for the range FROM:TO without connecting to a database"
+    );
     if (!up) {
         verb->add_flag(
             "--discard-rows",
