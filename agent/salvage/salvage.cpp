@@ -198,8 +198,8 @@ void fill(SalvageReport& report, const Examined& examined) {
         ErrorKind::refused,
         "not_adopted",
         fmt::format("{} contains no trace of a tapline journal", file.string()),
-        "Nothing was changed. Keep the file. Salvage works only on adopted journals. For a journal "
-        "of the tap's own releases, the developers can recover what is left."
+        "Nothing was changed. Keep the file. Salvage works only on adopted journals. If this "
+        "journal was never adopted, ask tapline's developers to recover what is left."
     );
 }
 

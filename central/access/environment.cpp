@@ -184,7 +184,7 @@ void refuse_in_production(pg::Session& session, std::string_view doing, std::str
         fmt::format(
             "the database {} is production{}: {} is allowed there only inside a change",
             database,
-            found.source.empty() ? ", because nothing says otherwise" : "",
+            found.source.empty() ? ", because no environment has been set" : "",
             doing
         ),
         fmt::format(

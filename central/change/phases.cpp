@@ -108,8 +108,8 @@ void take_phases_back(
         throw Error(
             ErrorKind::refused,
             "no_way_back",
-            fmt::format("{} can't go back by phases: {}", record.id(), way.why),
-            "`tapline-central change recover` restores its backup"
+            fmt::format("change {} can't be rolled back phase by phase: {}", record.id(), way.why),
+            "run `tapline-central change recover` to restore the change's backup"
         );
     }
     const bool partly = has_step(plan, target);

@@ -114,7 +114,10 @@ Window read_window(pg::Session& session, const std::string& from, const std::str
         throw Error(
             ErrorKind::usage,
             "window",
-            fmt::format("a window until {} never opens", window.until),
+            fmt::format(
+                "the maintenance window ends at {}, which is in the past or not after its start",
+                window.until
+            ),
             "--until must be later than --from and in the future"
         );
     }

@@ -115,7 +115,11 @@ void require_recoverable(const std::string& directory, const Change& found) {
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
-            fmt::format("{} came after {}", newest, found.id),
+            fmt::format(
+                "change {1} can't be rolled back, because the later change {0} has been run",
+                newest,
+                found.id
+            ),
             fmt::format(
                 "changes are rolled back newest first: begin with `change recover {}`. To keep "
                 "that one, fix forward instead: docs/runbooks/hotfix.md",
@@ -228,7 +232,10 @@ void step_back(
             ErrorKind::data,
             "drift",
             "the rollback didn't restore the previous schema: " + drift.front(),
-            fmt::format("`tapline-central change recover {} --restore`", change.id)
+            fmt::format(
+                "restore the backup instead: `tapline-central change recover {} --restore`",
+                change.id
+            )
         );
     }
     hold.release();

@@ -17,7 +17,7 @@ namespace {
     throw Error(
         ErrorKind::usage,
         "config",
-        fmt::format("{}: {} is none of {}", path, key, words),
+        fmt::format("{}: {} must be one of {}", path, key, words),
         "correct the file"
     );
 }

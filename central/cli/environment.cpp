@@ -53,7 +53,7 @@ void run_environment(const Context& context, const EnvironmentOptions& options) 
             "{} is {}{}\n",
             database,
             to_string(found.environment),
-            found.source.empty() ? ", because nothing says otherwise" : ""
+            found.source.empty() ? ", because no environment has been set" : ""
         )
     );
 }

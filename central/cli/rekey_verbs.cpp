@@ -241,12 +241,13 @@ class Rekey {
                 ErrorKind::refused,
                 "not_at_head",
                 fmt::format(
-                    "the database is at {}, and the files end at {}",
+                    "the database is at revision {}, but the newest revision in the files is {}",
                     heads.empty() ? "base" : rekey::joined(heads),
                     rekey::joined(lineage.heads())
                 ),
-                "nothing was written; bring the database to one head of the files by upgrade or "
-                "stamp, or delete the unapplied files of an earlier `rekey write`"
+                "nothing was written; the files must have a single head, and the database must be "
+                "at it. Run `upgrade` or `stamp`, or delete the unapplied files of an earlier "
+                "`rekey write`"
             );
         }
     }

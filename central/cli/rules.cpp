@@ -130,7 +130,7 @@ bar::StoredRules read_file(const std::string& path) {
         throw Error(
             ErrorKind::usage,
             "rules_name",
-            fmt::format("{}: the program has rules {} of its own", path, name),
+            fmt::format("{}: the name {} is already used by built-in settling rules", path, name),
             "give yours another name in the line `-- Rules: NAME`"
         );
     }

@@ -223,7 +223,9 @@ Decided decide_fork(
         throw Error(
             ErrorKind::refused,
             "no_fork",
-            fmt::format("no two devices show journal {} at once", journal_id),
+            fmt::format(
+                "journal {} has no open fork: no two devices report it at the same time", journal_id
+            ),
             "nothing to decide: a single device gets its epoch by itself"
         );
     }

@@ -125,7 +125,10 @@ Parity compare_before_stamp(
         throw Error(
             ErrorKind::usage,
             "accept",
-            fmt::format("--accept names '{}', which doesn't differ", reasons.begin()->first),
+            fmt::format(
+                "--accept names '{}', but that object isn't among the schema differences",
+                reasons.begin()->first
+            ),
             "name the object exactly as in the list of differences"
         );
     }

@@ -75,7 +75,7 @@ std::vector<WrongPour> find_wrong(
                 ErrorKind::usage,
                 "no_beverage",
                 fmt::format("there is no beverage '{:.100}'", price->beverage),
-                "write its name as `beverages` has it, or its key"
+                "give the beverage's name or key exactly as in the table `beverages`"
             );
         }
         beverage_id = found[0].text(0);

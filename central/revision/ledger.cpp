@@ -317,8 +317,8 @@ void check_digests(
                 fmt::format("{} was changed after it was applied to this database", revision.file),
                 fmt::format(
                     "restore the file as it was applied (version control has it) and put the "
-                    "change into a new revision; if the database has it already, `tapline-central "
-                    "stamp --lineage {} {}{}` accepts the files as they are now",
+                    "change into a new revision; if the database already matches the edited file, "
+                    "`tapline-central stamp --lineage {} {}{}` accepts the files as they are now",
                     to_string(lineage.name),
                     known_heads.empty() ? id : fmt::format("{}", fmt::join(known_heads, " ")),
                     directory_option(lineage.directory)

@@ -160,7 +160,10 @@ std::filesystem::path real_journal_path(const std::filesystem::path& file) {
         throw Error(
             ErrorKind::refused,
             "no_access",
-            fmt::format("{}: this user may not look there", file.parent_path().string()),
+            fmt::format(
+                "{}: this user has no permission to enter the directory",
+                file.parent_path().string()
+            ),
             "Run it as the journal's owner, or as root (sudo), which switches to that owner. If "
             "you ran it as root, the owner can't enter that directory: see ls -ld, and chown or "
             "chmod it."
