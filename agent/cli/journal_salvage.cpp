@@ -50,6 +50,7 @@ json salvage_json(const salvage::SalvageReport& report) {
         {"missing", report.missing},
         {"top", report.top},
         {"extras", report.extras},
+        {"left_behind", report.left_behind},
         {"kept", report.kept ? json(report.kept->string()) : json(nullptr)},
         {"kept_sha256", report.kept_sha256}};
 }
@@ -100,8 +101,8 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
             "(--journal-id; `tapline-central fleet` shows it).\n"
         );
     }
-    for (const auto& extra : report.extras) {
-        fmt::print("  not taken along: {}\n", printable(extra));
+    for (const auto& extra : report.left_behind) {
+        fmt::print("  not taken along, or only in part: {}\n", printable(extra));
     }
     if (report.changed) {
         fmt::print("The journal was rebuilt. The damaged file: {}\n", report.kept->string());

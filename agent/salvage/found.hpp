@@ -9,6 +9,7 @@
 
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/ledger.hpp"
+#include "agent/salvage/added.hpp"
 #include "agent/salvage/btree.hpp"
 
 namespace tapline::salvage {
@@ -69,7 +70,7 @@ struct Found {
     std::vector<FoundBoot> boots;
     std::vector<journal::LogEntry> log;
     std::map<Seq, FoundNote> notes;
-    std::vector<std::string> extras;  ///< "table cleaning": neither the tap's nor ours
+    std::vector<AddedObject> added;
     std::int64_t pages = 0;
     /// More pours than the file could hold: a number further than this beyond all others is damage.
     std::int64_t most_rows = 0;

@@ -378,7 +378,8 @@ void write_journal(const std::filesystem::path& file, const Source& source) {
             ErrorKind::storage,
             "io_error",
             fmt::format("{}: the new journal failed verification: {}", file.string(), verdict),
-            "Nothing has changed. See dmesg; the card may be dying: move it to another machine."
+            "Nothing has changed. See dmesg; the SD card may be failing. Copy the journal's "
+            "directory to another machine and salvage it there."
         );
     }
 }

@@ -190,7 +190,9 @@ void fill(SalvageReport& report, const Examined& examined) {
     report.doubts = verdict.doubts;
     report.missing = verdict.missing;
     report.top = verdict.top;
-    report.extras = found.extras;
+    for (const auto& object : found.added) {
+        report.extras.push_back(object.title());
+    }
 }
 
 [[noreturn]] void refuse_stranger(const fs::path& file) {
@@ -403,8 +405,9 @@ Made Salvage::make(std::string_view name) {
     made.torn = journal::has_broken_frames(copy.wal());
     if (made.torn) {
         report.to_send += add_seen(into, copy.main());
-        fs::remove(copy.main().string() + "-shm");
     }
+    report.left_behind = copy_added(into, copy.main(), examined.found.added);
+    fs::remove(copy.main().string() + "-shm");
     test_stop_at("salvage.made");
     if (made.torn) {
         journal::mark_waiting(copy.directory());

@@ -47,7 +47,8 @@ struct SalvageReport {
         0;                     ///< added to the journal as it stands, from files that were kept
     std::int64_t missing = 0;  ///< seqs behind settled_through without any trace
     Seq top = 0;               ///< the next pour's seq is above
-    std::vector<std::string> extras;            ///< a technician's; only the kept file has them
+    std::vector<std::string> extras;       ///< "table cleaning": what others added to the journal
+    std::vector<std::string> left_behind;  ///< those of them that only the kept file has whole
     std::optional<std::filesystem::path> kept;  ///< directory with the damaged files
     std::string kept_sha256;                    ///< of the damaged journal.db in it
 };

@@ -43,7 +43,7 @@ class Scanner {
         found_.pages = pages_.last_real();
         found_.most_rows = found_.pages * static_cast<std::int64_t>(pages_.page_size() / least_row);
         found_.lost_pages = trees_.lost_pages;
-        found_.extras = trees_.extras;
+        found_.added = trees_.added;
         found_.findings = pages_.findings();
         for (PageNumber number = 1; number <= pages_.last(); ++number) {
             if (pages_.read(number, page_) &&

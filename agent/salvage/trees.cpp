@@ -70,7 +70,7 @@ class Mapper {
             }
             const bool pours = root.name == "pours" || root.name.starts_with("sqlite_autoindex_");
             if (!pours && !is_own(root.name)) {
-                trees_.extras.push_back(root.type + " " + root.name);
+                trees_.added.push_back({root.type, root.name, root.table, root.sql});
             }
         }
         walk_free_list();

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/salvage/added.hpp"
 #include "agent/salvage/pages.hpp"
 
 namespace tapline::salvage {
@@ -12,10 +13,10 @@ namespace tapline::salvage {
 enum class Role : std::uint8_t { unknown, pours, pours_index, own, other, freed };
 
 struct Trees {
-    std::vector<Role> roles;          ///< by page number; [0] is nothing
-    std::vector<std::string> extras;  ///< "table cleaning", "index by_card"
-    std::string pours_sql;            ///< its CREATE TABLE; empty: that can't be read any more
-    std::int64_t lost_pages = 0;      ///< pointed at, and no page of a tree
+    std::vector<Role> roles;  ///< by page number; [0] is nothing
+    std::vector<AddedObject> added;
+    std::string pours_sql;        ///< its CREATE TABLE; empty: that can't be read any more
+    std::int64_t lost_pages = 0;  ///< pointed at, and no page of a tree
 
     [[nodiscard]] Role role(PageNumber number) const noexcept {
         return number < roles.size() ? roles[number] : Role::unknown;

@@ -11,6 +11,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/schema/damage_check.hpp"
 #include "agent/salvage/salvage.hpp"
+#include "common/log.hpp"
 
 namespace tapline::service {
 
@@ -34,7 +35,13 @@ std::string words_of(const salvage::SalvageReport& report) {
     if (report.pages == 0) {
         return fmt::format("{}The damaged files: {}", back, report.kept->string());
     }
-    return back +
+    std::string left;
+    for (const auto& object : report.left_behind) {
+        left += fmt::format(
+            "The {} was not copied whole; check that the tap still pours. ", printable(object)
+        );
+    }
+    return back + left +
            fmt::format(
                "salvaged: {} pours are whole, {} of them will be sent; {} are in doubt and go to "
                "central's "

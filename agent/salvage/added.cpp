@@ -1,0 +1,113 @@
+#include "agent/salvage/added.hpp"
+
+#include <functional>
+#include <optional>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "agent/journal/file/database.hpp"
+#include "agent/journal/schema/extras.hpp"
+#include "common/error.hpp"
+
+namespace tapline::salvage {
+
+namespace {
+
+/// A statement that fails must be undone, which journal_mode=OFF doesn't do.
+constexpr std::string_view sql_undoable = "PRAGMA journal_mode=MEMORY; PRAGMA synchronous=OFF";
+constexpr std::string_view sql_added_columns = "SELECT name FROM pragma_table_info(?1)";
+/// A virtual table has made and filled its own.
+constexpr std::string_view sql_is_shadow =
+    "SELECT 1 FROM pragma_table_list WHERE name = ?1 AND type = 'shadow'";
+
+/// Damage in an added object must not stop the salvage of the pours. A failing disk does.
+bool succeeds(const std::function<void()>& work) {
+    try {
+        work();
+        return true;
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::storage_full || error.code() == "io_error") {
+            throw;
+        }
+        return false;
+    }
+}
+
+void copy_table_rows(journal::Database& into, journal::Database& from, const std::string& table) {
+    std::string names;
+    std::string places;
+    int columns = 0;
+    auto column = into.prepare(sql_added_columns);
+    column.bind(1, std::string_view(table));
+    while (column.step()) {
+        const char* comma = columns++ == 0 ? "" : ", ";
+        // SQLite takes an unknown name in double quotes for a text, unless it is qualified.
+        names += fmt::format("{}t.{}", comma, journal::quote_name(column.text(0)));
+        places += fmt::format("{}?", comma);
+    }
+    const auto name = journal::quote_name(table);
+    auto read = from.prepare(fmt::format("SELECT {} FROM {} AS t NOT INDEXED", names, name));
+    auto write = into.prepare(fmt::format("INSERT OR ABORT INTO {} VALUES ({})", name, places));
+    while (read.step()) {
+        for (int i = 0; i < columns; ++i) {
+            write.bind(i + 1, read.value(i));
+        }
+        write.run();
+    }
+}
+
+bool is_shadow(journal::Database& into, std::string_view table) {
+    return into.prepare(sql_is_shadow).bind(1, table).step();
+}
+
+bool create_added(journal::Database& into, const AddedObject& object) {
+    // Only the first statement of the text is run.
+    if (!object.sql.starts_with("CREATE ") || !succeeds([&] { into.prepare(object.sql).run(); })) {
+        return false;
+    }
+    // A trigger that no longer compiles would refuse every pour.
+    if (object.type == "trigger" && journal::trigger_error(into, "pours")) {
+        into.exec("DROP TRIGGER IF EXISTS " + journal::quote_name(object.name));
+        return false;
+    }
+    return true;
+}
+
+}  // namespace
+
+std::vector<std::string> copy_added(
+    const std::filesystem::path& into,
+    const std::filesystem::path& damaged,
+    const std::vector<AddedObject>& objects
+) {
+    journal::Database target(into);
+    target.exec(sql_undoable);
+    std::optional<journal::Database> source;
+    succeeds([&] {
+        source.emplace(damaged);
+        for (const std::string pragma : {"PRAGMA user_version", "PRAGMA application_id"}) {
+            target.exec(fmt::format("{}={}", pragma, source->integer(pragma)));
+        }
+    });
+    std::vector<std::string> left;
+    journal::Transaction transaction(target);
+    // Triggers come last, so that the copied rows don't fire them.
+    for (const std::string_view type : {"table", "index", "view", "trigger"}) {
+        for (const auto& object : objects) {
+            if (object.type != type || (type == "table" && is_shadow(target, object.name))) {
+                continue;
+            }
+            const auto copy_rows = [&] { copy_table_rows(target, *source, object.name); };
+            const bool whole = create_added(target, object) &&
+                               (type != "table" || (source && succeeds(copy_rows)));
+            if (!whole) {
+                left.push_back(object.title());
+            }
+        }
+    }
+    transaction.commit();
+    return left;
+}
+
+}  // namespace tapline::salvage

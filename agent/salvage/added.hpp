@@ -1,0 +1,31 @@
+// Carries the tables, indexes, views and triggers that others added into a salvaged journal.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+namespace tapline::salvage {
+
+/// A row of the damaged file's sqlite_schema.
+struct AddedObject {
+    std::string type;
+    std::string name;
+    std::string table;
+    std::string sql;
+
+    /// "table cleaning"
+    [[nodiscard]] std::string title() const { return type + " " + name; }
+};
+
+/// The tap's program may write to its own tables with each pour, and can't pour without them.
+/// Creates each object in the scratch file `into`, and copies user_version, application_id and each
+/// table's rows as far as SQLite can read them in `damaged`. Returns the titles of the objects that
+/// are missing or incomplete. Throws storage_full and io_error.
+[[nodiscard]] std::vector<std::string> copy_added(
+    const std::filesystem::path& into,
+    const std::filesystem::path& damaged,
+    const std::vector<AddedObject>& objects
+);
+
+}  // namespace tapline::salvage
