@@ -94,6 +94,13 @@ void refuse_lost_end(Database& database) {
     }
 }
 
+/// A missing trigger is a sign of deleted pours, so it stays missing until they are dealt with.
+void guard_pours(Database& database, const std::string& revision) {
+    refuse_lost_end(database);
+    put_back_guards(database, revision);
+    refuse_lost_end(database);
+}
+
 /// Where each journal revision begins; a batch never crosses such a line.
 std::vector<std::pair<Seq, std::string>> revision_lines(Database& database) {
     std::vector<std::pair<Seq, std::string>> lines;
@@ -137,7 +144,7 @@ class SqliteJournal final : public Journal {
         if (access == Access::work) {
             checkpointer_.emplace(database_);
             reserve_.keep();
-            heal_newest();
+            unless_busy([this] { static_cast<void>(heal_settled()); });
             database_.set_busy_timeout(patience_with_writers);
         }
     }
@@ -178,8 +185,12 @@ class SqliteJournal final : public Journal {
             // The syncer may be waiting for central, and a kill meanwhile would lose the file.
             static_cast<void>(keep_unsent(acked));
         }
-        return files_.lost_journal() || !witness_.is_ours() || newest < acked ||
-               files_.should_leave(newest == acked);
+        if (files_.lost_journal() || !witness_.is_ours() || newest < acked ||
+            files_.should_leave(newest == acked)) {
+            return true;
+        }
+        unless_busy([this] { keep_guards(); });
+        return false;
     }
 
     bool is_displaced() const override {
@@ -320,14 +331,27 @@ class SqliteJournal final : public Journal {
     }
 
     /// What a reader keeps from being done now is done with the next call.
-    void heal_newest() {
+    template <typename Work>
+    static void unless_busy(Work work) {
         try {
-            static_cast<void>(heal_settled());
+            work();
         } catch (const Error& failure) {
             if (failure.kind() != ErrorKind::storage_busy) {
                 throw;
             }
         }
+    }
+
+    /// A tap that rebuilds its table drops our triggers with it.
+    void keep_guards() {
+        const auto schema = schema_cookie(database_);
+        if (schema == guarded_schema_) {
+            return;
+        }
+        if (lock_ && witness_.is_ours() && revision_lines(database_) == revisions_) {
+            guard_pours(database_, revisions_.back().second);
+        }
+        guarded_schema_ = schema;
     }
 
     static std::vector<std::pair<Seq, std::string>> check_revision(
@@ -365,6 +389,7 @@ class SqliteJournal final : public Journal {
     bool removed_told_ = false;
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns
+    std::int64_t guarded_schema_ = -1;
     OpenedFiles files_;
 };
 
@@ -390,8 +415,7 @@ std::vector<std::pair<Seq, std::string>> SqliteJournal::check_revision(
         );
     }
     if (access == Access::work) {
-        put_back_guards(database, found.name);
-        refuse_lost_end(database);
+        guard_pours(database, found.name);
     }
     return lines;
 }
@@ -442,6 +466,7 @@ std::int64_t SqliteJournal::data_version() {
 std::optional<wire::Batch> SqliteJournal::next_batch(
     Seq after, const RowHash& previous, BatchLimits limits
 ) {
+    keep_guards();
     // Somebody may add or drop a column at any time; each changes the schema's number.
     if (const auto schema = schema_cookie(database_); schema != schema_) {
         rows_.set_added(columns_to_send(database_, revisions_.back().second));

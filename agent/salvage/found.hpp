@@ -29,6 +29,7 @@ struct FoundRow {
     bool decodes = false;
     bool valid = false;              ///< passes the validator (common/pour.hpp)
     bool noted = false;              ///< an earlier salvage left it in doubt: never valid
+    bool is_new = false;             ///< by its status, no agent has taken it
     std::uint64_t id_digest = 0;     ///< of client_tx_id
     std::uint64_t value_digest = 0;  ///< of everything that the row hash covers
 };

@@ -91,11 +91,13 @@ Proof prove_chain(
         RowHash chain = before.point.hash;
         bool any = false;
         bool all_sound = true;
+        bool any_new = false;
         for (; row != rows.end() && row->seq <= point.point.seq; ++row) {
             const auto pour = read(found.rows[row->row]);
             chain = pour ? next_hash(chain, *pour) : RowHash{};
             any = any || row->seq > pruned;
             all_sound = all_sound && (row->sound || row->seq <= pruned);
+            any_new = any_new || found.rows[row->row].is_new;
         }
         if (chain == point.point.hash) {
             proof.intervals.emplace_back(before.point.seq, point.point.seq);
@@ -105,7 +107,8 @@ Proof prove_chain(
         } else {
             // What was pruned can't be proven any more; what is left of it must be sound then.
             const bool pruned_part = before.point.seq < pruned && all_sound;
-            doubt = doubt || (any && !pruned_part);
+            // A `new` row there may be a later pour that took the number of a deleted one.
+            doubt = doubt || (any && !pruned_part) || any_new;
         }
         if (!doubt) {
             proof.settled = point.point;

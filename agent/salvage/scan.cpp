@@ -142,6 +142,7 @@ FoundRow Scanner::row_at(PageNumber number, CellPlace place, Origin origin) {
     }
     row.decodes = row.seq > 0 && row.seq <= highest_possible_seq;
     row.valid = row.decodes && std::holds_alternative<CleanPour>(check_pour(found->pour));
+    row.is_new = found->status == "new";
     const auto* id = found->pour.find("client_tx_id");
     row.id_digest = id_digest(id == nullptr ? Value() : *id);
     row.value_digest = first_bytes(next_hash(RowHash{}, found->pour));

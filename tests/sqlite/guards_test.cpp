@@ -25,3 +25,14 @@ TEST_CASE("a trigger that somebody dropped or changed is made anew with the next
     static_cast<void>(journal::Journal::open(file));
     CHECK(Plain(file).one(all) == before);
 }
+
+TEST_CASE("triggers that the tap drops beside a running agent are back after its next look") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_known_journal(file, {20, 10, 10});
+    const auto opened = journal::Journal::open(file);
+    CHECK_FALSE(opened->swapped());
+    Plain(file).exec("DROP TRIGGER tapline_pour_is_kept");
+    CHECK_FALSE(opened->swapped());
+    CHECK(Plain(file).run("DELETE FROM pours WHERE seq = 20") != 0);
+}

@@ -20,6 +20,40 @@ void pour_numbers(const std::filesystem::path& file, int first, int last) {
 
 }  // namespace
 
+TEST_CASE("a pour that took the number of a deleted one is damage, and is sent after the salvage") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_known_journal(file, {20, 20, 10});
+    const auto running = GENERATE(false, true);
+    auto opened = running ? journal::Journal::open(file) : nullptr;
+    std::string guard = "SELECT sql FROM sqlite_schema WHERE name = 'tapline_pour_is_kept'";
+    guard = journal::Database(file).text(guard);
+    Plain(file).exec("DROP TRIGGER tapline_pour_is_kept; DELETE FROM pours WHERE seq = 20");
+    pour_numbers(file, 21, 22);
+    SECTION("the trigger is missing, and the tap has marked its pours") {
+        Plain(file).exec("UPDATE pours SET status = 'confirmed'");
+    }
+    SECTION("the trigger was put back") {
+        Plain(file).exec(guard);
+    }
+    SECTION("the last batch is partly pruned") {
+        Plain(file).exec(
+            "DELETE FROM pours WHERE seq <= 15; UPDATE tapline_journal SET prunable_through = 15, "
+            "pruned_through = 15"
+        );
+    }
+    const auto send = [&] {
+        opened = running ? std::move(opened) : journal::Journal::open(file);
+        return opened->next_batch(20, opened->identity().acked_hash, {});
+    };
+    CHECK_THROWS_WITH(send(), Catch::Contains("were deleted or replaced"));
+    opened.reset();
+    CHECK(salvage::salvage(file).settled_through == 10);
+    CHECK(journal::Journal::open(file)->identity().acked_through == 10);
+    CHECK(Plain(file).one("SELECT count(*) FROM pours WHERE seq IN (20, 21)") == "2");
+    CHECK_FALSE(dry_run(file).damaged);
+}
+
 TEST_CASE("a tap that writes to its own tables with each pour still pours after a salvage") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";

@@ -6,9 +6,12 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/pours/cursor.hpp"
+#include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/error.hpp"
+#include "common/row_hash.hpp"
 
 namespace tapline::journal {
 
@@ -24,17 +27,50 @@ constexpr std::string_view sql_has_cursor =
 constexpr std::string_view sql_lost_end =
     "SELECT count(*) FROM tapline_journal WHERE acked_through > (SELECT COALESCE(max(seq), 0) FROM "
     "pours)";
+constexpr std::string_view sql_unguarded =
+    "SELECT count(*) = 0 FROM sqlite_schema WHERE name = 'tapline_pour_is_kept'";
+constexpr std::string_view sql_last_acked_is_new =
+    "SELECT count(*) FROM pours WHERE seq = (SELECT acked_through FROM tapline_journal) AND status "
+    "= 'new'";
 /// In KiB: it reads every page once, and the agent's memory is bounded.
 constexpr std::string_view sql_small_cache = "PRAGMA cache_size=-256";
 /// An interrupt is lost on a statement that is about to begin, so it is repeated.
 constexpr std::chrono::milliseconds between_interrupts{20};
 
+/// Whether later pours have taken the numbers of deleted ones, up to the cursor. A salvage leaves
+/// gaps that change the hash too, so the hash is checked only if there is another sign.
+bool has_reused_numbers(Database& database) {
+    const bool unguarded = database.integer(sql_unguarded) != 0;
+    const bool unmarked = database.integer(sql_last_acked_is_new) != 0;
+    if (!unguarded && !unmarked) {
+        return false;
+    }
+    Cursor cursor(database);
+    const auto identity = cursor.read();
+    if (identity.acked_through == 0) {
+        return false;
+    }
+    auto point = cursor.nearest(identity.acked_through - 1);
+    if (point.seq < identity.pruned_through) {
+        return unguarded && unmarked;  // the pruned rows are missing from the hash
+    }
+    Rows(database).read(point.seq, identity.acked_through, [&](RawPour&& pour) {
+        point.hash = next_hash(point.hash, pour);
+        return true;
+    });
+    return point.hash != identity.acked_hash;
+}
+
 }  // namespace
 
 std::string lost_end(Database& database) {
-    const bool ours = database.integer(sql_has_cursor) == 2 && !has_step_leftovers(database);
-    return ours && database.integer(sql_lost_end) != 0 ? "its newest pours are gone"
-                                                       : std::string();
+    if (database.integer(sql_has_cursor) != 2 || has_step_leftovers(database)) {
+        return {};
+    }
+    if (database.integer(sql_lost_end) != 0) {
+        return "its newest pours are gone";
+    }
+    return has_reused_numbers(database) ? "pours that central has were deleted or replaced" : "";
 }
 
 std::string silent_damage(Database& database) {
