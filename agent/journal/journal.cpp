@@ -167,7 +167,14 @@ class SqliteJournal final : public Journal {
 
     bool read_only() const override { return is_read_only(database_.file().parent_path()); }
 
-    std::optional<std::int64_t> writer() override { return writer_of(database_.file()); }
+    std::optional<std::int64_t> writer() override {
+        // Not every write that met a reader is tried again. Its wait must end with that reader, or
+        // the next reader would be given up on at once.
+        if (!reader_of(database_.file())) {
+            unless_busy([this] { database_.let_readers_end(); });
+        }
+        return writer_of(database_.file());
+    }
 
     bool left_wal_mode() const override { return left_wal_mode_; }
 

@@ -2,6 +2,8 @@
 #include "agent/journal/file/courtesy.hpp"
 
 #include <csignal>
+#include <fstream>
+#include <thread>
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -151,6 +153,19 @@ TEST_CASE("nothing of ours is committed while another program has a read transac
     CHECK_FALSE(journal::reader_of(file));
     opened->record_ack(ack);
     CHECK(opened->identity().acked_through == 5);
+}
+
+TEST_CASE("a write that isn't tried again doesn't use up the next reader's time") {
+    const TempDir dir;
+    const auto file = journal_in(dir);
+    const auto opened = journal::Journal::open(file);
+    Neighbour first(file, begin_reading);
+    opened->try_pour();
+    first.end();
+    CHECK_FALSE(opened->writer());
+    std::this_thread::sleep_for(Courtesy::patience);
+    const Neighbour second(file, begin_reading);
+    CHECK(refusal_of([&] { opened->note_prunable(1); }).starts_with("reader: "));
 }
 
 TEST_CASE("who has a write transaction open is known, and named where it is in the way") {
