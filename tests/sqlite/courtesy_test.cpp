@@ -30,7 +30,7 @@ namespace {
 /// Another process that has run `sql` on the journal and does nothing more.
 class Neighbour {
   public:
-    Neighbour(const fs::path& file, const std::string& sql) {
+    Neighbour(const fs::path& file, const std::string& sql, bool copies_file = false) {
         int ready[2];
         REQUIRE(::pipe(ready) == 0);
         child_ = ::fork();
@@ -40,6 +40,9 @@ class Neighbour {
                 static_cast<void>(row);
             }
             connection.exec(sql);
+            if (copies_file) {
+                std::ifstream(file).close();  // drops every lock of this process on the file
+            }
             if (::write(ready[1], "x", 1) != 1) {
                 ::_exit(1);
             }
@@ -166,6 +169,13 @@ TEST_CASE("a write that isn't tried again doesn't use up the next reader's time"
     std::this_thread::sleep_for(Courtesy::patience);
     const Neighbour second(file, begin_reading);
     CHECK(refusal_of([&] { opened->note_prunable(1); }).starts_with("reader: "));
+}
+
+TEST_CASE("a journal opens beside a tap that has copied it while it had it open") {
+    const TempDir dir;
+    const auto file = journal_in(dir);
+    const Neighbour tap(file, "UPDATE pours SET attempts = 1", true);
+    CHECK(journal::Journal::open(file)->max_seq() == 5);
 }
 
 TEST_CASE("who has a write transaction open is known, and named where it is in the way") {

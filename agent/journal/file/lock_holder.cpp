@@ -99,6 +99,20 @@ bool header_says_wal(int descriptor) {
     return ::pread(descriptor, &version, 1, write_version) == 1 && version == 2;
 }
 
+/// False also where /proc doesn't show that process.
+bool has_open(Pid pid, const FileKey& file) {
+    std::error_code gone;
+    int seen = 0;
+    for (std::filesystem::directory_iterator at(fmt::format("/proc/{}/fd", pid), gone), end;
+         !gone && at != end && seen < most_descriptors;
+         at.increment(gone), ++seen) {
+        if (key_of(at->path()) == file) {
+            return true;
+        }
+    }
+    return false;
+}
+
 }  // namespace
 
 std::optional<Pid> user_with_other_companions(const std::filesystem::path& journal) {
@@ -126,7 +140,9 @@ std::optional<Pid> user_with_other_companions(const std::filesystem::path& journ
     const auto shm = open_to_ask(shm_of(real));
     const auto of_shm = shm ? lock_holder(::fileno(shm.get()), F_WRLCK, shm_lock_bytes) : user;
     if (!user) {
-        return of_shm;  // a checkpoint of ours would move that program's pours into the wrong file
+        // A program that copies its open journal loses its lock on it, and still uses that file.
+        // If it uses another, a checkpoint of ours would move its pours into the wrong file.
+        return of_shm && has_open(*of_shm, *key) ? std::nullopt : of_shm;
     }
     return of_shm ? std::nullopt : user;
 }
