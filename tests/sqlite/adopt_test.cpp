@@ -362,3 +362,16 @@ TEST_CASE("a file with two names is left alone: SQLite keeps a -wal for each") {
         CHECK(exit_code(error.kind()) == 3);
     }
 }
+
+TEST_CASE("a foreign key to pours must name its column, because adoption moves the primary key") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_journal(file, "gen8", 5);
+    Plain(file).exec("CREATE TABLE flow (tx TEXT REFERENCES Pours)");
+    CHECK_THROWS_WITH(journal::adopt(file), Catch::Contains("table flow says REFERENCES pours"));
+    Plain(file).exec("DROP TABLE flow; CREATE TABLE flow (tx TEXT REFERENCES pours(client_tx_id))");
+    CHECK(journal::adopt(file).changed);
+    Plain tap(file);
+    tap.exec("PRAGMA foreign_keys=ON");
+    CHECK(tap.run("INSERT INTO flow SELECT client_tx_id FROM pours") == 0);
+}

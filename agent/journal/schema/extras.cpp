@@ -56,6 +56,36 @@ std::vector<const Extra*> in_order(const std::vector<Extra>& extras) {
 }
 
 constexpr std::string_view sql_column_names = "SELECT name FROM pragma_table_info(?1)";
+constexpr std::string_view sql_refers_to_key =
+    "SELECT 1 FROM pragma_foreign_key_list(?1) WHERE \"table\" = 'pours' COLLATE NOCASE AND \"to\" "
+    "IS NULL";
+constexpr std::string_view sql_key_is_text_id =
+    "SELECT count(*) FROM pragma_table_info('pours') WHERE pk > 0 AND name = 'client_tx_id'";
+
+/// `REFERENCES pours` means the primary key, which is seq after adoption.
+void refuse_references_to_key(Database& database, const std::vector<Extra>& extras) {
+    if (database.integer(sql_key_is_text_id) == 0) {
+        return;
+    }
+    for (const auto& extra : extras) {
+        if (extra.type != "table" ||
+            !database.prepare(sql_refers_to_key).bind(1, std::string_view(extra.name)).step()) {
+            continue;
+        }
+        throw FileError(
+            "unknown_shape",
+            fmt::format(
+                "{}: table {} says REFERENCES pours without a column. An adopted journal has "
+                "another primary key, so this foreign key would fail and could stop the tap",
+                database.file().string(),
+                extra.name
+            ),
+            "Nothing was changed. Recreate that table with REFERENCES pours(client_tx_id), then "
+            "run this again.",
+            {{describe(extra), "changed", "REFERENCES pours(client_tx_id)", extra.sql}}
+        );
+    }
+}
 
 }  // namespace
 
@@ -87,6 +117,7 @@ std::vector<Extra> read_extras(Database& database, std::string_view found) {
 }
 
 void refuse_against_pours(Database& database, const std::vector<Extra>& extras) {
+    refuse_references_to_key(database, extras);
     std::vector<Difference> refused;
     std::string first;
     for (const auto& extra : extras) {

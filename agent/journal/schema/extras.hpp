@@ -29,7 +29,7 @@ struct Extra {
 [[nodiscard]] std::vector<Extra> read_extras(Database& database, std::string_view found);
 
 /// For a file that is to become a journal. Throws FileError{"unknown_shape"} naming each trigger
-/// that has `against_pours`.
+/// that has `against_pours`, or a table whose foreign key to pours names no column.
 void refuse_against_pours(Database& database, const std::vector<Extra>& extras);
 
 /// Drops the views, the triggers and the indexes on pours among them: a table under them can't be
