@@ -198,8 +198,8 @@ void take_removed(Line& line) {
             look.process(removed->pid)
         );
         line.what_to_do =
-            "don't restart that program yet. Save its pours first, while nobody "
-            "pours: " +
+            "don't restart that program yet. First save its pours, then stop the program and run "
+            "`status` again. Save them while nobody pours: " +
             removed->save;
         line.exit_code = attention;
     }

@@ -14,9 +14,16 @@ std::optional<RemovedJournal> find_removed(const Look& look, const std::filesyst
         }
         const auto saved = journal.string() + ".saved";
         RemovedJournal found{pid, fmt::format("sudo cp -p {} {}", *main, in_shell_quotes(saved))};
-        if (const auto wal = look.removed_file(pid, journal.string() + "-wal")) {
-            found.save +=
-                fmt::format(" && sudo cp -p {} {}", *wal, in_shell_quotes(saved + "-wal"));
+        // The newest pours are in the -wal, whether or not it was removed too.
+        const auto beside = journal.string() + "-wal";
+        const auto removed_wal = look.removed_file(pid, beside);
+        std::error_code unreadable;
+        if (removed_wal || std::filesystem::exists(beside, unreadable)) {
+            found.save += fmt::format(
+                " && sudo cp -p {} {}",
+                removed_wal.value_or(in_shell_quotes(beside)),
+                in_shell_quotes(saved + "-wal")
+            );
         }
         return found;
     }

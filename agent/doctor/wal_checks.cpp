@@ -113,7 +113,14 @@ Group wal_group(const Look& look, const std::string& journal) {
     group.ids = {"wal_size", "wal_pinned", "journal_swapped"};
     group.subject = journal;
     group.limit = std::chrono::seconds(3);
-    group.needs = {"journal_file"};
+    // A journal that is missing because somebody removed it is the worst case of journal_swapped.
+    // Only /proc is read here, since the card may hang.
+    const auto file = std::filesystem::absolute(journal).lexically_normal();
+    if (std::ranges::none_of(look.processes(), [&](std::int64_t pid) {
+            return look.removed_file(pid, file).has_value();
+        })) {
+        group.needs = {"journal_file"};
+    }
     group.look = [look, journal](const Tell& tell) { look_at_wal(look, journal, tell); };
     return group;
 }

@@ -27,6 +27,11 @@ constexpr std::string_view central_has_sql =
 constexpr std::string_view unsent_sql =
     "SELECT count(*) FROM main.pours AS c WHERE c.seq > ?1 AND c.client_tx_id IS NOT NULL AND NOT "
     "EXISTS (SELECT 1 FROM live.pours AS p WHERE p.client_tx_id = c.client_tx_id)";
+constexpr std::string_view live_is_ours_sql =
+    "SELECT count(*) FROM live.sqlite_schema WHERE name = 'tapline_journal'";
+constexpr std::string_view unacked_sql =
+    "SELECT count(*) FROM main.pours WHERE client_tx_id IS NOT NULL AND seq > (SELECT "
+    "acked_through FROM main.tapline_journal)";
 
 std::int64_t unsent_in(const std::filesystem::path& copy, const std::filesystem::path& journal) {
     try {
@@ -34,7 +39,14 @@ std::int64_t unsent_in(const std::filesystem::path& copy, const std::filesystem:
         if (!recognise(database).name.starts_with('j')) {
             return 0;  // from before tapline; what it has was taken over
         }
+        // SQLite would delete an orphaned -wal.
+        if (!key_of(journal) || has_orphaned_wal(journal)) {
+            return database.integer(unacked_sql);
+        }
         database.prepare(attach_sql).bind(1, std::string_view(journal.string())).run();
+        if (database.integer(live_is_ours_sql) == 0) {
+            return database.integer(unacked_sql);
+        }
         const std::int64_t central_has = database.integer(central_has_sql);
         auto count = database.prepare(unsent_sql);
         count.bind(1, central_has);
@@ -42,6 +54,16 @@ std::int64_t unsent_in(const std::filesystem::path& copy, const std::filesystem:
     } catch (const Error&) {  // a copy that can't be read helps nobody
         return 0;
     }
+}
+
+std::string put_back_advice(const std::filesystem::path& copy, const std::filesystem::path& file) {
+    return fmt::format(
+        "stop the tap's program, put the newest copy back with `sudo cp -p --remove-destination {} "
+        "{}`, and start the "
+        "program again.",
+        in_shell_quotes(copy.string()),
+        in_shell_quotes(file.string())
+    );
 }
 
 /// What to do about pours that central didn't have when the newest copy was made; else empty.
@@ -106,6 +128,12 @@ std::string waiting_advice(const std::filesystem::path& real_journal) {
 Error not_ours(const std::filesystem::path& real_journal, const std::string& shape) {
     const auto name = in_shell_quotes(real_journal.string());
     if (shape == "empty" && read_central_word(real_journal) != CentralWord{}) {
+        const auto copy = newest_backup(real_journal);
+        const auto restore =
+            copy ? "If the journal was removed, " + put_back_advice(*copy, real_journal)
+                 : fmt::format(
+                       "Restore it if you can: damaged copies may be beside it (ls -d {}.*).", name
+                   );
         return {
             ErrorKind::refused,
             "emptied",
@@ -114,9 +142,8 @@ Error not_ours(const std::filesystem::path& real_journal, const std::string& sha
                 real_journal.string()
             ),
             fmt::format(
-                "Restore it if you can: backups and damaged copies are beside it (ls -d {}.*). To "
-                "start again without its pours: `tapline-agent journal adopt --new {}`.",
-                name,
+                "{} To start again without its pours: `tapline-agent journal adopt --new {}`.",
+                restore,
                 name
             )};
     }
@@ -135,13 +162,8 @@ Error missing_journal(const std::filesystem::path& file) {
             ErrorKind::refused,
             "not_adopted",
             fmt::format("{}: there is no such journal any more", file.string()),
-            fmt::format(
-                "Check that its card or USB stick is mounted (findmnt). If the file was removed, "
-                "stop the tap's program, put the newest copy back with `sudo cp -p {} {}`, and "
-                "start the program again.",
-                in_shell_quotes(copy->string()),
-                in_shell_quotes(file.string())
-            )};
+            "Check that its card or USB stick is mounted (findmnt). If the file was removed, " +
+                put_back_advice(*copy, file)};
     }
     return {
         ErrorKind::refused,

@@ -187,9 +187,12 @@ class BlockedTap(unittest.TestCase):
         for suffix in ("", "-wal", "-shm"):
             os.remove(self.journal + suffix)
 
-    def put_back(self, agent):
+    def check(self, name):
+        said = run_command("tapline-agent", ["doctor", "--json", "--journal", self.journal]).stdout
+        return next(check for check in json.loads(said)["checks"] if check["id"] == name)
+
+    def put_back(self, agent, words="there is no such journal any more"):
         """By the command that `status` prints."""
-        words = "there is no such journal any more"
         command = self.told(agent, words)["what_to_do"].split("`")[1].removeprefix("sudo ")
         subprocess.run(command, shell=True, check=True)
         self.assertEqual(sql(self.journal, "SELECT count(*) FROM pours"), [(4,)])
@@ -211,14 +214,30 @@ class BlockedTap(unittest.TestCase):
         agent.start()
         self.put_back(agent)
 
+    def test_the_saved_copy_is_named_when_the_tap_leaves_an_empty_file_in_place_of_the_journal(self):
+        agent = self.stage.add_agent(self.journal).start()
+        wait_until(lambda: self.status(agent)[0]["state"] == "idle", 20, "central knows the journal")
+        self.removed_with_pours(agent)
+        wait_until(lambda: "it was replaced or removed" in agent.log_text(), 5, "they are saved")
+        open(self.journal, "x").close()
+        self.assertIn("4 pours are in", self.check("unsent_copy")["measured"])
+        self.put_back(agent, "is empty, but it used to hold a journal")
+
     def test_who_still_pours_into_a_removed_journal_is_named_with_the_way_to_save_it(self):
+        self.save_from_the_tap("", "-wal", "-shm")
+
+    def test_the_way_to_save_a_removed_journal_includes_a_wal_that_was_left(self):
+        self.save_from_the_tap("")
+
+    def save_from_the_tap(self, *removed):
         tap = self.neighbour("file.execute('SELECT count(*) FROM pours').fetchall()")
         agent = self.stage.add_agent(self.journal).start()
         self.assertTrue(self.pour())
         wait_until(lambda: self.stage.settled() == 1, 20, "it arrives")
-        for suffix in ("", "-wal", "-shm"):
+        for suffix in removed:
             os.remove(self.journal + suffix)
         line = self.told(agent, "still pours into the old file")
+        self.assertEqual(self.check("journal_swapped")["verdict"], "fail")
         self.assertIn(f"process {tap.pid} ", line["trouble"])
         command = line["what_to_do"].split("nobody pours: ")[1].replace("sudo ", "")
         subprocess.run(command, shell=True, check=True)
