@@ -51,8 +51,9 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
         {"mount_read_only",
          read_only ? Verdict::fail : Verdict::ok,
          read_only ? "read-only" : "writable",
-         read_only ? "The kernel stopped writing to the card. See dmesg, save the journal and "
-                     "replace the card."
+         read_only ? "If dmesg shows errors of the card, save the journal and replace the card. "
+                     "Otherwise somebody mounted it read-only: `findmnt -T` on the journal shows "
+                     "where."
                    : "",
          ""}
     );

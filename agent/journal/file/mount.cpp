@@ -17,6 +17,8 @@
 #include <fmt/format.h>
 #include <linux/magic.h>
 
+#include "common/shell.hpp"
+
 namespace tapline::journal {
 
 namespace {
@@ -272,11 +274,15 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
             ErrorKind::storage,
             "shut_out",
             what +
-                ": the sandbox that this program runs in can't write there, although the file "
-                "system is writable",
-            "systemd lets the agent write only where a journal's directory was when the service "
-            "started: `sudo systemctl restart tapline-agent`. If that doesn't help: `sudo "
-            "tapline-agent journal handover FILE`."};
+                ": a read-only mount or the service's sandbox keeps this program from writing "
+                "there, although the file system is writable",
+            fmt::format(
+                "If `findmnt -T {}` shows `ro`, run `sudo mount -o remount,bind,rw` on that mount "
+                "point. In any case run `sudo systemctl restart tapline-agent`, because the "
+                "sandbox is set up when the service starts. If that doesn't help: `sudo "
+                "tapline-agent journal handover FILE`.",
+                in_shell_quotes(directory.string())
+            )};
     }
     return {
         ErrorKind::storage,
