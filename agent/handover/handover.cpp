@@ -75,11 +75,13 @@ class Handover {
         );
         if (served) {
             tell_served(served->pid);
-        } else if (is("settings", Verdict::ok)) {
-            try_loop();
-        } else {
+        } else if (!is("settings", Verdict::ok)) {
             // Guests would be refused for the length of the watch, and nothing could follow.
             add({"old_loop", Verdict::skip, "not tried: see settings", "", order_.journal});
+        } else if (!order_.check_only && is("central_accepts", Verdict::fail)) {
+            add({"old_loop", Verdict::skip, "not tried: see central_accepts", "", order_.journal});
+        } else {
+            try_loop();
         }
         if (blocked(served.has_value())) {
             return std::move(outcome_);

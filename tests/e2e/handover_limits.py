@@ -58,6 +58,14 @@ class HandoverLimits(HandoverCase):
         self.assertEqual(sql(self.journal, TESTS), [])
         self.nothing_switched_on()
 
+    def test_with_the_wrong_tap_enrolled_no_test_pour_keeps_guests_waiting(self):
+        sql(self.journal, "INSERT INTO pours (client_tx_id, tap_id, volume_ml, status) VALUES ('one', 1, 300, 'confirmed')")
+        self.stage.cluster.rows("INSERT INTO tapline.controller (name, status) VALUES (%s, 'trusted')", (f"tap-{self.number}",))
+        self.stage.cluster.rows("INSERT INTO tapline.controller_tap (controller, tap_id) VALUES (%s, 2)", (f"tap-{self.number}",))
+        checks, _ = self.handover("--wait", "1", expect=("not_ready", 1))
+        self.assertEqual([checks[name]["verdict"] for name in ("central_accepts", "old_loop")], ["fail", "skip"])
+        self.assertEqual(sql(self.journal, TESTS), [])
+
     def test_what_it_may_not_touch_is_left_and_the_rest_is_told(self):
         with self.subTest("another journal is named in agent.toml"):
             self.settings += "journal = \"/elsewhere.db\"\n"
