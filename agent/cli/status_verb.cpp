@@ -34,6 +34,7 @@
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/salvage_note.hpp"
 
 namespace tapline::cli {
 
@@ -169,10 +170,13 @@ void take_quarantine(Line& line) {
         return;
     }
     const bool wrong_tap = line.running->newest_quarantined == "tap_not_yours";
-    line.trouble = fmt::format(
-        "central keeps the newest pour in quarantine ({}): nobody was charged for it",
-        line.running->newest_quarantined
-    );
+    line.trouble = line.running->newest_quarantined == salvaged_code
+                       ? "the journal was salvaged, and the report waits in central's quarantine"
+                       : fmt::format(
+                             "central keeps the newest pour in quarantine ({}): nobody was charged "
+                             "for it",
+                             line.running->newest_quarantined
+                         );
     line.what_to_do =
         wrong_tap ? "central has other taps registered for this machine: run `tapline-central "
                     "controllers taps NAME --tap N`, then `tapline-central quarantine retry --all`"

@@ -17,6 +17,7 @@
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
+#include "common/salvage_note.hpp"
 #include "common/test_pour.hpp"
 #include "common/wire.hpp"
 
@@ -25,6 +26,8 @@ namespace tapline::settle {
 namespace {
 
 constexpr const char* lock_timeout = "2s";
+/// As agent/salvage/report.cpp has always written it.
+constexpr std::string_view salvage_report_start = R"({"why":"the journal was damaged and salvaged)";
 
 constexpr pg::Statement list_items{
     "quar_list",
@@ -103,6 +106,13 @@ struct Item {
     PourTime time;
     std::int64_t received_us = 0;
 };
+
+/// The last row that a salvage writes. It holds no pour, so dismissing it costs nobody anything.
+bool is_salvage_report(const Item& item) {
+    const auto* note = std::get_if<Text>(item.raw.find(salvage_column));
+    return item.code == salvaged_code && note != nullptr &&
+           note->bytes.starts_with(salvage_report_start) && item.raw.find("volume_ml") == nullptr;
+}
 
 [[noreturn]] void not_there(pg::Session& session, std::int64_t id) {
     const auto decided = session.exec(find_decided, id);
@@ -439,7 +449,9 @@ MoveResult resolve_quarantined(
 MoveResult dismiss_quarantined(pg::Session& session, std::int64_t id, const OperatorWord& word) {
     pg::Transaction transaction(session);
     begin_move(session);
-    if (access::environment_of(session).environment == access::Environment::production) {
+    const auto item = lock(session, id);
+    if (access::environment_of(session).environment == access::Environment::production &&
+        !is_salvage_report(item)) {
         throw Error(
             ErrorKind::refused,
             "production",
@@ -447,7 +459,6 @@ MoveResult dismiss_quarantined(pg::Session& session, std::int64_t id, const Oper
             "resolve it with a reason, or leave it waiting; nothing is lost"
         );
     }
-    const auto item = lock(session, id);
     MoveResult result;
     result.id = id;
     result.outcome = "dismissed";

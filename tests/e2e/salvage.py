@@ -223,6 +223,11 @@ class Salvage(unittest.TestCase):
         wait_until(lambda: self.stage.settled() == 131, 30, "the new ones and the report are at the centre")
         triggers = sql(journal, "SELECT count(*) FROM sqlite_schema WHERE type = 'trigger' AND name LIKE 'tapline_pour%'")
         self.assertEqual(triggers, [(4,)])
+        # The report holds no pour, so it can be dismissed even in production.
+        cluster = self.stage.cluster
+        cluster.rows("UPDATE tapline.setting SET value = 'production' WHERE key = 'environment'")
+        (item,), = cluster.rows("SELECT quarantine_id FROM tapline.quarantine")
+        must("tapline-central", ["quarantine", "dismiss", str(item), "--reason", "read"], env={"DATABASE_URL": cluster.url()})
 
     def test_rows_that_lost_their_index_entry_are_charged_when_an_operator_says_so(self):
         self.stage_with()
