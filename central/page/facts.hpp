@@ -92,6 +92,7 @@ struct Keg {
     std::int64_t day_ml = 0;  ///< poured in the last 24 hours
     When last_pour;
     std::int64_t pace_s = day_s;  ///< in which day_ml was poured; less for a fresh keg
+    std::string id{};
 
     /// nullopt: it isn't empty, and nobody drinks from it.
     [[nodiscard]] std::optional<std::int64_t> lasts_s() const {

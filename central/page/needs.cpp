@@ -191,9 +191,10 @@ Findings judge(const Morning& morning, std::int64_t backup_age_h) {
         }
     }
     for (std::size_t i = 0; i < morning.kegs.size(); ++i) {
-        // A keg from which nothing was poured for a day has no bar, and isn't the unnamed one's.
+        // An idle keg whose bar is unknown doesn't belong to the devices without a bar.
         const Keg& keg = morning.kegs[i];
-        if (keg.left_ml <= 0 && keg.last_pour.known() && bars.contains(keg.bar)) {
+        const bool placed = keg.last_pour.known() || !keg.bar.empty();
+        if (keg.left_ml <= 0 && placed && bars.contains(keg.bar)) {
             bars[keg.bar].empty_kegs.push_back(i);
         }
     }

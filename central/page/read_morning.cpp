@@ -6,6 +6,7 @@
 #include "central/bar/choose.hpp"
 #include "central/page/changes.hpp"
 #include "central/page/read.hpp"
+#include "central/pg/array.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/wire.hpp"
@@ -67,8 +68,8 @@ AND coalesce(q.corrected_at, q.recorded_at, q.created_at) <@ tstzrange($1::times
 constexpr std::string_view kegs_sql = R"sql(
 SELECT left(coalesce(k.name::text, k.tap::text), 100), left(k.beer::text, 100), coalesce(k.ml::int, 0), coalesce(k.day_ml, 0), k.last_pour, k.kegs,
     (SELECT c.bar FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller WHERE j.journal_id = k.journal::uuid),
-    k.pace_s, k.empty, k.low
-FROM (SELECT t.tap, t.name, t.beer, t.ml, r.day_ml, r.last_pour, r.journal, count(*) OVER () AS kegs,
+    k.pace_s, k.empty, k.low, left(k.keg::text, 100), k.tap
+FROM (SELECT t.tap, t.name, t.keg, t.beer, t.ml, r.day_ml, r.last_pour, r.journal, count(*) OVER () AS kegs,
         count(*) FILTER (WHERE t.ml <= 0) OVER () AS empty,
         count(*) FILTER (WHERE t.ml > 0 AND t.ml::float8 * coalesce(h.pace_s, 86400) < $3::float8 * r.day_ml) OVER () AS low,
         coalesce(h.pace_s, 86400) AS pace_s,
@@ -85,6 +86,13 @@ FROM (SELECT t.tap, t.name, t.beer, t.ml, r.day_ml, r.last_pour, r.journal, coun
         ON h.new_keg_id = t.keg::{1} AND $1::timestamptz - make_interval(secs => h.pace_s + 1) <= r.first_pour
     ORDER BY lasts_s, t.ml, t.tap LIMIT $2) k
 ORDER BY k.lasts_s, k.ml, k.tap
+)sql";
+
+// $1 taps -> those whose enrolled devices are all in one bar, and that bar
+constexpr std::string_view enrolled_bars_sql = R"sql(
+SELECT t.tap_id, min(c.bar) FROM tapline.controller_tap t JOIN tapline.controller c ON c.name = t.controller
+WHERE t.tap_id::text = ANY($1::text[]) AND c.status NOT IN ('revoked', 'retired')
+GROUP BY t.tap_id HAVING count(DISTINCT c.bar) = 1
 )sql";
 
 constexpr std::string_view hour_starts_sql =
@@ -191,8 +199,30 @@ class MorningReader {
                  row.integer(2),
                  row.integer(3),
                  when_of(row.text(4)),
-                 row.integer(7)}
+                 row.integer(7),
+                 std::string(row.text(10))}
             );
+        }
+        place_idle_kegs(rows);
+    }
+
+    /// No pour of the last day tells their bar, and a keg that was left empty is one of them.
+    void place_idle_kegs(const pg::Result& rows) {
+        std::multimap<std::string_view, Keg*> by_tap;
+        pg::ArrayBuilder taps;
+        for (int i = 0; i < rows.rows(); ++i) {
+            if (Keg& keg = morning_.kegs[static_cast<std::size_t>(i)]; !keg.last_pour.known()) {
+                by_tap.emplace(rows[i].text(11), &keg);
+                taps.text(rows[i].text(11));
+            }
+        }
+        if (taps.empty()) {
+            return;
+        }
+        for (const pg::Row row : session_.query(enrolled_bars_sql, taps)) {
+            for (auto [one, end] = by_tap.equal_range(row.text(0)); one != end; ++one) {
+                one->second->bar = row.text(1);
+            }
         }
     }
 

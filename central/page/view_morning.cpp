@@ -78,8 +78,10 @@ Html kegs_table(const View& view, const Morning& morning, const Slice& slice) {
         const Html end = keg.left_ml <= 0 ? warning(say("kegs.empty"))
                          : lasts          ? say("kegs.in", {say.duration(*lasts)})
                                           : say("kegs.idle");
-        table.add({keg.tap, keg.beer, keg.bar, say.litres(keg.left_ml), say.litres(keg.day_ml), end}
-        );
+        // The form that resolves a pour asks for the id. The morning page has no room for it.
+        const Html beer =
+            view.path == "/kegs" ? html("{} <code>{}</code>", {keg.beer, keg.id}) : Html(keg.beer);
+        table.add({keg.tap, beer, keg.bar, say.litres(keg.left_ml), say.litres(keg.day_ml), end});
     }
     return (morning.kegs.empty() ? Html()
                                  : note(say("kegs.about", {say.number(*morning.kegs_on_tap)}))) +

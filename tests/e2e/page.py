@@ -127,6 +127,18 @@ class Morning(PageCase):
         self.assertRegex(page.rows("kegs")[0]["Will be empty"], "^in about (1 h|6. min)$")
         self.assertIn("keg_low", dict(page.needs()))
 
+    def test_a_keg_that_was_left_empty_for_days_counts_for_the_bar_whose_device_has_its_tap(self):
+        furnish(self.stage.cluster, 2)
+        self.sql("UPDATE kegs SET current_volume_ml = 0; DELETE FROM tapline.controller_tap;"
+                 "INSERT INTO tapline.controller_tap (controller, tap_id) VALUES ('pi-2', 2)")
+        page = self.serve().get("/")
+        self.assertEqual({row["Tap"]: row["Bar"] for row in page.rows("kegs")}, {"Tap 1": "", "Tap 2": "Old Town"})
+        self.assertEqual(page.rows("bars")[0]["Which"], "Tap 2: keg empty")
+
+    def test_the_list_of_kegs_has_the_id_that_resolving_a_pour_asks_for(self):
+        furnish(self.stage.cluster, 1)
+        self.assertIn(self.sql("SELECT keg_id::text FROM taps")[0][0], self.serve().get("/kegs").rows()[0]["Beer"])
+
     def test_empty_and_low_kegs_are_counted_beyond_those_that_are_listed(self):
         furnish(self.stage.cluster, 300, 3_000, days=1)
         site = self.serve()
