@@ -109,6 +109,25 @@ State before_the_run(const Change& change) {
     return change.missing_roles().empty() ? State::approved : State::rehearsed;
 }
 
+/// A refused attempt doesn't withdraw the decision behind a rollback that was interrupted.
+void follow_rollbacks(Change& change, const Event& event) {
+    if (event.kind == "stays") {
+        if (event.data.contains("interrupted")) {
+            change.interrupted = change.rollback;
+        } else if (event.data.contains("why")) {
+            change.refusal = read<std::string>(event.data.at("why")).value_or("");
+        }
+    } else if (event.kind == "recovering") {
+        change.refusal.clear();
+        if (!change.taken_back_by.who.empty()) {
+            change.interrupted = change.rollback;
+        }
+    } else if (event.kind == "started" || event.kind == "stepped_back" || event.kind == "recovered") {
+        change.refusal.clear();
+        change.interrupted = Json();
+    }
+}
+
 bool take_run(Change& change, const Event& event) {
     if (event.kind == "started") {
         change.state = State::running;
@@ -164,6 +183,7 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
     Change change;
     change.id = id;
     for (const Event& event : events) {
+        follow_rollbacks(change, event);
         if (take_run(change, event)) {
             continue;
         }

@@ -62,6 +62,9 @@ struct Change {
     std::pair<State, std::string> before_recovering;
     Person taken_back_by;  ///< who began a way back that hasn't ended; empty: nobody
     Json rollback;         ///< what the last "recovering" event says; null: there was none
+    /// The same of an earlier rollback that was interrupted and is still unfinished; null: none.
+    Json interrupted;
+    std::string refusal;  ///< why the last rollback changed nothing; empty: it wasn't refused
 
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;

@@ -42,16 +42,14 @@ void refuse_open_change(const std::string& directory, const Plan& plan) {
         throw Error(
             ErrorKind::refused,
             "change_open",
-            fmt::format("{} is {} still", found.id, to_string(found.state)),
-            found.state < State::running
-                ? fmt::format(
-                      "run it, or `tapline-central change abandon {} --reason WHY`", found.id
-                  )
-                : fmt::format(
-                      "`tapline-central change run {0}` resumes it, and `change recover {0}` rolls "
-                      "it back",
-                      found.id
-                  )
+            fmt::format("{} isn't over yet, and only one change can be open at a time", found.id),
+            fmt::format(
+                "`tapline-central change status {}` shows how to finish it{}",
+                found.id,
+                found.state < State::running
+                    ? fmt::format("; `change abandon {} --reason WHY` cancels it", found.id)
+                    : ""
+            )
         );
     }
 }

@@ -166,6 +166,9 @@ std::string way_text(const Change& change, const std::vector<Event>& events, boo
     if (turned) {
         return text + fmt::format("[{}] roll back", is_over(change.state) ? 'x' : cut ? '!' : '>');
     }
+    if (change.state == State::closed && !change.interrupted.is_null()) {
+        return text + "[x] close - [!] roll back";
+    }
     return text + (change.state == State::abandoned ? "[x] abandon"
                    : is_over(change.state)          ? "[x] close"
                                                     : "[ ] close");

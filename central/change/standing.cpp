@@ -1,5 +1,8 @@
 #include "central/change/standing.hpp"
 
+#include <algorithm>
+#include <set>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -10,6 +13,7 @@
 #include "central/hold/hold.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::change {
 
@@ -142,15 +146,81 @@ void add_lost_files(const Record& record, Standing& standing) {
     }
 }
 
-/// Without the options of the first attempt, the second would take another way.
+/// What the record says of the rollback that has to be finished; null: there is none.
+const Json& unfinished_rollback(const Change& found) {
+    return found.taken_back_by.who.empty() ? found.interrupted : found.rollback;
+}
+
+/// Only losses that somebody has accepted already: nobody may be led to accept one unseen.
+std::string lose_options(const Change& found) {
+    std::string text;
+    std::set<std::string> seen;
+    for (const Json* attempt : {&found.interrupted, &found.rollback}) {
+        if (!attempt->contains("lose")) {
+            continue;
+        }
+        for (const Json& word : attempt->at("lose")) {
+            if (word.is_string() && seen.insert(word.get<std::string>()).second) {
+                text += " --lose " + in_shell_quotes(printable(word.get<std::string>()));
+            }
+        }
+    }
+    return text;
+}
+
+/// Without the options of the first attempt, the second would take another way or be refused.
+/// Empty: no command of a person is unfinished.
 std::string finish_rollback(const Change& found) {
+    constexpr std::string_view asked_for = "asked for by";
+    const Json& begun = unfinished_rollback(found);
+    if (begun.is_null()) {
+        return {};
+    }
+    const std::string why = begun.value("why", "");
+    const std::string way = why.starts_with(asked_for) ? why.substr(asked_for.size()) : "";
+    // "to": only some phases of a key conversion were to go back, perhaps by its monitoring.
+    if (begun.contains("to") && way.empty()) {
+        return {};
+    }
     return fmt::format(
-        "`change recover {0}{1}{2}` finishes the rollback; only if you want to keep the change "
-        "after all, run `change run {0}`",
+        "`change recover {}{}{}{}` finishes the rollback{}; {}",
         found.id,
-        found.rollback.value("why", "").ends_with("by --restore") ? " --restore" : "",
-        found.rollback.value("charge_again", false) ? " --charge-again" : ""
+        way,
+        begun.value("charge_again", false) ? " --charge-again" : "",
+        lose_options(found),
+        found.refusal.empty() ? "" : " (if it lists more losses, add the options that it prints)",
+        found.state == State::closed
+            ? "to keep the change after all, do nothing"
+            : fmt::format(
+                  "only if you want to keep the change after all, run `change run {}`", found.id
+              )
     );
+}
+
+/// -> what to do next
+std::string add_busy(const Holder& holder, Standing& standing) {
+    standing.json["busy"] = {
+        {"verb", holder.verb}, {"who", holder.who}, {"since", holder.since}, {"pid", holder.pid}};
+    standing.text += holder.text() + "\n";
+    const bool may_ask =
+        holder.change.empty() && (holder.verb == "run" || holder.verb == "recover");
+    return may_ask ? "that command has changed nothing yet and may be waiting for its "
+                     "confirmation word: answer it, or end that process"
+                   : "wait for that command to end";
+}
+
+void add_rollback_attempts(const Change& found, Standing& standing) {
+    const bool unfinished = !unfinished_rollback(found).is_null();
+    standing.json["rollback_unfinished"] = unfinished;
+    if (unfinished && found.state == State::closed) {
+        standing.text +=
+            "its rollback was interrupted and is unfinished: the change is still applied\n";
+    }
+    if (!found.refusal.empty()) {
+        standing.json["rollback_refused"] = found.refusal;
+        standing.text +=
+            fmt::format("the last `change recover` changed nothing: {}\n", found.refusal);
+    }
 }
 
 }  // namespace
@@ -168,9 +238,8 @@ std::string next_among(const std::string& directory, const Change& found, bool c
 }
 
 std::string next_of(const Change& found, bool cut) {
-    // "to": only some phases of a key conversion were to go back.
-    if (!found.taken_back_by.who.empty() && !found.rollback.contains("to")) {
-        return finish_rollback(found);
+    if (std::string finish = finish_rollback(found); !finish.empty()) {
+        return finish;
     }
     if (cut) {
         return fmt::format(
@@ -284,6 +353,7 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
         standing.json["failure"] = found.failure;
         standing.text += fmt::format("it failed: {}\n", found.failure);
     }
+    add_rollback_attempts(found, standing);
     if (standing.attention) {
         add_place_and_hold(connect, plan, standing);
     }
@@ -295,17 +365,7 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
     }
     std::string next = next_among(directory, found, cut);
     if (const auto holder = Lock::holder(directory); holder && !held) {
-        standing.json["busy"] = {
-            {"verb", holder->verb},
-            {"who", holder->who},
-            {"since", holder->since},
-            {"pid", holder->pid}};
-        standing.text += holder->text() + "\n";
-        const bool may_ask =
-            holder->change.empty() && (holder->verb == "run" || holder->verb == "recover");
-        next = may_ask ? "that command has changed nothing yet and may be waiting for its "
-                         "confirmation word: answer it, or end that process"
-                       : "wait for that command to end";
+        next = add_busy(*holder, standing);
     }
     standing.json["next"] = next;
     standing.text += fmt::format("next: {}\n", next);

@@ -191,7 +191,11 @@ void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record) {
         // Nobody looks for the hold of a closed change.
         end_hold(connect, "change " + found.id);
     }
-    record.add("stays", {{"why", "the restore was interrupted before it replaced the database"}});
+    record.add(
+        "stays",
+        {{"why", "the restore was interrupted before it replaced the database"},
+         {"interrupted", true}}
+    );
 }
 
 void step_back(

@@ -117,6 +117,9 @@ change::Restored take_back(
     if (options.charge_again) {
         begun["charge_again"] = true;
     }
+    if (!options.lose.empty()) {
+        begun["lose"] = options.lose;
+    }
     record.add("recovering", begun);
     const std::string heads = backup::heads_of(session);
     const change::Change change = change::fold(record.id(), record.events());

@@ -85,6 +85,9 @@ class Guidance(ChangeCase):
         self.assertEqual(self.verb(*back, env={"TAPLINE_TEST_STOP_AT": "change.held"})[0], -9)
         self.shown_everywhere("change recover c0001 --restore")
         self.assertIn("the rollback was interrupted", self.text("list"))
+        hint = self.refused("change_open", "change", "plan", "--title", "x", "--dir", self.files)["hint"]
+        self.assertIn("change status c0001", hint)
+        self.assertNotIn("change recover", hint)
         with open(self.stage.path("changes/lock"), "rb") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # as if its process were still alive
             for text in (self.text("list"), self.text("report")):
@@ -95,6 +98,7 @@ class Guidance(ChangeCase):
         self.stage.cluster.rows("INSERT INTO more VALUES (1)")
         self.refused("would_be_lost", *back)
         self.assertEqual(self.state()["state"], "closed")
+        self.shown_everywhere("[x] close - [!] roll back", "change recover c0001 --restore")
         self.assertIsNone(self.stage.cluster.one("SELECT tapline.hold_reason()"))
 
     @begins_with(ChangeCase.more_is_approved)

@@ -3,6 +3,7 @@
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import unittest
 
@@ -104,7 +105,13 @@ class LostRows(ChangeCase):
         before = self.rows("guests")
         back = (*BACK, "--restore", "--lose", "public.guests.balance")
         self.assertEqual(self.verb(*back, env={"TAPLINE_TEST_STOP_AT": "change.swapping"})[0], -9)
-        done = self.good(*back)
+        advised = self.state()["next"].split("`")[1]
+        self.assertEqual(shlex.split(advised), ["change", "recover", "c0001", *back[len(BACK):]])
+        self.offered("--restore")
+        self.assertTrue(self.state()["rollback_unfinished"])
+        self.assertIn(f"`{advised}`", self.state()["next"])
+        done = self.good(*shlex.split(advised), "--confirm", WORD)
+        self.assertFalse(self.state()["rollback_unfinished"])
         self.apply_again(done)
         self.assertEqual(self.rows("guests"), before)
         self.assertEqual(self.state()["lost_rows_files"], done["lost_rows_files"])

@@ -122,6 +122,7 @@ class Changes(RekeyCase):
         self.rows("INSERT INTO guests (name, guest_uuid) VALUES ('Cem', gen_random_uuid())")
         two = *RECOVER, "--phases", "current-and-previous"
         self.assertEqual(self.verb(*two, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
+        self.assertIn("`change recover c0002 --phases current-and-previous`", self.state()["next"])
         self.good(*two)
         tap = self.pouring(self.serve().url)
         wait_until(lambda: self.one("SELECT count(*) FROM tapline.receipt"), 60, "a pour is settled")
