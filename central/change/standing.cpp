@@ -135,15 +135,8 @@ void add_kept_databases(const Connect& connect, const Plan& plan, Standing& stan
 
 /// The terminal that named them may be gone.
 void add_lost_files(const Record& record, Standing& standing) {
-    const auto files = lost_files_of(record);
-    standing.json["lost_rows_files"] = files;
-    if (!files.empty()) {
-        standing.text += fmt::format(
-            "the rollback saved SQL that applies the lost rows again; unless somebody has done so, "
-            "read each file, run it once and delete it: {}\n",
-            fmt::join(files, ", ")
-        );
-    }
+    standing.json["lost_rows_files"] = lost_files_of(record);
+    standing.text += lost_files_text(record);
 }
 
 /// What the record says of the rollback that has to be finished; null: there is none.
@@ -285,6 +278,29 @@ std::string next_of(const Change& found, bool cut) {
     return "";
 }
 
+std::string lost_files_text(const Record& record) {
+    const auto files = lost_files_of(record);
+    if (files.empty()) {
+        return {};
+    }
+    const auto count = [&record](const char* kind) {
+        return std::ranges::count(record.events(), std::string(kind), &Event::kind);
+    };
+    const char* advice =
+        "an unfinished rollback saved SQL that applies lost rows again; run it only for rows that "
+        "are really gone";
+    if (count("recovering") == count("stays")) {
+        advice =
+            "a rollback that changed nothing left these files; don't run them, because no row was "
+            "lost, and delete them, because they hold guests' data";
+    } else if (count("recovered") > 0) {
+        advice =
+            "the rollback saved SQL that applies the lost rows again; unless somebody has done so, "
+            "read each file, run it once and delete it";
+    }
+    return fmt::format("{}: {}\n", advice, fmt::join(files, ", "));
+}
+
 std::string contacts_text(const Settings& settings) {
     return settings.contacts.empty()
                ? ""
@@ -360,7 +376,7 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
     if (is_over(found.state)) {
         add_kept_databases(connect, plan, standing);
     }
-    if (found.state == State::recovered) {
+    if (found.state == State::recovered || !found.rollback.is_null()) {
         add_lost_files(record, standing);
     }
     std::string next = next_among(directory, found, cut);

@@ -36,6 +36,9 @@ inline constexpr const char* blocked_advice =
 /// As next_of(), but it knows whether a later change of the directory stands in a rollback's way.
 [[nodiscard]] std::string next_among(const std::string& directory, const Change& found, bool cut);
 
+/// One line that names the saved SQL of lost rows and says whether to run it; empty: there is none.
+[[nodiscard]] std::string lost_files_text(const Record& record);
+
 /// One line; empty: nobody is configured.
 [[nodiscard]] std::string contacts_text(const Settings& settings);
 

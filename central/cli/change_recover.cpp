@@ -9,6 +9,7 @@
 #include "central/backup/take.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/phases.hpp"
+#include "central/change/standing.hpp"
 #include "central/change/way_back.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/operator_name.hpp"
@@ -216,6 +217,7 @@ void recover(const Context& context, const RecoverOptions& options) {
         lock.work_on(record.id());
         restored = take_back(context, options, session, record, choice);
     } else {
+        change::withdraw_cut_restore(context.connect_options(), record);
         change::end_hold(context.connect_options(), "change " + found.id);
         if (choice.swapped) {
             restored = change::restored_before(record);
@@ -250,11 +252,7 @@ void recover(const Context& context, const RecoverOptions& options) {
             (restored.kept.empty() && !plan.settings.page_role.empty()
                  ? "rights that it granted to page_role remain\n"
                  : "") +
-            (lost_files.empty()
-                 ? ""
-                 : fmt::format(
-                       "SQL that applies the lost rows again: {}\n", fmt::join(lost_files, ", ")
-                   )) +
+            change::lost_files_text(record) +
             (settled == 0 ? ""
                           : fmt::format("{} pours that it had refused are settled now\n", settled))
     );

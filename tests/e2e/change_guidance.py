@@ -97,6 +97,7 @@ class Guidance(ChangeCase):
         self.assertIn("added after it was planned", self.text("run", "--gates"))
         self.stage.cluster.rows("INSERT INTO more VALUES (1)")
         self.refused("would_be_lost", *back)
+        self.assertRegex(self.text("status"), r"don't run them.*c0001-lost-1-later\.sql")
         self.assertEqual(self.state()["state"], "closed")
         self.shown_everywhere("[x] close - [!] roll back", "change recover c0001 --restore")
         self.assertIsNone(self.stage.cluster.one("SELECT tapline.hold_reason()"))
