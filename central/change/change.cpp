@@ -101,6 +101,17 @@ std::optional<Value> read(const Json& json) {
     }
 }
 
+std::string failure_of(const Rehearsal& rehearsal) {
+    if (!rehearsal.error.empty()) {
+        return rehearsal.error;
+    }
+    if (!rehearsal.drift.empty()) {
+        return "drift: " + rehearsal.drift.front();
+    }
+    return rehearsal.smoke.empty() ? "real pours couldn't be settled into the new schema"
+                                   : "smoke: " + rehearsal.smoke.front();
+}
+
 /// While it hasn't begun, the state follows from what is there, in whatever order it came.
 State before_the_run(const Change& change) {
     if (!change.rehearsal) {
@@ -192,7 +203,9 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
             change.people["author"] = {event.who, event.at};
         } else if (event.kind == "rehearsed") {
             change.rehearsal = read<Rehearsal>(event.data);
+            change.rehearsal_failure.clear();
             if (change.rehearsal && !change.rehearsal->passed) {
+                change.rehearsal_failure = failure_of(*change.rehearsal);
                 change.rehearsal.reset();
             }
             change.rehearsed_at = event.at;

@@ -48,6 +48,7 @@ struct Change {
     std::optional<Plan> plan;            ///< nullopt: the record is damaged; see planned()
     std::optional<Rehearsal> rehearsal;  ///< the last one; nullopt: none, or it failed
     std::string rehearsed_at;
+    std::string rehearsal_failure;  ///< why the last one failed; empty: it passed, or none ran
     std::map<std::string, Person, std::less<>> people;  ///< by role
     /// Of the last run that began where the change does: what a restore goes back to. Empty: none.
     std::string backup;
@@ -69,6 +70,12 @@ struct Change {
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;
     [[nodiscard]] std::vector<std::string> missing_roles() const;
+
+    /// It can't start, because its last rehearsal failed.
+    [[nodiscard]] bool is_stopped_by_rehearsal() const {
+        return state == State::planned && !rehearsal_failure.empty();
+    }
+
     /// How many different people hold its roles.
     [[nodiscard]] std::size_t persons() const;
     /// "anna is author, operator": a line for each who has several roles.

@@ -246,6 +246,13 @@ class Measuring {
             return *on;
         }
         const Change& change = input_.change;
+        if (!change.rehearsal_failure.empty()) {
+            return {
+                "rehearsal",
+                false,
+                "the last one failed: " + change.rehearsal_failure,
+                fmt::format("`change status {}` shows what to do", change.id)};
+        }
         if (!change.rehearsal) {
             return {"rehearsal", false, "none passed", "`change rehearse " + change.id + "`"};
         }

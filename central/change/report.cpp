@@ -156,9 +156,8 @@ std::string way_text(const Change& change, const std::vector<Event>& events, boo
         {"migrate", happened("migrated")},
         {"verify", happened("closed")}};
     const bool turned = change.state == State::recovered || !change.taken_back_by.who.empty();
-    char next = cut || turned || change.state == State::failed ? '!'
-                : is_over(change.state)                        ? ' '
-                                                               : '>';
+    const bool failed = change.state == State::failed || change.is_stopped_by_rehearsal();
+    char next = cut || turned || failed ? '!' : is_over(change.state) ? ' ' : '>';
     std::string text;
     for (const auto& [name, done] : stages) {
         text += fmt::format("[{}] {} - ", done ? 'x' : std::exchange(next, ' '), name);
@@ -193,6 +192,9 @@ std::string report_markdown(
     );
     if (!change.failure.empty() && !taken_back_now) {
         text += fmt::format("| failure | {} |\n", plain(change.failure));
+    }
+    if (change.is_stopped_by_rehearsal()) {
+        text += fmt::format("| rehearsal | FAILED: {} |\n", plain(change.rehearsal_failure));
     }
     for (const auto& [role, person] : change.people) {
         text += fmt::format("| {} | {}, {} |\n", role, plain(person.who), plain(person.at));

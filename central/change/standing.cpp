@@ -218,6 +218,14 @@ void add_rollback_attempts(const Change& found, Standing& standing) {
 
 }  // namespace
 
+std::string after_failed_rehearsal(const std::string& id) {
+    return fmt::format(
+        "`change abandon {0} --reason WHY`, fix and commit the revision, and `change plan` again; "
+        "if the database was at fault, repair it, then `backup take` and `change rehearse {0}`",
+        id
+    );
+}
+
 std::string next_among(const std::string& directory, const Change& found, bool cut) {
     if (found.state == State::closed) {
         if (const std::string newest = newest_begun(directory, found.planned());
@@ -241,6 +249,9 @@ std::string next_of(const Change& found, bool cut) {
     }
     if (found.state < State::running && found.plan && is_blocked_by_lint(*found.plan)) {
         return blocked_advice;
+    }
+    if (found.is_stopped_by_rehearsal()) {
+        return after_failed_rehearsal(found.id);
     }
     switch (found.state) {
         case State::planned:
@@ -361,6 +372,10 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
     );
     if (found.state < State::running) {
         standing.text += window_text(plan) + review_text(record, found);
+    }
+    if (found.is_stopped_by_rehearsal()) {
+        standing.json["rehearsal_failure"] = found.rehearsal_failure;
+        standing.text += fmt::format("the rehearsal FAILED: {}\n", found.rehearsal_failure);
     }
     if (begun && held) {
         standing.text += activity_text(record);

@@ -30,6 +30,8 @@ inline constexpr const char* blocked_advice =
     "abandon --reason "
     "WHY`, and plan again";
 
+[[nodiscard]] std::string after_failed_rehearsal(const std::string& id);
+
 /// What to do now. cut: whoever ran it is gone.
 [[nodiscard]] std::string next_of(const Change& found, bool cut);
 

@@ -142,6 +142,8 @@ void print_changes(const Context& context, const LookOptions& options) {
                              : " (the rollback was interrupted: see `change status`)";
         } else if (!at_work && (found.state == change::State::running || found.state == change::State::verifying)) {
             remark = " (the run was interrupted: see `change status`)";
+        } else if (found.is_stopped_by_rehearsal()) {
+            remark = " (the rehearsal failed: see `change status`)";
         } else if (!found.interrupted.is_null()) {
             remark = " (its rollback is unfinished: see `change status`)";
         }

@@ -7,6 +7,7 @@
 
 #include "central/backup/restore.hpp"
 #include "central/change/rehearse.hpp"
+#include "central/change/standing.hpp"
 #include "central/change/steps.hpp"
 #include "central/cli/change_common.hpp"
 #include "common/error.hpp"
@@ -119,13 +120,16 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     context.exit_code = result.passed ? 0 : 1;
     Json printed = result;
     printed["change"] = record.id();
-    const std::string advice =
-        !result.passed ? fmt::format(
-                             "it used the backup of {}; if you have repaired the database since "
-                             "then, run `tapline-central backup take` and rehearse again\n",
-                             manifest.taken_at
-                         )
-                       : "";
+    std::string advice;
+    if (!result.passed) {
+        // A change that has started can't be abandoned.
+        advice = fmt::format(
+            "it used the backup of {}\nnext: {}\n",
+            manifest.taken_at,
+            found.state < change::State::running ? change::after_failed_rehearsal(found.id)
+                                                 : "tapline-central change status " + found.id
+        );
+    }
     print(context, printed, rehearsal_text(record.id(), result) + advice);
 }
 

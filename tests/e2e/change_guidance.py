@@ -145,7 +145,10 @@ class Guidance(ChangeCase):
         said = self.text("rehearse")
         self.assertNotIn("\\x0a", said)
         self.assertRegex(said, "(?s)backup take.*secret")
-        self.assertNotIn("secret", self.text("report"))
+        self.assertNotIn("secret", self.text("report") + self.text("status"))
+        self.shown_everywhere("[!] rehearse", "FAILED: ", "duplicate key", "change abandon c0001")
+        self.assertIn("change abandon c0001", said)
+        self.assertIn("the rehearsal failed", self.text("list"))
 
     @begins_with(ChangeCase.is_backed_up)
     def test_approvers_see_blocking_lint_and_a_lack_of_people_before_the_night(self):
