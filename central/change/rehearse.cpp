@@ -163,6 +163,19 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     return result;
 }
 
+bool lacks_backup(const std::filesystem::path& backups, const Plan& plan) {
+    try {
+        // A Store would create the directory.
+        return !std::filesystem::exists(backups) || !backup::Store(backups).newest_verified(
+                                                        plan.cluster, plan.database, plan.heads_text
+                                                    );
+    } catch (const std::filesystem::filesystem_error&) {
+        return false;
+    } catch (const Error&) {
+        return false;
+    }
+}
+
 backup::Manifest backup_to_rehearse(const backup::Store& store, const Plan& plan) {
     const auto found = store.newest_verified(plan.cluster, plan.database, plan.heads_text);
     if (!found) {
@@ -170,11 +183,11 @@ backup::Manifest backup_to_rehearse(const backup::Store& store, const Plan& plan
             ErrorKind::refused,
             "no_backup",
             fmt::format(
-                "{} has no verified backup of {} as it was when this was planned",
+                "{} has no verified backup of {} at the revision where this change starts",
                 store.directory().string(),
                 plan.database
             ),
-            "run `tapline-central backup take` to create one"
+            "run `tapline-central backup take`, then rehearse again"
         );
     }
     return *found;

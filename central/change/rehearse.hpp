@@ -21,4 +21,7 @@ struct RehearsedCopy {
 /// "no_backup"}.
 [[nodiscard]] backup::Manifest backup_to_rehearse(const backup::Store& store, const Plan& plan);
 
+/// Whether backup_to_rehearse() would refuse; false if the directory can't be read.
+[[nodiscard]] bool lacks_backup(const std::filesystem::path& backups, const Plan& plan);
+
 }  // namespace tapline::change

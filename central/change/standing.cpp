@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "central/change/lost_files.hpp"
+#include "central/change/rehearse.hpp"
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
 #include "central/change/way_back.hpp"
@@ -190,6 +191,19 @@ std::string finish_rollback(const Change& found) {
     );
 }
 
+void add_rollback_under_way(const Change& found, const std::string& way, Standing& standing) {
+    standing.text += fmt::format(
+        "{} ({}) is being taken back by {} since {}\n{}\n"
+        "next: wait: nothing else can be done with it meanwhile\n",
+        found.id,
+        found.planned().title,
+        printable(found.taken_back_by.who),
+        found.taken_back_by.at,
+        way
+    );
+    standing.json["next"] = "wait: it is being taken back";
+}
+
 /// -> what to do next
 std::string add_busy(const Holder& holder, Standing& standing) {
     standing.json["busy"] = {
@@ -329,7 +343,12 @@ std::string window_text(const Plan& plan) {
                                            );
 }
 
-Standing standing_of(const Connect& connect, const std::string& directory, const Record& record) {
+Standing standing_of(
+    const Connect& connect,
+    const std::string& directory,
+    const std::filesystem::path& backups,
+    const Record& record
+) {
     const Change found = fold(record.id(), record.events());
     const Plan& plan = found.planned();
     const bool begun = found.state == State::running || found.state == State::verifying;
@@ -349,17 +368,7 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
     const std::string way = way_text(found, record.events(), !held && standing.attention);
     standing.json["way"] = way;
     if (taken_back) {
-        standing.text = fmt::format(
-            "{} ({}) is being taken back by {} since {}\n{}\nnext: wait: nothing else can be done "
-            "with "
-            "it meanwhile\n",
-            found.id,
-            plan.title,
-            printable(found.taken_back_by.who),
-            found.taken_back_by.at,
-            way
-        );
-        standing.json["next"] = "wait: it is being taken back";
+        add_rollback_under_way(found, way, standing);
         return standing;
     }
     standing.text = fmt::format(
@@ -395,6 +404,9 @@ Standing standing_of(const Connect& connect, const std::string& directory, const
         add_lost_files(record, standing);
     }
     std::string next = next_among(directory, found, cut);
+    if (next.starts_with("`change rehearse") && lacks_backup(backups, plan)) {
+        next = "`backup take`, then " + next;
+    }
     if (const auto holder = Lock::holder(directory); holder && !held) {
         next = add_busy(*holder, standing);
     }

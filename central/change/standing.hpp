@@ -22,7 +22,10 @@ struct Standing {
 /// By the record, and by the database where a run was cut: whether it is complete, between two
 /// steps, or where it began. Changes nothing.
 [[nodiscard]] Standing standing_of(
-    const Connect& connect, const std::string& directory, const Record& record
+    const Connect& connect,
+    const std::string& directory,
+    const std::filesystem::path& backups,
+    const Record& record
 );
 
 inline constexpr const char* blocked_advice =

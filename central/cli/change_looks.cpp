@@ -111,8 +111,12 @@ void remind(const Context& context, const LookOptions& options) {
 void status(Context& context, const LookOptions& options) {
     const std::string directory = options.common.changes(context);
     const change::Record record = options.common.record(context, change::Record::Trust::any);
-    const change::Standing standing =
-        change::standing_of([&context] { return context.connect_options(); }, directory, record);
+    const change::Standing standing = change::standing_of(
+        [&context] { return context.connect_options(); },
+        directory,
+        context.settings().backup.directory,
+        record
+    );
     print(
         context,
         standing.json,

@@ -7,6 +7,7 @@
 #include "central/change/gates.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/planning.hpp"
+#include "central/change/rehearse.hpp"
 #include "central/change/review.hpp"
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
@@ -20,12 +21,20 @@ struct PlanOptions : change::PlanRequest {
     ChangeOptions common;
 };
 
-std::string plan_text(const std::string& id, const change::Plan& plan, std::string text) {
+std::string plan_text(
+    const std::string& id, const change::Plan& plan, std::string text, bool lacks_backup
+) {
     if (const change::Gate files = change::files_gate(plan.files); !files.open) {
         text += "this gate would stop the run:\n" + change::gates_text({files});
     }
     if (!plan.blockers.empty()) {
         text += fmt::format("{} journals block it: see `fleet compat`\n", plan.blockers.size());
+    }
+    std::string next = "tapline-central change rehearse " + id;
+    if (lacks_backup) {
+        text +=
+            "the rehearsal needs a backup at the database's current revision, and there is none\n";
+        next = "tapline-central backup take && " + next;
     }
     return text + fmt::format(
                       "{}{} is planned: {} step{}, digest {}\nnext: {}\n",
@@ -34,8 +43,7 @@ std::string plan_text(const std::string& id, const change::Plan& plan, std::stri
                       plan.steps.size(),
                       plan.steps.size() == 1 ? "" : "s",
                       plan.digest.substr(0, 12),
-                      change::is_blocked_by_lint(plan) ? change::blocked_advice
-                                                       : "tapline-central change rehearse " + id
+                      change::is_blocked_by_lint(plan) ? change::blocked_advice : next
                   );
 }
 
@@ -64,7 +72,8 @@ void run_plan(const Context& context, const PlanOptions& options) {
         plan_text(
             record.id(),
             plan,
-            change::review_text(record, change::fold(record.id(), record.events()))
+            change::review_text(record, change::fold(record.id(), record.events())),
+            change::lacks_backup(context.settings().backup.directory, plan)
         )
     );
 }

@@ -30,7 +30,9 @@ class Guidance(ChangeCase):
     def test_status_and_report_draw_the_way_and_a_failure_names_whom_to_call(self):
         self.settings(self.SETTINGS + 'smoke = ["SELECT count(*) = 0 FROM system_states"]\n')
         self.commit_with_snapshot(aaaa=NOTE)
-        self.assertIn("locks for a moment", self.text("plan", "--title", "note", "--dir", self.files))
+        planned = self.text("plan", "--title", "note", "--dir", self.files)
+        self.assertIn("locks for a moment", planned)
+        self.assertNotIn("backup take", planned + self.text("status"))
         self.shown_everywhere("[x] plan - [>] rehearse - [ ] approve", "change rehearse c0001")
         self.good("change", "rehearse")
         self.shown_everywhere("[>] approve", "ADD COLUMN note", "ms in the rehearsal", "rollback: a downgrade")
@@ -106,7 +108,12 @@ class Guidance(ChangeCase):
     def test_an_older_change_names_the_one_that_has_to_go_back_first(self):
         self.assertEqual(self.run_it()[0], 0)
         self.commit(bbbb=LATER)
-        self.prepared()
+        for text in (self.text("plan", "--title", "later", "--dir", self.files), self.text("status")):
+            self.assertRegex(text, "next: .*backup take.*change rehearse c0002")
+        self.good("backup", "take")
+        self.good("change", "rehearse")
+        for role in ("reviewer", "operator", "incident-owner"):
+            self.good("change", "approve", "--as", role)
         self.assertEqual(self.run_it()[0], 0)
         self.assertIn("only after c0002", self.text("status", "c0001"))
         self.assertIn("`change recover c0002`", self.refused("not_the_newest", "change", "recover", "c0001")["hint"])
