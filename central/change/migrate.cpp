@@ -161,7 +161,31 @@ class Migration final : private revision::Company {
         }
     }
 
+    /// The runner announces a step before it asks for the step's first piece. That line waits until
+    /// the hold has been opened or ended, or the step would seem to run on the wrong side of it.
+    void relay(const std::string& line) {
+        announce_step();
+        if (line.starts_with("upgrade ")) {
+            unannounced_ = line;
+        } else {
+            say(line);
+        }
+    }
+
+    void announce_step() {
+        if (!unannounced_.empty()) {
+            say(std::exchange(unannounced_, {}));
+        }
+    }
+
     bool before_piece(const std::string& step, std::size_t statement) override {
+        const bool served = arrange_hold(step, statement);
+        announce_step();
+        return served;
+    }
+
+    /// -> taps are served while this piece runs
+    bool arrange_hold(const std::string& step, std::size_t statement) {
         if (phases_) {
             return !has_one_hold();
         }
@@ -214,6 +238,7 @@ class Migration final : private revision::Company {
             }
             good = check();
         } catch (const Error& caught) {
+            announce_step();
             failure = caught;
         }
         note_rows(others);
@@ -321,6 +346,7 @@ class Migration final : private revision::Company {
     void run_steps(OthersWatch& others) {
         revision::RunOptions run = run_;
         run.company = this;
+        run.say = [this](const std::string& line) { relay(line); };
         run.stop = phases_ ? &phases_->halt() : run_.stop;
         others_ = &others;
         if (has_one_hold()) {
@@ -371,6 +397,7 @@ class Migration final : private revision::Company {
             const std::jthread watching = phases_ ? phases_->beside_steps() : std::jthread();
             return runner.upgrade(change_.planned().target);
         }();
+        announce_step();
         end_piece();
         Json steps = Json::array();
         for (const auto& step : report.steps) {
@@ -438,6 +465,7 @@ class Migration final : private revision::Company {
     Hourly hourly_;
     OthersWatch* others_ = nullptr;  ///< while the steps run
     bool in_pieces_ = false;
+    std::string unannounced_;  ///< see relay()
     std::optional<ChangeHold> hold_;
 };
 

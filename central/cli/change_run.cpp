@@ -75,6 +75,22 @@ void check_options(const change::Change& found, const RunOptions& options) {
     }
 }
 
+std::string hold_text(
+    const change::Plan& plan, const RunOptions& options, const std::vector<change::Gate>& gates
+) {
+    const bool has_no_holds =
+        std::ranges::count(gates, std::string(change::no_holds_yet), &change::Gate::measured) > 0;
+    const bool converts_online = !plan.conversion.empty() && !options.hold_all &&
+                                 plan.backup_outside_hold && !plan.outside_hold.empty() &&
+                                 plan.kept_in_hold.empty();
+    return has_no_holds || converts_online
+               ? "without a hold"
+               : fmt::format(
+                     "with taps on hold for up to {} min (longer if the steps need it)",
+                     options.hold.minutes
+                 );
+}
+
 void run_change(Context& context, const RunOptions& options) {
     change::Lock lock(options.common.changes(context), "run", change::change_author().who);
     change::Record record = options.common.record(context);
@@ -106,12 +122,12 @@ void run_change(Context& context, const RunOptions& options) {
         plan.database,
         options.common.confirm,
         fmt::format(
-            "{}: {} step{} on {}, with taps on hold for up to {} min (longer if the steps need it)",
+            "{}: {} step{} on {}, {}",
             found.id,
             plan.steps.size(),
             plan.steps.size() == 1 ? "" : "s",
             plan.database,
-            options.hold.minutes
+            hold_text(plan, options, gates)
         )
     );
     // Hours may have passed at the prompt.

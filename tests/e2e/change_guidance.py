@@ -119,11 +119,18 @@ class Guidance(ChangeCase):
         self.assertIn("`change recover c0002`", self.refused("not_the_newest", "change", "recover", "c0001")["hint"])
 
     @begins_with(ChangeCase.is_backed_up)
-    def test_the_plan_of_an_onboarding_shows_no_lint_of_taplines_own_steps(self):
+    def test_an_onboarding_shows_no_lint_of_taplines_own_steps_and_its_run_promises_no_hold(self):
         plan = ["change", "plan", "--title", "x", "--stamp", "0001_m1_baseline", "--config", self.config]
-        planned = run_command("tapline-central", plan, env={"DATABASE_URL": self.pilot()}).stdout
+        pilot = {"DATABASE_URL": self.pilot()}
+        planned = run_command("tapline-central", plan, env=pilot).stdout
         self.assertIn("tapline's own tables", planned)
         self.assertNotIn("lint", planned)
+        self.good("backup", "take", env=pilot)
+        self.good("change", "rehearse", env=pilot)
+        for role in ("reviewer", "operator", "incident-owner"):
+            self.good("change", "approve", "--as", role, env=pilot)
+        asked = str(self.verb("change", "run", env=pilot))
+        self.assertIn("on pilot, without a hold", asked)
 
     @begins_with(ChangeCase.is_backed_up)
     def test_the_first_request_after_idle_sessions_were_ended_is_answered(self):

@@ -63,8 +63,10 @@ class LongSteps(ChangeCase):
     @begins_with(fill_is_approved)
     def test_backup_fill_validation_and_index_run_outside_the_hold_and_miss_no_new_pour(self):
         self.pouring()
-        self.good("change", "run", "--confirm", WORD)
+        code, _, shown = self.verb("change", "run", "--confirm", WORD)
+        self.assertEqual(code, 0, shown)
         self.assertEqual(self.order(), "backup held aaaa released held released bbbb cccc")
+        self.assertRegex(shown, r"keep their pours\nupgrade aaaa(.|\n)*the hold has ended\nupgrade bbbb")
         self.assertGreater(self.filled_outside(), 100)
         self.all_arrives()
 
