@@ -514,7 +514,7 @@ class Measuring {
             return Gate{
                 "sessions",
                 false,
-                "a restore needs a session in the database postgres: " + printable(refusal),
+                "a restore needs a session in the database postgres: " + without_rows(refusal),
                 "GRANT CONNECT ON DATABASE postgres to this role, and allow it in pg_hba.conf"};
         }
         return std::nullopt;

@@ -7,7 +7,6 @@
 #include "central/hold/hold.hpp"
 #include "central/revision/ledger.hpp"
 #include "common/error.hpp"
-#include "common/log.hpp"
 
 namespace tapline::change {
 
@@ -109,7 +108,7 @@ ChangeHold::~ChangeHold() {
     } catch (const Error& error) {
         std::cerr << fmt::format(
             "the hold couldn't be closed ({}); wait until it expires, or run `hold close`\n",
-            printable(error.what())
+            without_rows(error.what())
         );
     }
 }

@@ -101,9 +101,12 @@ std::string post_json(const std::string& url, const std::string& body) {
             // For curl an address that has moved is no failure.
             return end.out.starts_with('2') ? "" : "answered " + printable(end.out, 10);
         }
-        return end.exit_code == 127
-                   ? "curl isn't installed"
-                   : fmt::format("curl {}: {}", end.exit_code, printable(end.err, 120));
+        return end.exit_code == 127 ? "curl isn't installed"
+                                    : fmt::format(
+                                          "curl {}: {}",
+                                          end.exit_code,
+                                          printable(end.err.substr(0, end.err.find('\n')), 120)
+                                      );
     } catch (const Error& error) {
         return printable(error.what(), 120);
     }

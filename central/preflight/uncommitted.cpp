@@ -53,7 +53,7 @@ Uncommitted uncommitted_files(const std::string& directory) {
         return {
             {},
             end.err.empty() ? fmt::format("git ended with {}", end.exit_code)
-                            : printable(end.err, 120)};
+                            : printable(end.err.substr(0, end.err.find('\n')), 200)};
     }
     Uncommitted found;
     std::istringstream lines(end.out);

@@ -3,6 +3,7 @@
 import fcntl
 import os
 import pty
+import shutil
 import subprocess
 import unittest
 
@@ -150,6 +151,12 @@ class Guidance(ChangeCase):
         self.git("clean", "-fq")
         self.write("aaaa", NOTE)
         self.assertRegex(self.text(*plan), r"NO files .*aaaa\.sql")
+        shutil.rmtree(os.path.join(self.files, ".git"))
+        with open(os.path.join(self.files, ".git"), "w", encoding="utf-8") as file:
+            file.write("gitdir: nowhere\n")  # or git might find a repository further up
+        gates = self.text("run", "--gates")
+        self.assertRegex(gates, "NO files .*not a git repository")
+        self.assertNotIn("\\x0a", gates)
 
     @begins_with(ChangeCase.is_backed_up)
     def test_a_failed_rehearsal_names_its_backup_and_keeps_rows_out_of_the_record(self):
