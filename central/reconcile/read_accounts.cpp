@@ -1,5 +1,7 @@
 #include "central/reconcile/read_accounts.hpp"
 
+#include <map>
+
 #include "common/error.hpp"
 
 namespace tapline::reconcile {
@@ -46,6 +48,35 @@ LEFT JOIN settled s ON s.account = a.id
 LEFT JOIN own w ON w.account = a.id
 WHERE a.subject = $2::text AND ($1::key IS NULL OR a.id = $1::key)
 ORDER BY a.id
+)sql";
+
+// $1 the account's key or NULL, $2 'guest' or 'keg'. The documents of transactions that inserted an
+// account and then updated it, each with the opening and the sum of those updates.
+constexpr std::string_view first_documents_sql = R"sql(
+WITH opening AS (
+    SELECT DISTINCT ON (b.subject_id) b.subject_id, b.change_id, b.new_value, b.began_at
+    FROM tapline.balance_change b
+    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::key IS NULL OR b.subject_id = $1::key)
+    ORDER BY b.subject_id, b.change_id DESC),
+updated AS (
+    SELECT o.subject_id, o.began_at, o.new_value, sum(b.new_value - b.old_value) AS moved
+    FROM opening o JOIN tapline.balance_change b
+        ON b.subject_id = o.subject_id AND b.change_id > o.change_id AND b.began_at = o.began_at
+    WHERE b.subject = $2::text GROUP BY o.subject_id, o.began_at, o.new_value)
+SELECT d.subject_id, (d.new_value * unit.factor)::bigint, (d.moved * unit.factor)::bigint, d.id, d.kind,
+    to_char(d.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), d.effect
+FROM (
+    SELECT u.subject_id, u.began_at, u.new_value, u.moved, c.id, c.kind, c.effect
+    FROM updated u JOIN bar_changes c ON c.account = u.subject_id AND c.changed_at = u.began_at
+    WHERE c.subject = $2::text
+    UNION ALL
+    SELECT u.subject_id, u.began_at, u.new_value, u.moved, p.pour_id, 'pour',
+        CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
+    FROM updated u JOIN bar_pours p
+        ON u.subject_id = CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END AND p.created_at = u.began_at
+    WHERE NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)) AS d,
+    (SELECT CASE $2::text WHEN 'guest' THEN 100 ELSE 1 END AS factor) AS unit
+ORDER BY d.subject_id, d.id
 )sql";
 
 // $1 subject_id, $2 factor: cents of a balance, millilitres as they are
@@ -105,6 +136,70 @@ Account read_account(Subject subject, const pg::Row& row) {
     return account;
 }
 
+/// The transaction that inserted an account. Its documents have the time of the opening, so only
+/// their amounts tell whether they are in the inserted value or were booked by an update.
+struct FirstTransaction {
+    std::int64_t opening = 0;
+    std::int64_t moved = 0;  ///< by its updates
+    std::vector<Document> documents;
+
+    /// Those that aren't part of the opening.
+    [[nodiscard]] std::vector<Document> booked() const {
+        constexpr std::size_t most_searched = 12;
+        std::int64_t total = 0;
+        for (const Document& document : documents) {
+            total += document.effect;
+        }
+        if (opening == 0 || total == moved) {
+            return documents;
+        }
+        const unsigned subsets = documents.size() <= most_searched ? 1U << documents.size() : 0;
+        for (unsigned subset = 0; subset < subsets; ++subset) {
+            std::vector<Document> chosen;
+            std::int64_t sum = 0;
+            for (std::size_t i = 0; i < documents.size(); ++i) {
+                if (((subset >> i) & 1U) != 0) {
+                    chosen.push_back(documents[i]);
+                    sum += documents[i].effect;
+                }
+            }
+            if (sum == moved) {
+                return chosen;
+            }
+        }
+        return total == opening ? std::vector<Document>() : documents;
+    }
+};
+
+/// By account; only of those that were updated in that transaction.
+std::map<std::string, FirstTransaction> read_first_transactions(
+    const Books& books, Subject subject, const std::optional<std::string>& id
+) {
+    std::map<std::string, FirstTransaction> all;
+    for (const pg::Row row : books.query(first_documents_sql, id, word(subject))) {
+        FirstTransaction& first = all[std::string(row.text(0))];
+        first.opening = row.integer(1);
+        first.moved = row.integer(2);
+        first.documents.push_back(
+            {std::string(row.text(3)),
+             std::string(row.text(4)),
+             std::string(row.text(5)),
+             row.integer(6)}
+        );
+    }
+    return all;
+}
+
+void add_document(Account& account, const Document& document) {
+    if (document.kind == "pour") {
+        account.own_pours -= document.effect;
+        ++account.own_pour_count;
+    } else {
+        account.changes += document.effect;
+        ++account.change_count;
+    }
+}
+
 }  // namespace
 
 void must_have_balances(pg::Session& session) {
@@ -123,8 +218,12 @@ std::vector<Account> read_accounts(
     const Books& books, Subject subject, const std::optional<std::string>& id
 ) {
     std::vector<Account> accounts;
+    auto first = read_first_transactions(books, subject, id);
     for (const pg::Row row : books.query(accounts_sql, id, word(subject))) {
-        accounts.push_back(read_account(subject, row));
+        Account& account = accounts.emplace_back(read_account(subject, row));
+        for (const Document& document : first[account.id].booked()) {
+            add_document(account, document);
+        }
     }
     return accounts;
 }
@@ -143,6 +242,8 @@ Trail read_trail(const Books& books, const Account& account) {
         update.new_value = row.integer(6);
         trail.updates.push_back(std::move(update));
     }
+    trail.documents =
+        read_first_transactions(books, account.subject, account.id)[account.id].booked();
     for (const pg::Row row :
          books.query(documents_sql, account.id, word(account.subject), account.opened_at)) {
         trail.documents.push_back(

@@ -34,6 +34,22 @@ UPDATE guests SET balance = balance - 4.50;
 UPDATE tapline.cursor SET cursor = %(seq)s;
 """
 
+NEW_GUEST = """
+INSERT INTO guests (guest_id, last_name, first_name, phone_number, date_of_birth, id_document, balance, is_active)
+VALUES (%(guest)s, 'New', 'N', right(%(guest)s, 9), '1980-01-01', %(guest)s, %(inserted)s, true);
+INSERT INTO transactions (transaction_id, guest_id, amount, type)
+SELECT gen_random_uuid(), %(guest)s, amount, 'top-up' FROM unnest(%(top_ups)s::int[]) AS amount;
+UPDATE guests SET balance = balance + %(added)s WHERE guest_id = %(guest)s;
+"""
+NEW_KEG = f"""
+INSERT INTO kegs (keg_id, beverage_id, initial_volume_ml, current_volume_ml, purchase_price, status)
+VALUES (%(keg)s, '00000000-0000-4000-8003-000000000001', 50000, %(inserted)s, 1, 'in_use');
+INSERT INTO pours (pour_id, client_tx_id, guest_id, card_uid, tap_id, keg_id, volume_ml, amount_charged,
+                   price_per_ml_at_pour, poured_at)
+VALUES (%(keg)s, %(keg)s, '{GUEST}', 'c', 1, %(keg)s, 500, 0, 0, now());
+UPDATE kegs SET current_volume_ml = current_volume_ml - %(drawn)s WHERE keg_id = %(keg)s;
+"""
+
 
 class Reconcile(unittest.TestCase):
     def setUp(self):
@@ -134,6 +150,22 @@ class Reconcile(unittest.TestCase):
         for part in ("difference 4.50", "(backend): 91.00 -> 95.50", f"journal {JOURNAL} epoch 1 seq 2",
                      "1 guests, 1 with a difference", "1 kegs, 0 with a difference", "complete through 2, 2 rows"):
             self.assertIn(part, words)
+
+    def test_what_is_booked_in_the_transaction_that_inserts_a_guest_or_keg_counts_once(self):
+        self.bar_from_before()
+        # inserted with, top-ups, added by an update -> difference
+        cases = [(0, [20], 20, 0), (20, [20], 0, 0), (20, [20, 5], 5, 0), (100, [20], 20, 0), (0, [1] * 13, 13, 0),
+                 (20, [20] + [1] * 11, 11, 0), (0, [20], 25, 5), (20, [20], 5, 5), (0, [], 5, 5)]
+        for number, (inserted, top_ups, added, difference) in enumerate(cases, 2):
+            with self.subTest(inserted=inserted, top_ups=top_ups, added=added):
+                guest = f"{GUEST[:-2]}{number:02}"
+                self.run_sql(NEW_GUEST, guest=guest, inserted=inserted, top_ups=top_ups, added=added)
+                one, = self.json_of("--guest", guest, code=int(difference != 0))["guests"]["listed"]
+                self.assertEqual([(cause["kind"], cause["amount"]) for cause in one["causes"]],
+                                 [("unexplained", difference * 100)] if difference else [])
+        for number, (inserted, drawn) in enumerate([(50000, 500), (49500, 0)], 2):
+            self.run_sql(NEW_KEG, keg=f"{KEG[:-1]}{number}", inserted=inserted, drawn=drawn)
+        self.assertEqual(self.json_of("--keg", "all")["kegs"]["checked"], 3)
 
     def test_each_question_has_its_own_answer(self):
         self.bar_from_before()
