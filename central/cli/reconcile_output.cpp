@@ -74,9 +74,8 @@ std::string cause_text(Subject subject, const Cause& cause) {
     switch (cause.kind) {
         case Cause::Kind::overwrote:
             return fmt::format(
-                "    {:>10}  update {}\n    it took back exactly these receipts (a balance that "
-                "was "
-                "read before them):\n{}",
+                "    {:>10}  update {}\n"
+                "    it undid exactly these receipts, because it read the value before them:\n{}",
                 amount,
                 update_text(subject, *cause.update),
                 receipts_text(subject, cause.receipts)
@@ -104,8 +103,9 @@ std::string cause_text(Subject subject, const Cause& cause) {
             break;
     }
     return fmt::format(
-        "    {:>10}  changed without a record: triggers switched off, or a restore of single "
-        "tables\n",
+        "    {:>10}  changed without a record. A rollback by restore does this when it undoes an "
+        "edit:\n    that edit stays listed, and is listed again once the saved SQL has been run.\n"
+        "    If there was no such rollback, triggers were off or single tables were restored\n",
         amount
     );
 }

@@ -7,6 +7,7 @@ import shlex
 import subprocess
 import unittest
 
+from lab import run_command
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
 
@@ -115,6 +116,8 @@ class LostRows(ChangeCase):
         self.apply_again(done)
         self.assertEqual(self.rows("guests"), before)
         self.assertEqual(self.state()["lost_rows_files"], done["lost_rows_files"])
+        said = run_command("tapline-central", ["reconcile"], env={"DATABASE_URL": self.stage.database_url}).stdout
+        self.assertRegex(said, "-50.00 .*rollback by restore")
 
     def doubling_is_approved(self):
         double = "-- tapline: allow whole_table_write: few\nUPDATE guests SET balance = balance * 2, last_name = 'x';"
