@@ -16,32 +16,6 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-/// What would make the live schema the nearest revision's.
-std::vector<draft::Item> repair_items(
-    const Context& context, const RevisionOptions& options, const Recognition& one
-) {
-    if (one.is_fine() || one.nearest.heads.empty() || one.nearest.findings.empty()) {
-        return {};
-    }
-    const revision::LineageSet set = load_needed(context, options);
-    catalog::CheckOptions check;
-    check.connect = context.connect_options();
-    if (!options.directory.empty()) {
-        check.directory = options.directory;
-    }
-    revision::AppliedHeads heads(set.size());
-    for (std::size_t i = 0; i < set.size(); ++i) {
-        if (set[i].name == one.lineage) {
-            heads[i] = one.nearest.heads;
-        }
-    }
-    check.heads = heads;
-    preflight::RepairSql sql;
-    sql.listen(check);
-    (void)catalog::check_database(set, check);
-    return sql.about(one.nearest.findings);
-}
-
 Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
     const auto findings = Json::parse(catalog::findings_json(one.nearest.findings));
     return {
@@ -56,6 +30,7 @@ Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
         {"comments", one.nearest.comments},
         {"public_creates", one.nearest.public_creates},
         {"findings", findings.at("findings")},
+        {"rename_first", one.renames},
         {"reconcile", preflight::repair_json(items)}};
 }
 

@@ -11,6 +11,7 @@
 #include "central/catalog/expectation.hpp"
 #include "central/catalog/read.hpp"
 #include "central/cli/production_hints.hpp"
+#include "central/preflight/parity.hpp"
 #include "central/revision/own_tables.hpp"
 #include "common/shell.hpp"
 
@@ -160,6 +161,42 @@ std::string all_words(const std::vector<Recognition>& all) {
     return text;
 }
 
+/// Tables and columns are left out: renaming them would break the bar's running program.
+void find_renames(const Context& context, const RevisionOptions& options, Recognition& one) {
+    const auto has = [&one](catalog::Change change) {
+        return std::ranges::count(one.nearest.findings, change, &catalog::Finding::change) > 0;
+    };
+    if (!has(catalog::Change::added) || !has(catalog::Change::removed)) {
+        return;
+    }
+    const std::vector<draft::Item> items = repair_items(context, options, one);
+    for (const draft::Item& item : items) {
+        const bool renames = item.up.find(" RENAME CONSTRAINT ") != std::string::npos ||
+                             item.up.starts_with("ALTER INDEX ");
+        // The draft's item for the other name only refers to this one.
+        const auto other = std::ranges::find_if(items, [&item](const draft::Item& each) {
+            return each.decide.starts_with(fmt::format("see {},", item.object));
+        });
+        if (renames && other != items.end()) {
+            one.renames.push_back(item.up);
+            one.renamed.insert(one.renamed.end(), {item.object, other->object});
+        }
+    }
+}
+
+/// What has to come before mending_command(); empty: nothing.
+std::string renaming_words(const std::vector<Recognition>& all, bool on_lines) {
+    std::string sql;
+    for (const Recognition& one : all) {
+        for (const std::string& statement : one.renames) {
+            sql += (on_lines ? "\n  " : " ") + statement;
+        }
+    }
+    return sql.empty()
+               ? ""
+               : fmt::format("first run this in psql:{}{}then ", sql, on_lines ? "\n" : " ");
+}
+
 }  // namespace
 
 revision::LineageSet load_needed(const Context& context, const RevisionOptions& options) {
@@ -172,6 +209,31 @@ revision::LineageSet load_needed(const Context& context, const RevisionOptions& 
         needed.both = true;
     }
     return needed.load_for(context);
+}
+
+std::vector<draft::Item> repair_items(
+    const Context& context, const RevisionOptions& options, const Recognition& one
+) {
+    if (one.is_fine() || one.nearest.heads.empty() || one.nearest.findings.empty()) {
+        return {};
+    }
+    const revision::LineageSet set = load_needed(context, options);
+    catalog::CheckOptions check;
+    check.connect = context.connect_options();
+    if (!options.directory.empty()) {
+        check.directory = options.directory;
+    }
+    revision::AppliedHeads heads(set.size());
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        if (set[i].name == one.lineage) {
+            heads[i] = one.nearest.heads;
+        }
+    }
+    check.heads = heads;
+    preflight::RepairSql sql;
+    sql.listen(check);
+    (void)catalog::check_database(set, check);
+    return sql.about(one.nearest.findings);
 }
 
 std::vector<Recognition> recognise(const Context& context, const RevisionOptions& options) {
@@ -208,6 +270,7 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
     }
     for (Recognition& one : all) {
         one.production = is_production(session);
+        find_renames(context, options, one);
     }
     return all;
 }
@@ -231,9 +294,10 @@ std::string mending_command(const std::vector<Recognition>& all, const RevisionO
             continue;
         }
         targets += fmt::format(" {}", fmt::join(one.nearest.heads, " "));
-        if (one.nearest.findings.size() <= most_accepted) {
+        if (one.nearest.findings.size() <= most_accepted + one.renamed.size()) {
             for (const catalog::Finding& finding : one.nearest.findings) {
-                extra += " --accept " + in_shell_quotes(finding.object + "=WHY");
+                const bool stays = std::ranges::count(one.renamed, finding.object) == 0;
+                extra += stays ? " --accept " + in_shell_quotes(finding.object + "=WHY") : "";
             }
         }
     }
@@ -270,6 +334,7 @@ std::string mending_words(
         text += command.empty() ? "" : "; only if none have that id any more, ";
     }
     if (!command.empty()) {
+        text += renaming_words(all, *quote == '\0');
         text += fmt::format("mend it: {1}{0}{1}", command, quote);
     }
     return text;
@@ -347,7 +412,9 @@ void refuse_unstamped(
         "unstamped",
         fmt::format("nothing was run: {}", words_of(all.front())),
         fmt::format(
-            "record the revision with `{}`, then run this again", mending_command(all, options)
+            "{}record the revision with `{}`, and run this again",
+            renaming_words(all, false),
+            mending_command(all, options)
         )
     );
 }

@@ -10,12 +10,16 @@
 
 #include "central/catalog/recognise.hpp"
 #include "central/cli/revision_options.hpp"
+#include "central/draft/draft.hpp"
 #include "central/revision/version_state.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
 
 struct Recognition {
+    /// SQL that gives constraints and indexes the names which later revisions refer to.
+    std::vector<std::string> renames;
+    std::vector<std::string> renamed;  ///< the objects of the findings that this SQL removes
     revision::LineageName lineage = revision::LineageName::app;
     revision::VersionState state = revision::VersionState::fits;
     bool has_table = false;
@@ -119,5 +123,10 @@ auto naming_the_mend(const Context& context, const RevisionOptions& options, Cal
         throw_with_mend(context, options, error);
     }
 }
+
+/// What would make the live schema the nearest revision's.
+[[nodiscard]] std::vector<draft::Item> repair_items(
+    const Context& context, const RevisionOptions& options, const Recognition& one
+);
 
 }  // namespace tapline::cli

@@ -109,11 +109,9 @@ std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
                 rename_sql(from, word),
                 rename_sql(word, from),
                 fmt::format(
-                    "it is gone, and {} is new and of the same shape: decide whether it was "
-                    "renamed{}. If "
-                    "not, make the new one in a revision, and drop the old one in a later one of "
-                    "Phase: "
-                    "contract",
+                    "it should give way to {}, which has the same shape: decide whether it was "
+                    "renamed{}. If not, make the new one in a revision, and drop the old one in a "
+                    "later one of Phase: contract",
                     to,
                     breaks ? " (clients that use the old name fail from then on)" : ""
                 )
@@ -122,9 +120,7 @@ std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
                 to,
                 "",
                 "",
-                fmt::format(
-                    "it is new; see {}, which may be the same object under its old name", old[i]
-                )
+                fmt::format("see {}, which may be the same object under another name", old[i])
             );
             items.back().provides.insert({word.schema, word.name});
             if (word.part_kind == "column") {
