@@ -11,7 +11,11 @@ void require_waiting(const Change& found) {
         throw Error(
             ErrorKind::refused,
             "wrong_state",
-            fmt::format("{} is {}", found.id, to_string(found.state)),
+            fmt::format(
+                "{} is {}, so it can't be approved or abandoned any more",
+                found.id,
+                to_string(found.state)
+            ),
             "`tapline-central change status` shows the possible next steps"
         );
     }

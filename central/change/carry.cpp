@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "central/bar/choose.hpp"
+#include "central/change/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -404,9 +405,9 @@ std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
     return pours <= 0 || prices_of(failed) == prices_of(copy)
                ? ""
                : fmt::format(
-                     "{} pours, charged {}.{:02}, would be charged again by the kegs and "
+                     "{}, charged {}.{:02}, would be charged again by the kegs and "
                      "prices of the backup",
-                     pours,
+                     counted(pours, "pour"),
                      cents / 100,
                      std::abs(cents) % 100
                  );

@@ -7,6 +7,7 @@
 #include "central/access/environment.hpp"
 #include "central/backup/store.hpp"
 #include "central/catalog/expectation.hpp"
+#include "central/change/counted.hpp"
 #include "central/change/held_taps.hpp"
 #include "central/change/swap.hpp"
 #include "central/hold/hold.hpp"
@@ -153,7 +154,7 @@ class Measuring {
             "plan",
             same,
             same ? fmt::format(
-                       "{} of {} steps remain",
+                       "steps left: {} of {}",
                        before_stamp ? plan_.steps.size() : left->size(),
                        plan_.steps.size()
                    )
@@ -221,9 +222,9 @@ class Measuring {
                 "roles",
                 false,
                 fmt::format(
-                    "{}: {} people, and {} are required (setting: people)",
+                    "{}: {}, but {} are required (setting: people)",
                     named,
-                    input_.change.persons(),
+                    counted(input_.change.persons(), "person", "people"),
                     wanted
                 ),
                 fmt::format(
@@ -346,8 +347,9 @@ class Measuring {
         return {
             "lint",
             blocking.empty(),
-            blocking.empty() ? fmt::format("{} notes, nothing blocks", report.findings.size())
-                             : few(blocking),
+            blocking.empty()
+                ? fmt::format("{}, nothing blocks", counted(report.findings.size(), "note"))
+                : few(blocking),
             blocking.empty()
                 ? ""
                 : "use the safe form that `lint REVISION --dir DIR` shows, then plan again"};

@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "central/change/counted.hpp"
+
 namespace tapline::change {
 
 namespace {
@@ -205,7 +207,7 @@ Health measure_health(pg::Session& session, const std::string& metrics) {
         const std::int64_t orphans = session.run(key.text(0))[0].integer(0);
         if (orphans > 0) {
             health.broken.push_back(
-                fmt::format("{} rows without their parent: {}", orphans, key.text(1))
+                fmt::format("{} without a parent: {}", counted(orphans, "row"), key.text(1))
             );
         }
     }

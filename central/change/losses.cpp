@@ -8,6 +8,7 @@
 
 #include "central/backup/take.hpp"
 #include "central/change/carry_page.hpp"
+#include "central/change/counted.hpp"
 #include "central/change/others.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -201,7 +202,9 @@ void Losses::look_at_restored(
     if (const auto decisions = decisions_since(failed, copy); decisions > 0) {
         all.push_back(
             {"quarantine",
-             fmt::format("{} decisions since the backup would have to be made again", decisions)}
+             fmt::format(
+                 "{} since the backup would have to be made again", counted(decisions, "decision")
+             )}
         );
     }
     if (loses_people(failed, copy)) {
@@ -271,7 +274,7 @@ void Losses::show(const Loss& loss) {
     }
     if (lines.size() > most_shown) {
         std::cerr << fmt::format(
-            "  and {} more rows of {}\n", lines.size() - most_shown, loss.name
+            "  and {} of {}\n", counted(lines.size() - most_shown, "more row"), loss.name
         );
     }
     if (!rows.doubt.empty()) {
@@ -312,14 +315,16 @@ void Losses::refuse(const std::vector<Loss>& lost) {
         ErrorKind::refused,
         "would_be_lost",
         fmt::format(
-            "data written since then, other than by taps, would be lost by this rollback: {}",
+            "this rollback would lose data that wasn't written by taps: {}",
             fmt::join(refused, "; ")
         ),
         fmt::format(
             "{}.{} To accept the loss, repeat the command and add{}",
-            steps_down_ == 0
-                ? "nothing was taken back"
-                : fmt::format("{} steps were reverted, but this one wasn't", steps_down_),
+            steps_down_ == 0 ? "nothing was taken back"
+                             : fmt::format(
+                                   "{} reverted, but this one wasn't",
+                                   counted(steps_down_, "step was", "steps were")
+                               ),
             files.empty() ? ""
                           : fmt::format(
                                 " The rows, and SQL that applies them again, are in {}.",

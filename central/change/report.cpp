@@ -235,7 +235,10 @@ std::string report_html(const std::string& title, const std::string& markdown) {
             0
         ) != 0) {
         throw Error(
-            ErrorKind::data, "report", "the report can't be rendered as HTML", "take Markdown"
+            ErrorKind::data,
+            "report",
+            "the report can't be rendered as HTML",
+            "leave out --html to get Markdown"
         );
     }
     return page + "</html>\n";

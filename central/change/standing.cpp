@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "central/change/counted.hpp"
 #include "central/change/lost_files.hpp"
 #include "central/change/rehearse.hpp"
 #include "central/change/report.hpp"
@@ -124,7 +125,7 @@ void add_kept_databases(const Connect& connect, const Plan& plan, Standing& stan
                 "{} is kept, {}{}; when nobody needs it any more: {}\n",
                 row.text(0),
                 row.text(1),
-                days ? fmt::format(", {} days old", *days) : "",
+                days ? fmt::format(", {} old", counted(*days, "day")) : "",
                 row.text(2)
             );
         }

@@ -32,8 +32,11 @@ void go_down(
             throw Error(
                 ErrorKind::refused,
                 "several_heads",
-                fmt::format("{} was at several heads", revision::to_string(all[i].name)),
-                "restore instead"
+                fmt::format(
+                    "a downgrade isn't possible, because {} was at several heads before the change",
+                    revision::to_string(all[i].name)
+                ),
+                "roll back with `tapline-central change recover --restore`"
             );
         }
         revision::Runner runner(set, options);
@@ -132,7 +135,7 @@ void refuse_other_plan(const Change& change) {
         ErrorKind::refused,
         "plan_changed",
         fmt::format(
-            "the files or the database aren't what {} was planned with (digest {})",
+            "the files or the database have changed since {} was planned (digest {})",
             change.id,
             change.planned().digest.substr(0, 12)
         ),

@@ -131,13 +131,14 @@ void require_recoverable(const std::string& directory, const Change& found) {
         throw Error(
             ErrorKind::refused,
             "wrong_state",
-            fmt::format("{} is {}", found.id, to_string(found.state)),
-            newest.empty() ? "there is nothing of it to take back"
-                           : fmt::format(
-                                 "there is nothing of it to take back; `change recover {}` takes "
-                                 "back the one before it",
-                                 newest
-                             )
+            fmt::format(
+                "{} is {}, so there is nothing to roll back", found.id, to_string(found.state)
+            ),
+            newest.empty()
+                ? "`tapline-central change list` shows all changes"
+                : fmt::format(
+                      "`change recover {}` rolls back the last change that is still applied", newest
+                  )
         );
     }
 }

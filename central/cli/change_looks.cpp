@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/change/approve.hpp"
+#include "central/change/counted.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
@@ -224,7 +225,9 @@ void audit(Context& context, const LookOptions& options) {
     print(
         context,
         {{"changes", all.size()}, {"findings", json}},
-        text.empty() ? fmt::format("{} changes, all records are unaltered\n", all.size()) : text
+        text.empty()
+            ? fmt::format("{}, all records are unaltered\n", change::counted(all.size(), "change"))
+            : text
     );
 }
 

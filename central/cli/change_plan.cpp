@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "central/change/counted.hpp"
 #include "central/change/gates.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/planning.hpp"
@@ -28,7 +29,10 @@ std::string plan_text(
         text += "this gate would stop the run:\n" + change::gates_text({files});
     }
     if (!plan.blockers.empty()) {
-        text += fmt::format("{} journals block it: see `fleet compat`\n", plan.blockers.size());
+        text += fmt::format(
+            "it is blocked by {}: see `fleet compat`\n",
+            change::counted(plan.blockers.size(), "journal")
+        );
     }
     std::string next = "tapline-central change rehearse " + id;
     if (lacks_backup) {

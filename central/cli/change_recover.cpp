@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "central/backup/take.hpp"
+#include "central/change/counted.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/phases.hpp"
 #include "central/change/standing.hpp"
@@ -52,8 +53,8 @@ std::string outcome_text(
     }
     const change::CarriedSince& carried = restored.carried;
     std::string pours = fmt::format(
-        "{} pours since then came along as they were charged ({})",
-        carried.pours,
+        "{} since then came along, charged as before ({})",
+        change::counted(carried.pours, "pour"),
         settle::money_text(carried.charged_cents)
     );
     if (carried.pours == 0) {
@@ -67,11 +68,13 @@ std::string outcome_text(
         restored.kept
     );
     for (const auto& [table, rows] : carried.added) {
-        text += fmt::format("  {}: {} new rows came along\n", table, rows);
+        text += fmt::format("  {}: {} came along\n", table, change::counted(rows, "new row"));
     }
     for (const auto& [table, rows] : carried.set) {
         text += fmt::format(
-            "  {}: {} rows keep the values that staff set since the backup\n", table, rows
+            "  {}: {} the values that staff set since the backup\n",
+            table,
+            change::counted(rows, "row keeps", "rows keep")
         );
     }
     for (const std::string& setting : restored.settings_left) {
@@ -253,8 +256,11 @@ void recover(const Context& context, const RecoverOptions& options) {
                  ? "rights that it granted to page_role remain\n"
                  : "") +
             change::lost_files_text(record) +
-            (settled == 0 ? ""
-                          : fmt::format("{} pours that it had refused are settled now\n", settled))
+            (settled == 0
+                 ? ""
+                 : fmt::format(
+                       "settled {} that the change had refused\n", change::counted(settled, "pour")
+                   ))
     );
 }
 

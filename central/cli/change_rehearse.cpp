@@ -38,10 +38,10 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
     }
     for (const change::ReplayedPours& each : result.replayed) {
         text += fmt::format(
-            "  {} of {} real pours of taps at {} are settled{}\n",
+            "  real pours of taps at {}: {} of {} settled{}\n",
+            each.revision,
             each.settled,
             each.rows,
-            each.revision,
             each.broken ? fmt::format(
                               ": BROKEN, {}{}",
                               each.refused,
@@ -72,8 +72,10 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
         throw Error(
             ErrorKind::refused,
             "wrong_state",
-            fmt::format("{} is {}", found.id, change::to_string(found.state)),
-            "plan a new one"
+            fmt::format(
+                "{} is {}, so it can't be rehearsed", found.id, change::to_string(found.state)
+            ),
+            "start a new change with `tapline-central change plan`"
         );
     }
     const change::Plan& plan = found.planned();

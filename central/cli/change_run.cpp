@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "central/change/counted.hpp"
 #include "central/change/gates.hpp"
 #include "central/change/migrate.hpp"
 #include "central/change/notice.hpp"
@@ -48,8 +49,8 @@ void require_runnable(const change::Change& found) {
         throw Error(
             ErrorKind::refused,
             "wrong_state",
-            fmt::format("{} is {}", found.id, change::to_string(found.state)),
-            "plan a new one"
+            fmt::format("{} is {}, so it can't be run", found.id, change::to_string(found.state)),
+            "start a new change with `tapline-central change plan`"
         );
     }
 }
@@ -122,10 +123,9 @@ void run_change(Context& context, const RunOptions& options) {
         plan.database,
         options.common.confirm,
         fmt::format(
-            "{}: {} step{} on {}, {}",
+            "{}: {} on {}, {}",
             found.id,
-            plan.steps.size(),
-            plan.steps.size() == 1 ? "" : "s",
+            change::counted(plan.steps.size(), "step"),
             plan.database,
             hold_text(plan, options, gates)
         )

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/change/counted.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/reconcile_output.hpp"
 #include "central/reconcile/correct.hpp"
@@ -127,8 +128,11 @@ void look_at_accounts(
         findings.text += fmt::format("(the first {}; --limit N shows more)\n", options.limit);
     }
     if (!id) {
-        findings.text +=
-            fmt::format("{} {}, {} with a difference\n", accounts.size(), many, differing);
+        findings.text += fmt::format(
+            "{}, {} with a difference\n",
+            change::counted(accounts.size(), guest ? "guest" : "keg"),
+            differing
+        );
     }
     findings.json[many] = {
         {"checked", accounts.size()}, {"differing", differing}, {"listed", std::move(list)}};
@@ -232,8 +236,8 @@ std::string wrong_text(const std::vector<reconcile::WrongPour>& pours, std::int6
         text += fmt::format("(the first {}; --limit N shows more)\n", limit);
     }
     return text + fmt::format(
-                      "{} pours weren't charged at the price in effect when poured; guests {} {}\n",
-                      pours.size(),
+                      "{} charged at the price in effect when poured; guests {} {}\n",
+                      change::counted(pours.size(), "pour wasn't", "pours weren't"),
                       difference < 0 ? "owe" : "get back",
                       money(difference < 0 ? -difference : difference)
                   );

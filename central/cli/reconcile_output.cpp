@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/change/counted.hpp"
 #include "central/settle/decide.hpp"
 #include "common/log.hpp"
 
@@ -221,12 +222,12 @@ Json account_json(const AccountReport& report) {
 
 std::string journal_text(const reconcile::JournalState& state) {
     std::string text = fmt::format(
-        "journal {} epoch {} ({}): complete through {}, {} rows, {} ml, {}, hash {}\n",
+        "journal {} epoch {} ({}): complete through {}, {}, {} ml, {}, hash {}\n",
         state.journal_id,
         state.epoch,
         state.controller.empty() ? "unknown to central" : printable(state.controller, 64),
         state.complete_through,
-        state.rows,
+        change::counted(state.rows, "row"),
         state.volume_ml,
         settle::money_text(state.amount_cents),
         state.hash
@@ -251,14 +252,16 @@ std::string journal_text(const reconcile::JournalState& state) {
     }
     const auto named = static_cast<std::int64_t>(state.holes.size());
     if (state.hole_count > named) {
-        text += fmt::format("  and {} more such ranges\n", state.hole_count - named);
+        text +=
+            fmt::format("  and {}\n", change::counted(state.hole_count - named, "more such range"));
     }
     for (const auto& fault : state.faults) {
         text += fmt::format("  DIFFERS at {}: {}: {}\n", fault.seq, fault.code, fault.detail);
     }
     const auto told = static_cast<std::int64_t>(state.faults.size());
     if (state.fault_count > told) {
-        text += fmt::format("  and {} more that differ\n", state.fault_count - told);
+        text +=
+            fmt::format("  and {}\n", change::counted(state.fault_count - told, "more difference"));
     }
     return text;
 }
@@ -292,10 +295,10 @@ Json journal_json(const reconcile::JournalState& state) {
 
 std::string day_text(const reconcile::TapDay& day) {
     std::string text = fmt::format(
-        "tap {}: {} pours, {} ml, {}\n"
+        "tap {}: {}, {} ml, {}\n"
         "  receipts {}, {} ml, {}; the bar's own program {}, {} ml, {}\n",
         day.tap_id,
-        day.rows,
+        change::counted(day.rows, "pour"),
         day.volume_ml,
         settle::money_text(day.amount_cents),
         day.receipt_rows,
