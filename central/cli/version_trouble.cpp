@@ -179,12 +179,11 @@ void find_renames(const Context& context, const RevisionOptions& options, Recogn
         });
         if (renames && other != items.end()) {
             one.renames.push_back(item.up);
-            one.renamed.insert(one.renamed.end(), {item.object, other->object});
         }
     }
 }
 
-/// What has to come before mending_command(); empty: nothing.
+/// The better way, which is named before mending_command(); empty: there is none.
 std::string renaming_words(const std::vector<Recognition>& all, bool on_lines) {
     std::string sql;
     for (const Recognition& one : all) {
@@ -192,9 +191,13 @@ std::string renaming_words(const std::vector<Recognition>& all, bool on_lines) {
             sql += (on_lines ? "\n  " : " ") + statement;
         }
     }
-    return sql.empty()
-               ? ""
-               : fmt::format("first run this in psql:{}{}then ", sql, on_lines ? "\n" : " ");
+    return sql.empty() ? ""
+                       : fmt::format(
+                             "first run this in psql:{}{}then run `recognise` again; only if you "
+                             "want to keep the other names, ",
+                             sql,
+                             on_lines ? "\n" : " "
+                         );
 }
 
 }  // namespace
@@ -294,10 +297,9 @@ std::string mending_command(const std::vector<Recognition>& all, const RevisionO
             continue;
         }
         targets += fmt::format(" {}", fmt::join(one.nearest.heads, " "));
-        if (one.nearest.findings.size() <= most_accepted + one.renamed.size()) {
+        if (one.nearest.findings.size() <= most_accepted) {
             for (const catalog::Finding& finding : one.nearest.findings) {
-                const bool stays = std::ranges::count(one.renamed, finding.object) == 0;
-                extra += stays ? " --accept " + in_shell_quotes(finding.object + "=WHY") : "";
+                extra += " --accept " + in_shell_quotes(finding.object + "=WHY");
             }
         }
     }

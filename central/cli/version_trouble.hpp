@@ -19,7 +19,6 @@ namespace tapline::cli {
 struct Recognition {
     /// SQL that gives constraints and indexes the names which later revisions refer to.
     std::vector<std::string> renames;
-    std::vector<std::string> renamed;  ///< the objects of the findings that this SQL removes
     revision::LineageName lineage = revision::LineageName::app;
     revision::VersionState state = revision::VersionState::fits;
     bool has_table = false;

@@ -60,16 +60,17 @@ class Onboarding(PilotCase):
         self.run_it(command)
         self.assertEqual(self.verb("check")[0], 0)
 
-    def test_a_constraint_under_another_name_is_renamed_and_not_accepted(self):
+    def test_a_constraint_under_another_name_is_offered_to_be_renamed_first(self):
         self.sql(POURS + "CREATE TABLE kegs (id int CONSTRAINT pk PRIMARY KEY); CREATE TABLE notes (id int)")
         found, command = self.recognise()
-        self.assertEqual(re.findall("--accept '(.*?)=", command), ["table notes"])
         said = run_command("tapline-central", ["recognise", "--dir", self.files], env={"DATABASE_URL": self.url}).stdout
         self.assertNotIn("is gone", said)
         rename, = found["rename_first"]
-        self.assertIn(f"{rename}\nthen mend it: {command}", said)
+        self.assertIn(f"{rename}\nthen run `recognise` again", said)
         self.assertIn(rename, self.refused("unstamped", "upgrade")["hint"])
         self.sql(rename)
+        command = self.recognise()[1]
+        self.assertEqual(re.findall("--accept '(.*?)=", command), ["table notes"])
         self.run_it(command)
         self.assertEqual(self.verb("check")[0], 0)
 
