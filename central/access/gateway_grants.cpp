@@ -1,6 +1,8 @@
 #include <set>
 #include <span>
 
+#include <strings.h>
+
 #include <fmt/format.h>
 
 #include "central/access/grants.hpp"
@@ -74,6 +76,13 @@ FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.o
 JOIN pg_class c ON d.refclassid = 'pg_class'::regclass AND c.oid = d.refobjid
 JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = d.refobjsubid
 WHERE r.ev_class = 'pg_temp.tapline_section'::regclass GROUP BY 1, 2 ORDER BY 1, 2
+)sql";
+// $1 a table -> the sequences that its defaults draw from. Identity columns need no privilege.
+constexpr std::string_view default_sequences_sql = R"sql(
+SELECT DISTINCT s.relnamespace::regnamespace::text || '.' || quote_ident(s.relname)
+FROM pg_attrdef a JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid
+JOIN pg_class s ON d.refclassid = 'pg_class'::regclass AND s.oid = d.refobjid AND s.relkind = 'S'
+WHERE a.adrelid = to_regclass($1) ORDER BY 1
 )sql";
 constexpr std::string_view has_page_sql = "SELECT to_regclass('tapline.page_account') IS NOT NULL";
 constexpr std::string_view version_table_sql =
@@ -155,6 +164,23 @@ void add_rights_to_read(
     }
 }
 
+void grant_on_their_table(
+    pg::Session& session,
+    const std::string& role,
+    const bar::Right& one,
+    std::vector<std::string>& out
+) {
+    const std::string table =
+        (one.table.find('.') == std::string::npos ? "public." : "") + one.table;
+    out.push_back(fmt::format("GRANT {} ON {} TO {}", one.right, table, role));
+    if (::strncasecmp(one.right.c_str(), "INSERT", 6) != 0) {
+        return;
+    }
+    for (const pg::Row row : session.query(default_sequences_sql, table)) {
+        out.push_back(fmt::format("GRANT USAGE ON SEQUENCE {} TO {}", row.text(0), role));
+    }
+}
+
 GrantPlan plan_settling_grants(
     pg::Session& session,
     const std::string& role,
@@ -212,11 +238,8 @@ GrantPlan plan_settling_grants(
     for (const auto& right : ours) {
         out.push_back(fmt::format("GRANT {} ON {} TO {}", right.rights, right.table, names.role));
     }
-    for (const auto& [table, right] : theirs) {
-        const bool qualified = table.find('.') != std::string::npos;
-        out.push_back(fmt::format(
-            "GRANT {} ON {}{} TO {}", right, qualified ? "" : "public.", table, names.role
-        ));
+    for (const bar::Right& one : theirs) {
+        grant_on_their_table(session, names.role, one, out);
     }
     return plan;
 }

@@ -206,7 +206,8 @@ class OwnTables(unittest.TestCase):
     def test_tables_outside_the_schema_public_are_granted_and_settled_into(self):
         self.connect_by_the_page()
         tables = "sales|prepaid_cards|dispensers|barrels"
-        self.cluster.rows("CREATE SCHEMA till; CREATE ROLE gateway LOGIN")
+        # Unlike the page's identity column, a serial one needs a privilege on its sequence.
+        self.cluster.rows('CREATE SCHEMA till; CREATE ROLE gateway LOGIN; ALTER TABLE sales ADD "Line" bigserial')
         for table in tables.split("|"):
             self.cluster.rows(f"ALTER TABLE {table} SET SCHEMA till")
         add = "tapline-central rules add card_bar.sql --card 8c5efc0c --tap 1"
