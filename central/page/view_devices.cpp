@@ -210,9 +210,11 @@ Page token_page(const View& view, const std::string& name, const std::string& to
     return {
         say("enrol.token", {name}),
         html(
-            "<section><p>{}</p>{}<p><code id='token'>{}</code></p><p>{} <code>tapline-agent enroll "
+            "<section><p>{} {}</p>{}<p><code id='token'>{}</code></p><p>{} <code>tapline-agent "
+            "enroll "
             "https://HOST:PORT</code></p><p>{}</p></section>",
             {say("enrol.valid", {token_minutes}),
+             say("enrol.about"),
              qr_code(token, say("enrol.token", {name})),
              token,
              say("enrol.how"),

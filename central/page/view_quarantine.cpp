@@ -140,9 +140,9 @@ Page pour_page(
     const bool by_word =
         item.state == "settled" && !decisions.empty() && decisions.back().action == "resolve";
     Html body = html(
-        "<section><dl>{}</dl>{}<details><summary>{}</summary>{}</details></section>",
-        {facts,
-         by_word ? paragraph(say("quarantine.replaced")) : Html(),
+        "<section>{}<dl>{}</dl><details><summary>{}</summary>{}</details></section>",
+        {by_word ? paragraph(warning(say("quarantine.replaced"))) : Html(),
+         facts,
          say("quarantine.raw"),
          verbatim(item.raw)}
     );

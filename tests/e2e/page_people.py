@@ -186,7 +186,9 @@ class People(PageCase):
         self.assertEqual(anna.submit("/enrol", "/enrol", name="bar-3").refusal, (403, "other_origin"))
         anna.origin = "https://taps.invalid"
         self.assertEqual(anna.log_in("anna@example.org", "").refusal, (403, "wrong_password"))
-        token = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4").text("token")
+        shown = anna.submit("/enrol", "/enrol", name="bar-3", taps="3, 4")
+        self.assertIn("A device that had the name before is refused", shown.text())
+        token = shown.text("token")
         must("tapline-agent", ["enroll", self.central.url, "--state-dir", self.stage.path("state")], stdin=token + "\n")
         facts = anna.get("/device?name=bar-3").facts()
         self.assertEqual((facts["Access"], facts["May report for taps"]), ("enrolled", "3, 4"))
