@@ -238,8 +238,8 @@ void add_bundle_verb(CLI::App& app, int& exit_code) {
                 throw Error(
                     ErrorKind::usage,
                     "too_many_logs",
-                    "too many logs",
-                    fmt::format("at most {}", max_logs)
+                    "too many logs were given",
+                    fmt::format("give at most {} log files", max_logs)
                 );
             }
             return bundle(*arguments);

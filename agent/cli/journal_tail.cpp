@@ -84,7 +84,9 @@ void follow_all(
 ) {
     while (std::ferror(stdout) == 0) {
         after = follow(reading, after, arguments, cards);
-        fmt::print(stderr, "{} is another file now.\n", arguments.file);
+        fmt::print(
+            stderr, "{} was replaced by another file; following the new one.\n", arguments.file
+        );
         reading = journal::open_for_reading(arguments.file, true);
         const auto newest = journal::PourView(reading.database).newest(1);
         after = std::min(after, newest.empty() ? 0 : newest.back().pour.seq);

@@ -14,7 +14,7 @@ namespace tapline::cli {
 namespace {
 
 std::string refuse_empty(const std::string& name) {
-    return name.empty() ? "names no file; is a variable empty?" : "";
+    return name.empty() ? "names no file; check whether a shell variable is empty" : "";
 }
 
 }  // namespace

@@ -223,8 +223,8 @@ Check verdict_of(
     if (const auto foreign = foreign_taps(reply, question.taps); !foreign.empty()) {
         check.verdict = Verdict::fail;
         check.measured = fmt::format(
-            "the journal's pours are of tap {}, and central takes only those of tap {} from {}: "
-            "the others stay in quarantine",
+            "this journal has pours of tap {}, but central accepts only tap {} from {}: the other "
+            "pours stay in quarantine",
             fmt::join(foreign, ", "),
             fmt::join(reply.taps, ", "),
             controller

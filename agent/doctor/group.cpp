@@ -116,7 +116,7 @@ std::string end_child(pid_t child, bool kill_it) {
             break;
         }
         if (until(end) <= 0ms) {
-            return "it doesn't end";
+            return "a process that won't exit";
         }
         std::this_thread::sleep_for(1ms);
     }
@@ -163,7 +163,7 @@ Check first_untold(const Group& group, const End& end, const std::string& limit)
         return *end.error;
     }
     if (!end.died.empty()) {
-        return {"", Verdict::unknown, "the check ended by " + end.died, "", ""};
+        return {"", Verdict::unknown, "the check was stopped by " + end.died, "", ""};
     }
     return {"", Verdict::skip, "not looked at", "", ""};
 }

@@ -29,9 +29,12 @@ void check_mode(const std::string& state_dir, const Tell& tell) {
         {"identity_mode",
          open ? Verdict::warn : Verdict::ok,
          fmt::format("mode {:o}", file.st_mode & 07777U),
-         open
-             ? fmt::format("sudo chmod 600 {}; others may have read the key: enrol it again.", path)
-             : "",
+         open ? fmt::format(
+                    "Run sudo chmod 600 {}. Others may have read the key, so enrol this device "
+                    "again.",
+                    path
+                )
+              : "",
          ""}
     );
 }
@@ -62,9 +65,8 @@ void check_dates(const identity::Identity& identity, UtcTime now, const Tell& te
         check.verdict = Verdict::fail;
         check.what_to_do = date_first(
             now,
-            "a running agent renews the certificate by itself: see central_reachable; else enrol "
-            "it again: "
-            "tapline-agent enroll URL --again."
+            "a running agent renews the certificate by itself: see central_reachable. If that "
+            "fails, enrol this device again: tapline-agent enroll URL --again."
         );
     } else if (now < identity.not_before) {
         check.verdict = Verdict::warn;
@@ -118,8 +120,11 @@ void look_at_identity(const service::Settings& settings, const Tell& tell) {
         {"identity",
          elsewhere ? Verdict::warn : Verdict::ok,
          fmt::format("{}, enrolled at {}; the key matches", identity->name, identity->central),
-         elsewhere ? fmt::format("The settings name {}: is it the same central?", settings.central)
-                   : "",
+         elsewhere
+             ? fmt::format(
+                   "The settings name {}: check that this is the same central.", settings.central
+               )
+             : "",
          ""}
     );
     const auto now = system_clock().now_utc();

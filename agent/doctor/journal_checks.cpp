@@ -63,8 +63,8 @@ bool check_integrity(
     }
     if (check.verdict == Verdict::fail) {
         check.what_to_do = fmt::format(
-            "The running agent salvages it by itself; without one: tapline-agent journal salvage "
-            "{}",
+            "The running agent salvages the journal by itself. If no agent is running, run: "
+            "tapline-agent journal salvage {}",
             file
         );
     }
@@ -81,7 +81,7 @@ void check_drift(
         journal::expected_objects(journal::recognise(database).name)) {
         check.verdict = sound ? Verdict::fail : Verdict::skip;
         check.measured = sound ? "tapline's tables or triggers were changed by hand"
-                               : "a damaged file: see journal_integrity";
+                               : "not checked, because the file is damaged: see journal_integrity";
         check.what_to_do =
             sound ? fmt::format("List the changes: tapline-agent journal check {}", file) : "";
     }
@@ -104,13 +104,14 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
          fmt::format(
              "{} pours that central hasn't confirmed were marked by another program", foreign
          ),
-         foreign > 0 ? fmt::format(
-                           "The tap's old sync loop runs, or ran: see `tapline-agent journal "
-                           "handover {} --check`. (If central was restored from a backup, these "
-                           "are the agent's own marks, until these pours are sent again.)",
-                           file
-                       )
-                     : "",
+         foreign > 0
+             ? fmt::format(
+                   "The tap's old sync loop is running, or has run: see `tapline-agent journal "
+                   "handover {} --check`. (If central was restored from a backup, the agent made "
+                   "these marks itself, and the warning ends once the pours are sent again.)",
+                   file
+               )
+             : "",
          ""}
     );
 }
@@ -146,8 +147,8 @@ void check_version(const std::string& version, const Tell& tell) {
     tell(
         {"writer_synchronous",
          Verdict::unknown,
-         "this is set per connection, and the value in the tap's program can't be read from "
-         "outside",
+         "the tap's program sets PRAGMA synchronous for its own connection, and the value can't be "
+         "read from outside",
          "",
          ""}
     );
@@ -169,9 +170,10 @@ void check_backlog(const service::JournalFacts& facts, const Tell& tell) {
              facts.depth,
              facts.oldest_recorded_at.value_or("-")
          ),
-         stuck ? "Nothing is lost. See service_state and central_reachable, then `tapline-agent "
-                 "status`; by hand: `journal export`."
-               : "",
+         stuck
+             ? "Nothing is lost. See service_state and central_reachable, then run `tapline-agent "
+               "status`. To carry the pours to central by hand, use `journal export`."
+             : "",
          ""}
     );
 }

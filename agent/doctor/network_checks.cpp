@@ -207,8 +207,8 @@ std::string addresses_of(const addrinfo* list) {
 }
 
 constexpr const char* name_advice =
-    "See /etc/resolv.conf and the router; or name central by its address, if its certificate has "
-    "it.";
+    "Check /etc/resolv.conf and the router. You can also give central's IP address instead of its "
+    "name, if central's certificate lists that address.";
 
 void check_name(const std::string& name, const Tell& tell) {
     addrinfo wanted{};

@@ -51,13 +51,14 @@ Check state_of(Properties unit_is, bool handed_over) {
         check.what_to_do = "See why: journalctl -u tapline-agent -e; then systemctl restart it.";
     } else if (active != "active" && active != "activating" && active != "reloading") {
         check.verdict = Verdict::warn;
-        check.what_to_do = handed_over
-                               ? "sudo systemctl enable --now tapline-agent"
-                               : "It has no journal yet: sudo tapline-agent journal handover FILE";
+        check.what_to_do =
+            handed_over
+                ? "sudo systemctl enable --now tapline-agent"
+                : "The service has no journal yet: sudo tapline-agent journal handover FILE";
     } else if (unit_is["UnitFileState"] == "disabled") {
         check.verdict = Verdict::warn;
         check.what_to_do =
-            "It won't come back after a power cut: sudo systemctl enable tapline-agent";
+            "The agent won't start again after a power cut: sudo systemctl enable tapline-agent";
     }
     return check;
 }

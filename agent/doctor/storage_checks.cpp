@@ -44,7 +44,9 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
         {"disk_inodes",
          none ? Verdict::fail : Verdict::ok,
          fmt::format("{} free", system.f_favail),
-         none ? "Too many small files: find the directory that has them and empty it." : "",
+         none ? "The file system has too many small files: find the directory that holds them and "
+                "empty it."
+              : "",
          ""}
     );
     tell(
@@ -93,7 +95,11 @@ std::string how_to_open(const std::filesystem::path& journal, const struct stat&
         const auto how = directory.st_uid == file.st_uid
                              ? fmt::format("sudo chmod u+wx {}", place)
                              : fmt::format("sudo chown {} {}", file.st_uid, place);
-        return fmt::format("Its owner can't write its directory, where the -wal must be: {}", how);
+        return fmt::format(
+            "The journal's owner can't write to the journal's directory, where SQLite keeps the "
+            "-wal: {}",
+            how
+        );
     }
     return "";
 }
@@ -180,9 +186,8 @@ Group storage_group(const std::string& journal) {
     group.limit = statfs_answer_limit;
     group.late = Verdict::fail;
     group.late_advice =
-        "The card doesn't answer: see dmesg. Don't pull the plug before its light is out; then "
-        "save "
-        "the journal.";
+        "The card doesn't answer: see dmesg. Don't pull the plug until the card's activity light "
+        "is off; then copy the journal to a safe place.";
     group.look = [journal](const Tell& tell) { look_at_storage(journal, tell); };
     return group;
 }

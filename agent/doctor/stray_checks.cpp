@@ -188,9 +188,10 @@ void look_for_strays(
                          ? ""
                          : "; adopted, and not handed over yet: " + printable(search.adopted())
                  ),
-         found ? "A tap's program may have been started in another directory. Its pours are not "
-                 "sent: stop it, `tapline-agent journal adopt` that file, add it in agent.toml "
-                 "(journal = [\"ONE\", \"OTHER\"]); or rename an old copy."
+         found ? "A tap's program may have been started in another directory, and the pours in "
+                 "that file are not sent. Stop that program, run `tapline-agent journal adopt` on "
+                 "the file, and add the file to agent.toml (journal = [\"ONE\", \"OTHER\"]). If "
+                 "the file is only an old copy, rename it."
                : "",
          ""}
     );

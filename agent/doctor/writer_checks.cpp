@@ -31,7 +31,7 @@ Check sqlite_check(const Look& look, const std::vector<TapProgram>& programs, bo
             "{}process {}: {} ({}){}",
             check.measured.empty() ? "" : "; ",
             program.pid,
-            told ? "SQLite " + mapped->version : "version not told",
+            told ? "SQLite " + mapped->version : "version unknown",
             printable(mapped->file, 200),
             bug ? ", before the fix of the WAL-reset bug; the agent works round it" : ""
         );

@@ -62,7 +62,7 @@ Check put(const char* id, const fs::path& file, const NewText& wanted) {
             ""};
     }
     if (!wanted.changed) {
-        return {id, Verdict::ok, fmt::format("{} says it already", file.string()), "", ""};
+        return {id, Verdict::ok, fmt::format("{} is already up to date", file.string()), "", ""};
     }
     std::error_code failure;  // told by the writing
     fs::create_directories(file.parent_path(), failure);
@@ -166,7 +166,7 @@ Check wait_until_served(const SwitchOn& order) {
                                 ? std::string(sync::what_to_do(served->journal.state))
                                 : served->journal.hint;
         check.measured = fmt::format(
-            "process {} has it, but is {}: {}",
+            "process {} has the journal, but its state is {}: {}",
             served->pid,
             sync::name_of(served->journal.state),
             printable(served->journal.last_error, 300)

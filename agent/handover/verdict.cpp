@@ -114,19 +114,21 @@ std::string how_to_switch_off(const std::vector<TapProgram>& programs, WriterRel
     switch (release) {
         case WriterRelease::honours_settings:
             return fmt::format(
-                "Its newest pour comes from a release that has a setting: {}.", settings
+                "The journal's newest pour comes from a release with a setting that turns the old "
+                "sync loop off: {}.",
+                settings
             );
         case WriterRelease::before_settings:
             return fmt::format(
-                "Its newest pour comes from a release before 2026-02-25, which syncs every 10 s "
-                "regardless of settings: {}",
+                "The journal's newest pour comes from a release before 2026-02-25, which syncs "
+                "every 10 s regardless of settings: {}",
                 by_the_program
             );
         case WriterRelease::around_settings:
         case WriterRelease::unknown:
             return fmt::format(
-                "Releases from 2026-02-26 on have a setting: {}; then try again. If the loop "
-                "continues, it is an older release: {}",
+                "Releases from 2026-02-26 on have a setting that turns the old sync loop off: {}; "
+                "then try again. If the loop continues, the tap runs an older release: {}",
                 settings,
                 by_the_program
             );

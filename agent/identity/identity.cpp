@@ -30,7 +30,7 @@ std::filesystem::path key_file(const std::filesystem::path& directory) {
         ErrorKind::data,
         "bad_identity",
         "this device's identity can't be used: " + what,
-        "enrol it again: tapline-agent enroll URL --again; pours are kept meanwhile"
+        "enrol this device again: tapline-agent enroll URL --again; pours are kept meanwhile"
     );
 }
 

@@ -45,13 +45,14 @@ void take_broken_triggers(CheckReport& report) {
 
 std::string advice_for(const CheckReport& report, const std::filesystem::path& file) {
     if (report.problem == "drift") {
-        return "Somebody changed tapline's own tables or triggers by hand. The agent puts its "
-               "triggers back when it starts; undo the rest before that.";
+        return "Somebody changed tapline's own tables or triggers by hand. The agent restores its "
+               "triggers when it starts; undo the other changes before you start it.";
     }
     if (report.problem == "broken_trigger") {
-        return "Somebody added a trigger that fails, or will as soon as it has pours to delete or "
-               "change. The statement that fires it then fails too: pours can't be written, or not "
-               "marked as sent. DROP it, or fix what it refers to.";
+        return "Somebody added a trigger that fails, or will fail as soon as it has pours to "
+               "delete or change. The statement that fires the trigger then fails too, so pours "
+               "can't be written or can't be marked as sent. DROP the trigger, or fix what it "
+               "refers to.";
     }
     if (report.problem == "positional_insert") {
         return "Name the columns in the tap's own INSERT: without them it breaks when a revision "
@@ -62,9 +63,9 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
                "changes when the journal is adopted or a later revision changes the table.";
     }
     if (report.problem == "reads_before_write") {
-        return "Let the tap's program say BEGIN IMMEDIATE there: when somebody else commits "
-               "between "
-               "its SELECT and its write, SQLite refuses the write at once, whatever the time-out.";
+        return "Make the tap's program start that transaction with BEGIN IMMEDIATE: if another "
+               "program commits between the SELECT and the write, SQLite refuses the write at "
+               "once, whatever the time-out.";
     }
     if (report.problem == "statement_fails") {
         return "That SQL statement fails on this journal: fix it in the tap's program or in "

@@ -24,8 +24,8 @@ RowHash chain_before(JournalReader& journal, Seq first, const Identity& identity
                 "the export can't start at {}: the pour before it is not in this journal", first
             ),
             fmt::format(
-                "pours up to {} may have been pruned, the newest is {}: give --from within that "
-                "range, or leave it out",
+                "pours up to {} may have been pruned, and the newest pour is {}: give a --from "
+                "between the two, or leave --from out",
                 identity.pruned_through,
                 journal.counts().max_seq
             )

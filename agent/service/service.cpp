@@ -50,7 +50,7 @@ void Service::pause_in_a_storm() {
     first_pause_ = storm_pause(starts_.in_a_row(), settings_.backoff, std::random_device{}());
     if (first_pause_.count() > 0) {
         spdlog::warn(
-            "started {} times in a row; central won't be contacted for {} ms",
+            "the agent has started {} times in a row; central won't be contacted for {} ms",
             starts_.in_a_row(),
             first_pause_.count()
         );
@@ -190,7 +190,9 @@ void Service::start_anew(const std::string& file) {
         return;
     }
     spdlog::warn(
-        "{}: exiting, so that systemd starts a new agent that can write there again", file
+        "{}: the agent is exiting, so that systemd starts a new agent that can write to this "
+        "journal again",
+        file
     );
     exit_code_ = exit_for_restart;
     stop();

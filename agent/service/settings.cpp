@@ -135,7 +135,7 @@ void check_name(const std::string& name) {
         !std::all_of(name.begin(), name.end(), fits)) {
         throw usage(
             fmt::format("\"{}\" can't be this controller's name", printable(name)),
-            "give --name: 1 to 64 of A-Z a-z 0-9 . _ -"
+            "give --name with 1 to 64 characters from A-Z a-z 0-9 . _ -"
         );
     }
 }
@@ -165,9 +165,9 @@ class Troubles {
 std::optional<bool> custody_of(const std::string& gate) {
     if (gate != "custody" && gate != "ack") {
         throw usage(
-            fmt::format("tap_gate is \"{}\"", printable(gate)),
-            "custody (the tap may pour again once the agent has stored the pour) or ack (once "
-            "central has it)"
+            fmt::format("tap_gate can't be \"{}\"", printable(gate)),
+            "use custody (the tap may pour again once the agent has stored the pour) or ack (once "
+            "central has the pour)"
         );
     }
     return gate == "custody";
@@ -177,7 +177,8 @@ std::string checked_level(std::string level) {
     constexpr std::array<std::string_view, 4> levels{"debug", "info", "warn", "error"};
     if (std::find(levels.begin(), levels.end(), level) == levels.end()) {
         throw usage(
-            fmt::format("log_level is \"{}\"", printable(level)), "debug, info, warn or error"
+            fmt::format("log_level can't be \"{}\"", printable(level)),
+            "use debug, info, warn or error"
         );
     }
     return level;
@@ -197,7 +198,9 @@ void check_complete(const Settings& settings) {
     if (settings.journals.size() > max_journals) {
         throw usage(
             fmt::format("{} journals are too many for one agent", settings.journals.size()),
-            fmt::format("at most {}; start another agent for the rest", max_journals)
+            fmt::format(
+                "one agent serves at most {}; start another agent for the rest", max_journals
+            )
         );
     }
     if (settings.central.empty()) {

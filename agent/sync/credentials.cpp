@@ -100,7 +100,7 @@ TlsContext make_client_context(const Credentials& credentials, ServerCheck& chec
             ErrorKind::unreachable,
             "bad_identity",
             "this device's certificate can't be used: " + failure.code().message(),
-            "enrol it again: tapline-agent enroll URL --again"
+            "enrol this device again: tapline-agent enroll URL --again"
         );
     }
 }

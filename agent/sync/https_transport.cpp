@@ -59,8 +59,8 @@ Error unreachable(const CentralAddress& address, const std::string& what) {
         ErrorKind::unreachable,
         "central_unreachable",
         fmt::format("{}:{} {}", address.host, address.port, what),
-        "check the network, the address and that tapline-central serve runs; pours are kept "
-        "meanwhile"
+        "check the network and the address, and that `tapline-central serve` is running; pours are "
+        "kept meanwhile"
     );
 }
 
@@ -124,7 +124,7 @@ CentralAddress parse_central_url(const std::string& url) {
         refuse_url(url, "the host is missing");
     }
     if (!address.tls && !is_loopback(address.host)) {
-        refuse_url(url, "without TLS only the loopback may be used");
+        refuse_url(url, "without TLS, only a loopback address such as 127.0.0.1 may be used");
     }
     return address;
 }

@@ -28,8 +28,8 @@ constexpr std::array<StateText, 13> texts{{
     {SyncState::damaged,
      "damaged",
      5,
-     "the agent salvages the journal by itself; if the last error says that it can't: stop the "
-     "agent, then `tapline-agent journal salvage FILE`"},
+     "the agent salvages the journal by itself; if the last error says that it can't, stop the "
+     "agent and run `tapline-agent journal salvage FILE`"},
     {SyncState::away, "away", 4, "check the network and central; pours are kept and will be sent"},
     {SyncState::held, "held", 0, "nothing: central asked its agents to keep pours for a while"},
     {SyncState::sending, "sending", 0, ""},

@@ -231,7 +231,7 @@ asio::awaitable<bool> Syncer::keep_unsent() {
     }
     if (failure && (is_damage(*failure) || ++keep_tries_ >= most_keep_tries)) {
         spdlog::error(
-            "{}: pours after {} were in the old file only, and can't be kept: {}",
+            "{}: the pours after seq {} were only in the old file, and couldn't be saved: {}",
             options_.file,
             acked,
             printable(failure->what())

@@ -194,7 +194,7 @@ void Syncer::accept(const Parcel& sent, const wire::Ack& ack) {
             ErrorKind::protocol,
             "bad_ack",
             fmt::format(
-                "central acked through {} of a batch that ends at {}",
+                "central acknowledged pours only up to {}, but the batch ends at {}",
                 ack.acked_through,
                 sent.last_seq
             ),

@@ -232,7 +232,8 @@ asio::awaitable<void> Syncer::take_epoch(wire::EpochGrant grant) {
             ErrorKind::protocol,
             "bad_grant",
             fmt::format(
-                "central granted epoch {} from pour {}, where this journal's chain differs",
+                "central granted epoch {} from pour {}, but this journal's history up to that pour "
+                "differs from central's",
                 grant.epoch,
                 grant.cursor
             ),

@@ -35,7 +35,10 @@ int open_inotify() {
     const int descriptor = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     if (descriptor < 0) {
         const std::error_code why(errno, std::generic_category());
-        spdlog::warn("no inotify ({}); commits are noticed within 250 ms", why.message());
+        spdlog::warn(
+            "inotify isn't available ({}); new pours are noticed within 250 ms by polling",
+            why.message()
+        );
     }
     return descriptor;
 }

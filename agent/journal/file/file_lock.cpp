@@ -57,8 +57,9 @@ FileLock::FileLock(const std::filesystem::path& journal) {
             ErrorKind::refused,
             "hard_linked",
             fmt::format("{} has {} names (hard links)", journal.string(), status.st_nlink),
-            "SQLite keeps a -wal per name, and pours under the other name would be lost: find it "
-            "with find -samefile, stop all writers, and keep only one name."
+            "SQLite keeps a separate -wal for each name, so pours written under another name would "
+            "be lost. Find the other names with find -samefile, stop all writers, and keep only "
+            "one name."
         );
     }
     const mode_t mode = exists ? (status.st_mode & 0666U) : 0644U;
@@ -72,8 +73,9 @@ FileLock::FileLock(const std::filesystem::path& journal) {
                 ErrorKind::storage,
                 "io_error",
                 fmt::format("{}: the card has stopped answering", path),
-                "Restart the machine, then save the journal before anything else: it can't be "
-                "copied until then. See dmesg; the card is probably dying."
+                "Restart the machine, because the journal can't be copied until then. After the "
+                "restart, save the journal before anything else. See dmesg; the card is probably "
+                "dying."
             );
         }
         throw Error(

@@ -68,7 +68,8 @@ void check_room_for(const fs::path& wal) {
             ErrorKind::storage_full,
             "disk_full",
             fmt::format(
-                "{}: {} bytes are free, {} are needed for a copy of its broken frames",
+                "{}: {} bytes are free, but {} are needed to save a copy of this file's damaged "
+                "frames",
                 wal.string(),
                 free_bytes,
                 needed

@@ -121,7 +121,7 @@ std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal)
         ErrorKind::refused,
         "companion_removed",
         fmt::format(
-            "{}: it, its -wal or its -shm was removed or replaced while {} has it open",
+            "{}: the journal, its -wal or its -shm was removed or replaced while {} has it open",
             journal.string(),
             describe_process(*user)
         ),

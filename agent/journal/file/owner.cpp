@@ -86,7 +86,7 @@ void turn_into(const Owner& owner) {
         ErrorKind::refused,
         "wrong_owner",
         fmt::format(
-            "{} belongs to user {}, this runs as {}",
+            "{} belongs to user {}, but this command runs as {}",
             file.string(),
             user_name(owner),
             user_name(::geteuid())
@@ -117,7 +117,7 @@ void check_companions(const std::filesystem::path& file, uid_t owner) {
         ErrorKind::refused,
         "wrong_owner",
         fmt::format(
-            "{} {} to user {}, but the journal to {}: somebody opened it as the wrong user",
+            "{} {} to user {}, but the journal belongs to {}: somebody opened it as the wrong user",
             fmt::join(strange, " and "),
             strange.size() == 1 ? "belongs" : "belong",
             user,

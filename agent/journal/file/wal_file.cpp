@@ -380,9 +380,9 @@ std::string orphaned_wal_advice(const std::filesystem::path& database) {
             );
         }
     }
-    return "Put the file back beside its -wal. If it is gone for good, make an empty one that "
-           "belongs to the same user (touch): the running agent salvages it, or: `tapline-agent "
-           "journal salvage`.";
+    return "Put the file back beside its -wal. If the file is gone for good, make an empty one "
+           "(touch) that belongs to the same user. The running agent then salvages the journal; if "
+           "no agent is running, run `tapline-agent journal salvage`.";
 }
 
 }  // namespace
@@ -402,7 +402,8 @@ void refuse_orphaned_wal(
             shown_as.string(),
             there ? "empty" : "missing"
         ),
-        there ? "The running agent salvages it by itself, or: `tapline-agent journal salvage`."
+        there ? "The running agent salvages the journal by itself. If no agent is running, run "
+                "`tapline-agent journal salvage`."
               : orphaned_wal_advice(database)
     );
 }

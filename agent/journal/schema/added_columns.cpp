@@ -170,13 +170,14 @@ void add_columns(
                 ErrorKind::refused,
                 "column_lost",
                 fmt::format(
-                    "{}: somebody added {} to the table pours, and it can't be migrated: {}",
+                    "{}: somebody added {} to the table pours, and that column can't be migrated: "
+                    "{}",
                     database.file().string(),
                     quote_name(column.name),
                     error.what()
                 ),
-                "Nothing was changed. If nobody needs that column any more: ALTER TABLE pours DROP "
-                "COLUMN, then run this again."
+                "Nothing was changed. If nobody needs that column any more, drop it with ALTER "
+                "TABLE pours DROP COLUMN, then run this again."
             );
         }
     }

@@ -103,9 +103,10 @@ namespace {
     throw FileError(
         "foreign_wal",
         what,
-        "Nothing was changed. Keep both: some pours may be only in the -wal. Look for the -wal "
-        "that matches this file, beside another copy or a backup. If the file was emptied or "
-        "written over by accident: `tapline-agent journal salvage --dry-run` shows what both hold.",
+        "Nothing was changed. Keep both files: some pours may be only in the -wal. Look for the "
+        "-wal that matches this file, beside another copy or a backup. If the file was emptied or "
+        "overwritten by accident, `tapline-agent journal salvage --dry-run` shows what both files "
+        "hold.",
         {std::move(problem)}
     );
 }

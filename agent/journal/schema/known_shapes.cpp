@@ -123,8 +123,8 @@ void check_digests(const std::vector<LogEntry>& ledger, const std::string& curre
                 ErrorKind::refused,
                 "revision_changed",
                 fmt::format(
-                    "revision {} was applied on {} from another file than the one built into this "
-                    "program",
+                    "revision {} was applied on {} from a revision file that differs from the one "
+                    "built into this program",
                     id,
                     entry->applied_at
                 ),
@@ -183,8 +183,8 @@ Recognised at_revision(Database& database, const std::string& current) {
                 database.file().string(),
                 current
             ),
-            "The running agent downgrades it by itself. By hand: `tapline-agent journal "
-            "downgrade`, or install the newer agent again."
+            "The running agent downgrades the journal by itself. If no agent is running, run "
+            "`tapline-agent journal downgrade`, or install the newer agent again."
         );
     }
     check_digests(read_ledger(database), current);

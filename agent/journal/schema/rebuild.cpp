@@ -244,7 +244,8 @@ void copy_rows(
                 rows,
                 from
             ),
-            "Nothing has changed. Does the new definition say ON CONFLICT IGNORE or REPLACE?"
+            "Nothing has changed. Check whether the new definition says ON CONFLICT IGNORE or "
+            "REPLACE."
         );
     }
 }

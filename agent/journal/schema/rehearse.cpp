@@ -167,7 +167,7 @@ Rehearsed try_fenced(
             database,
             statement,
             "writer_sql_forbidden",
-            fmt::format("may not do that: {}", fence.refused())
+            fmt::format("does something that isn't allowed: {}", fence.refused())
         );
     }
     if (outcome.failed_with(ErrorKind::storage_full)) {
@@ -175,7 +175,9 @@ Rehearsed try_fenced(
             database,
             statement,
             "writer_sql_forbidden",
-            fmt::format("may not make the file {} pages larger", fenced_pages)
+            fmt::format(
+                "would make the file more than {} pages larger, which isn't allowed", fenced_pages
+            )
         );
     }
     if (outcome.failed_with(ErrorKind::storage_busy)) {
@@ -357,7 +359,7 @@ void refuse_broken(
         auto why = fmt::format("{} rows before, none after", before[i].rows);
         if (fails_again) {
             why = fmt::format(
-                "sent again with a pour that is there already, it fails: {}",
+                "it fails when it is sent again with a pour that is already in the journal: {}",
                 after[i].error_again->what()
             );
         } else if (after[i].error) {
@@ -373,8 +375,8 @@ void refuse_broken(
                 why,
                 printable(statements[i].sql)
             ),
-            "Nothing was changed. If the tap's program sends it, change the program first. If it "
-            "no longer does, remove the statement from writer_statements in agent.toml."
+            "Nothing was changed. If the tap's program still runs this statement, change the "
+            "program first. Otherwise remove the statement from writer_statements in agent.toml."
         );
     }
 }

@@ -74,7 +74,7 @@ MigrateResult once(const Run& run, const Planner& planner) {
         ErrorKind::storage_busy,
         error.code() == "busy" ? "busy" : "too_slow",
         fmt::format(
-            "{}: no attempt could finish between the tap's own writes: {}",
+            "{}: every attempt to migrate was interrupted by the tap's own writes: {}",
             database.file().string(),
             error.what()
         ),

@@ -40,7 +40,8 @@ void run_section(
             ErrorKind::refused,
             "unsupported_section",
             fmt::format(
-                "revision {} asks for transaction=off or batches, which journals don't have",
+                "revision {} asks for transaction=off or batches, which journal migrations don't "
+                "support",
                 revision.id
             ),
             "Write the section as plain statements."
@@ -165,7 +166,11 @@ Work work_up(const Run& run, std::string_view target) {
         throw Error(
             ErrorKind::refused,
             "entry_shape",
-            fmt::format("{} has the entry shape {}", database.file().string(), found.name),
+            fmt::format(
+                "{} has the table layout {}, which is not a revision",
+                database.file().string(),
+                found.name
+            ),
             "Such a file can only be upgraded to j0001 or later: run `tapline-agent journal adopt`."
         );
     }
@@ -259,7 +264,10 @@ std::string current_for_downgrade(Database& database) {
             ErrorKind::refused,
             "not_adopted",
             fmt::format(
-                "{} is {}: there is nothing to downgrade from", database.file().string(), found.name
+                "{} has the table layout {}, which is not a revision: there is nothing to "
+                "downgrade from",
+                database.file().string(),
+                found.name
             ),
             "Run `tapline-agent journal adopt` first."
         );

@@ -170,14 +170,21 @@ std::vector<Difference> findings_for(
 
 WriterStatement read_statement(const std::string& name, const std::string& sql) {
     if (sql.size() > max_writer_statement_bytes) {
-        refuse(name, fmt::format("{} bytes; at most {}", sql.size(), max_writer_statement_bytes));
+        refuse(
+            name,
+            fmt::format(
+                "the statement has {} bytes; the limit is {}",
+                sql.size(),
+                max_writer_statement_bytes
+            )
+        );
     }
     const auto tokens = significant(sql);
     const bool known = !tokens.empty() &&
                        (is_word(tokens.front(), "INSERT") || is_word(tokens.front(), "REPLACE") ||
                         is_word(tokens.front(), "UPDATE") || is_word(tokens.front(), "SELECT"));
     if (!known) {
-        refuse(name, "it is no INSERT, UPDATE or SELECT");
+        refuse(name, "it is not an INSERT, UPDATE or SELECT");
     }
     const bool several = std::any_of(tokens.begin(), tokens.end(), [](const Token& token) {
         return token.kind == TokenKind::semicolon;
@@ -187,7 +194,7 @@ WriterStatement read_statement(const std::string& name, const std::string& sql) 
     }
     const auto at = table_at(tokens);
     if (at >= tokens.size() || !is_name(tokens[at]) || name_of(tokens[at]) != "pours") {
-        refuse(name, "it isn't on the table pours");
+        refuse(name, "it doesn't use the table pours");
     }
     const bool inserts = is_word(tokens.front(), "INSERT") || is_word(tokens.front(), "REPLACE");
     WriterStatement statement{
@@ -241,7 +248,9 @@ std::vector<WriterStatement> read_statements(const std::vector<std::string>& tex
     if (texts.size() > max_writer_statements) {
         refuse(
             "the registered statements",
-            fmt::format("{} of them; at most {}", texts.size(), max_writer_statements)
+            fmt::format(
+                "there are {} of them; the limit is {}", texts.size(), max_writer_statements
+            )
         );
     }
     std::vector<WriterStatement> statements;

@@ -100,7 +100,7 @@ TEST_CASE("A group that hangs is killed at its limit; what it told counts") {
 TEST_CASE("A group that dies or floods is told as such") {
     const auto dead = seen(two([](const doctor::Tell&) { ::raise(SIGKILL); }));
     CHECK(dead[0].verdict == Verdict::unknown);
-    CHECK(dead[0].measured == "the check ended by signal 9");
+    CHECK(dead[0].measured == "the check was stopped by signal 9");
     const auto flood = seen(two([](const doctor::Tell& tell) {
         while (true) {
             tell({"other", Verdict::ok, std::string(1'000, 'x'), "", ""});
