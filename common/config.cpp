@@ -161,7 +161,7 @@ std::string ConfigFile::text_of(const std::filesystem::path& path, bool required
     if (bytes > max_config_bytes) {
         throw config_error(
             fmt::format("{} is {} bytes; a configuration has at most 1 MiB", path.string(), bytes),
-            "is this the right file?"
+            "check that this is the right file"
         );
     }
     std::ifstream file(path, std::ios::binary);
@@ -331,15 +331,15 @@ std::string ConfigFile::hint_for(const std::string& key) const {
         }
         top.insert(dot == std::string::npos ? each : fmt::format("[{}]", each.substr(0, dot)));
     }
-    return here.empty()
-               ? fmt::format(
-                     "remove it or correct the spelling; there are {}", fmt::join(top, ", ")
-                 )
-               : fmt::format(
-                     "remove it or correct the spelling; [{}] has {}",
-                     table.substr(0, table.size() - 1),
-                     fmt::join(here, ", ")
-                 );
+    return here.empty() ? fmt::format(
+                              "remove it or correct the spelling; the known names are {}",
+                              fmt::join(top, ", ")
+                          )
+                        : fmt::format(
+                              "remove it or correct the spelling; [{}] has {}",
+                              table.substr(0, table.size() - 1),
+                              fmt::join(here, ", ")
+                          );
 }
 
 void ConfigFile::finish() {

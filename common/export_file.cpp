@@ -47,7 +47,7 @@ ExportHeader decode_export_header(std::string_view line) {
             ErrorKind::data,
             "export_version",
             fmt::format(
-                "the file is of version {}, this program reads {}", version, export_version
+                "the file has format version {}, but this program reads {}", version, export_version
             ),
             "import it with a tapline-central at least as new as the agent that wrote it"
         );

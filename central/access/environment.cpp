@@ -262,7 +262,7 @@ bool set_environment(pg::Session& session, Environment environment) {
             ErrorKind::refused,
             "said_by_superuser",
             fmt::format(
-                "{} stays {}: that is set by {}, which this role can't change",
+                "{} stays {}: the environment is set by {}, which this role can't change",
                 database,
                 to_string(found.environment),
                 found.source

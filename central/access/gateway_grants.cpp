@@ -131,8 +131,8 @@ void refuse_other_kind(pg::Session& session, const std::string& role, std::strin
         throw Error(
             ErrorKind::refused,
             "role_in_use",
-            fmt::format("{} is the role of the {}", role, other[0].text(0)),
-            "give the gateway and the page a role each"
+            fmt::format("{} is already the role of the {}", role, other[0].text(0)),
+            "give the gateway and the page separate roles"
         );
     }
     throw Error(

@@ -289,7 +289,9 @@ void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke) {
             ErrorKind::refused,
             "still_creates",
             fmt::format(
-                "{} could still create in {}; nothing was changed", plan.role, some(places)
+                "{} would still be able to create objects in {}; nothing was changed",
+                plan.role,
+                some(places)
             ),
             groups.empty() ? "run this as the owner of the database and its schemas: grants made "
                              "by other roles can't be revoked otherwise"

@@ -57,8 +57,8 @@ void require_list(const MaintainerList& list) {
             "no_list",
             "this database keeps no list of maintainers yet",
             fmt::format(
-                "`tapline-central upgrade --lineage tapline` creates the list; until then {} may "
-                "stamp, the owner of the database, and superusers",
+                "`tapline-central upgrade --lineage tapline` creates the list; until then only the "
+                "owner of the database ({}) and superusers may stamp",
                 list.owner
             )
         );
@@ -139,7 +139,7 @@ Added add_maintainer(pg::Session& session, const std::string& role, const std::s
             ErrorKind::usage,
             "no_role",
             fmt::format("there is no role {} that can log in", role),
-            "list the role with which a person logs in; membership in a listed role doesn't count"
+            "name the role that the person logs in with; membership in a listed role doesn't count"
         );
     }
     pg::Transaction transaction(session);

@@ -52,8 +52,8 @@ catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
             fmt::join(begin, end, "; "),
             lines.size() > shown ? fmt::format("; and {} more", lines.size() - shown) : ""
         ),
-        "don't rely on it; take another one. A schema that was changed while it was taken can "
-        "cause this"
+        "don't rely on this backup; take another one. This can happen if the schema was changed "
+        "while the backup was taken"
     );
 }
 

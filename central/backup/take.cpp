@@ -66,12 +66,12 @@ void check_room(const Store& store, const Manifest& last) {
             ErrorKind::storage_full,
             "disk_full",
             fmt::format(
-                "{}: {} bytes are free, the last backup took {}",
+                "{}: only {} bytes are free, but the last backup took {}",
                 store.directory().string(),
                 free,
                 last.bytes
             ),
-            "nothing was begun; make room, or keep fewer backups (--keep-days)"
+            "no backup was started; make room, or keep fewer backups (--keep-days)"
         );
     }
 }

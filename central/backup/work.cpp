@@ -128,7 +128,7 @@ void check_end(const ChildEnd& end, const std::string& program) {
     throw Error(
         ErrorKind::pg,
         "program_failed",
-        fmt::format("{} ended with {}: {}", program, end.exit_code, line),
+        fmt::format("{} failed with exit code {}: {}", program, end.exit_code, line),
         fmt::format("{}; {}", kept_by(program), advice_for(line))
     );
 }

@@ -134,7 +134,7 @@ void read_section(Rules& rules, std::string_view text, std::string_view file) {
         return one.name == name;
     });
     if (known == sections.end()) {
-        bad_rules(file, fmt::format("nothing asks for a section `{}`", name));
+        bad_rules(file, fmt::format("`{}` is not a known section", name));
     }
     std::string_view sql = trimmed(text.substr(end));
     while (sql.ends_with(';')) {

@@ -136,7 +136,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
                 "it with",
                 to_string(options.only.value_or(LineageName::app))
             ),
-            "run `tapline-central upgrade`, or leave --lineage out to check the other one"
+            "run `tapline-central upgrade`, or leave --lineage out to check the other lineage"
         );
     }
     runner.refuse_unknown(compared);

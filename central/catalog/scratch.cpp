@@ -82,8 +82,9 @@ ScratchDatabase::ScratchDatabase(
         throw Error(
             ErrorKind::refused,
             "scratch_database",
-            "this role may not create databases, and a trial needs one beside the live one",
-            "connect as a role that may (ALTER ROLE … CREATEDB)",
+            "this role may not create databases, but a trial needs a scratch database beside the "
+            "live one",
+            "connect as a role that may create databases (ALTER ROLE … CREATEDB)",
             error.sqlstate()
         );
     }

@@ -88,7 +88,9 @@ std::string read_file(const fs::path& file) {
     std::error_code error;
     const auto size = fs::file_size(file, error);
     if (error || size > max_snapshot_bytes) {
-        bad_snapshot(file.string(), error ? error.message() : fmt::format("it has {} bytes", size));
+        bad_snapshot(
+            file.string(), error ? error.message() : fmt::format("it is too large ({} bytes)", size)
+        );
     }
     std::ifstream in(file, std::ios::binary);
     std::ostringstream text;
@@ -151,7 +153,7 @@ std::string snapshot_text(const Snapshot& snapshot) {
 
 Snapshot parse_snapshot(std::string_view text, const std::string& source) {
     if (text.size() > max_snapshot_bytes) {
-        bad_snapshot(source, fmt::format("it has {} bytes", text.size()));
+        bad_snapshot(source, fmt::format("it is too large ({} bytes)", text.size()));
     }
     const ReadJson json = ReadJson::parse(text, nullptr, false);
     if (json.is_discarded() || !json.is_object()) {
@@ -166,7 +168,7 @@ Snapshot parse_snapshot(std::string_view text, const std::string& source) {
         return *found;
     };
     if (member("format", &ReadJson::is_number_integer) != snapshot_format) {
-        bad_snapshot(source, "its format is of another release");
+        bad_snapshot(source, "its format belongs to another release");
     }
     Snapshot snapshot;
     snapshot.lineage = member("lineage", &ReadJson::is_string).get<std::string>();

@@ -68,8 +68,8 @@ std::string list_text(const access::MaintainerList& list) {
         text += "there is a list of maintainers, which your role may not read\n";
     } else if (list.listed.empty()) {
         text += fmt::format(
-            "nobody is listed{}; until then {} (owner of the database) and superusers may stamp, "
-            "and the first who does, or adds somebody, is listed\n",
+            "nobody is listed{}; until somebody is, {} (owner of the database) and superusers may "
+            "stamp. The first role that stamps or adds somebody becomes a maintainer\n",
             list.kept ? "" : ", `upgrade --lineage tapline` creates the list",
             list.owner
         );

@@ -215,9 +215,9 @@ pg::DatabaseUrl Context::database() const {
             ErrorKind::usage,
             "no_database",
             "no database is named",
-            "set DATABASE_URL=postgresql://user:password@host:5432/database; the service takes it "
-            "from /etc/tapline/database_url; for the private one of `serve --embedded DIR` it is "
-            "the line in DIR/database_url"
+            "set DATABASE_URL=postgresql://user:password@host:5432/database. The service reads the "
+            "URL from /etc/tapline/database_url; the URL of the private database of `serve "
+            "--embedded DIR` is in DIR/database_url"
         );
     }
     return std::move(*url);

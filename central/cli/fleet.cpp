@@ -211,7 +211,7 @@ std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& o
                         each.id,
                         contract->journal
                     ),
-                    fmt::format("it can: {}", fmt::join(known, ", "))
+                    fmt::format("this central can settle journals at: {}", fmt::join(known, ", "))
                 );
             }
             return contract->journal;

@@ -92,7 +92,7 @@ class NewDirectory {
                 ErrorKind::usage,
                 "file_exists",
                 fmt::format("{} is there already and wasn't changed", target_.string()),
-                "name a directory that isn't there yet with --to"
+                "give --to a directory that doesn't exist yet"
             );
         }
     }

@@ -101,7 +101,7 @@ class Autogeneration {
                 ErrorKind::refused,
                 "not_at_head",
                 fmt::format(
-                    "{} stands at {} of lineage {}, and the draft is to revise {}: the difference "
+                    "{} stands at {} of lineage {}, but the draft would revise {}: the difference "
                     "would include the changes of the revisions in between",
                     shown_as,
                     shown_ids(stands),
@@ -134,8 +134,8 @@ class Autogeneration {
                     error.kind(),
                     error.code(),
                     fmt::format("{} line {}: {}", shown_as, each.line, error.what()),
-                    "it is run in an empty scratch database; `pg_dump --schema-only --no-owner "
-                    "--no-privileges` makes such a file",
+                    "the file is run in an empty scratch database; `pg_dump --schema-only "
+                    "--no-owner --no-privileges` makes a suitable file",
                     error.sqlstate()
                 );
             }

@@ -111,7 +111,7 @@ bar::StoredRules read_file(const std::string& path) {
                 path,
                 body.size()
             ),
-            "is it the right file?"
+            "check that this is the right file"
         );
     }
     try {

@@ -87,12 +87,13 @@ void refuse_stranger(pg::Session& server, const std::string& role) {
         ErrorKind::refused,
         "no_trial_server",
         fmt::format(
-            "a backup is verified by restoring it. The bar's server can't hold the copy: {}. A "
-            "private server can't be used: {}",
+            "a backup is verified by restoring it, but no server can take the copy. The bar's "
+            "server can't hold the copy: {}. A private server can't be used: {}",
             why,
             problem
         ),
-        "name another server by --scratch-url, or `ALTER ROLE … CREATEDB`"
+        "name another server with --scratch-url, or let this role create databases: `ALTER ROLE … "
+        "CREATEDB`"
     );
 }
 
@@ -140,7 +141,7 @@ TrialServer::TrialServer(
     if (const int there = server.server_version() / 10'000; there != major) {
         no_server(
             url.empty() ? why : "another one was named",
-            fmt::format("it has version {}, and the database {}", there, major)
+            fmt::format("it has version {}, but the bar's database has version {}", there, major)
         );
     }
     copy_roles(session, server);

@@ -121,7 +121,7 @@ std::string why(const Blocker& blocker) {
             );
         case Reason::unknown:
             return fmt::format(
-                "is at {}, its oldest pour at {}: not known here",
+                "is at {} and its oldest pour is at {}: at least one of these is not known here",
                 blocker.revision.empty() ? "no revision" : blocker.revision,
                 blocker.oldest_unacked.empty() ? "no revision" : blocker.oldest_unacked
             );

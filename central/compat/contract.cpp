@@ -78,7 +78,7 @@ void refuse_unknown(pg::Session& session, const Contract& contract) {
             ErrorKind::refused,
             "journal_unknown",
             fmt::format(
-                "{} requires journals at {}, which this central can't settle; it can: {}",
+                "{} requires journals at {}, which this central can't settle; it can settle: {}",
                 contract.id,
                 contract.journal,
                 known[0].text(1)

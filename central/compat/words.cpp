@@ -62,8 +62,8 @@ wire::Problem refusal(Verdict verdict, const Terms& terms) {
                 "journal_too_old",
                 "This journal's revision isn't settled any more",
                 fmt::format(
-                    "the journal is at {}, central settles from {} on: install tapline-agent {} or "
-                    "later here, it raises the journal by itself; {}",
+                    "the journal is at {}, but central settles from {} on: install tapline-agent "
+                    "{} or later here, which upgrades the journal by itself; {}",
                     revision,
                     terms.minimum,
                     terms.minimum_agent,

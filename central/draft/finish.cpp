@@ -150,7 +150,7 @@ void propose_failure(
         fmt::format(
             "the draft doesn't run: {} line {}: {}", failure.file, failure.line, failure.message
         ),
-        "report it; nothing was written"
+        "nothing was written; report this to tapline's developers"
     );
 }
 

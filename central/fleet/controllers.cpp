@@ -77,7 +77,7 @@ void check_name(const std::string& name) {
             ErrorKind::usage,
             "bad_controller_name",
             fmt::format("'{}' can't be a controller's name", printable(name, 80)),
-            "1 to 64 of A-Z a-z 0-9 . _ -"
+            "use 1 to 64 characters from A-Z a-z 0-9 . _ -"
         );
     }
 }
@@ -88,7 +88,9 @@ std::string array_of(const std::vector<std::int64_t>& taps) {
             ErrorKind::usage,
             "too_many_taps",
             fmt::format("{} taps are too many for one controller", taps.size()),
-            fmt::format("at most {}; without --tap it may report for every tap", max_taps)
+            fmt::format(
+                "give at most {}; without --tap the controller may report for every tap", max_taps
+            )
         );
     }
     return fmt::format("{{{}}}", fmt::join(taps, ","));

@@ -226,7 +226,7 @@ Decided decide_fork(
             fmt::format(
                 "journal {} has no open fork: no two devices report it at the same time", journal_id
             ),
-            "nothing to decide: a single device gets its epoch by itself"
+            "there is nothing to decide: a single device gets its epoch automatically"
         );
     }
     const std::string list = fmt::format("{{{}}}", fmt::join(sides, ","));
@@ -283,7 +283,7 @@ std::string move_journal(
             ErrorKind::refused,
             "not_enrolled",
             fmt::format("{} is {}", to, status),
-            "move the journal to a controller that may send"
+            "move the journal to a controller that is neither revoked nor retired"
         );
     }
     if (from == to) {

@@ -47,7 +47,7 @@ void retire(
             ErrorKind::refused,
             status,
             fmt::format("{} is {} already", name, status),
-            "nothing was changed; no contract waits for it"
+            "nothing was changed; this controller doesn't block any contract migration"
         );
     }
     const std::string why = printable(reason, max_reason_bytes);

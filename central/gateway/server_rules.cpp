@@ -31,8 +31,8 @@ asio::ip::tcp::endpoint endpoint_of(const ServerOptions& options) {
             ErrorKind::refused,
             "listen_beyond_loopback",
             fmt::format("{} can be reached from other machines", printable(options.address)),
-            "that needs TLS: `tapline-central tls init --name HOST`, then serve --tls DIR; or "
-            "listen on 127.0.0.1"
+            "other machines may connect only over TLS: run `tapline-central tls init --name HOST`, "
+            "then serve --tls DIR; or listen on 127.0.0.1"
         );
     }
     return {address, options.port};

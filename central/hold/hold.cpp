@@ -262,7 +262,8 @@ NoSpace::NoSpace(std::vector<Keeper> full)
           ErrorKind::refused,
           "no_space",
           fmt::format(
-              "these would have no room for pours before the hold ends: {}", names_of(full)
+              "these controllers would have no room for pours before the hold ends: {}",
+              names_of(full)
           ),
           "hold for a shorter time, free up space on them, or take the risk with --despite-space"
       ),

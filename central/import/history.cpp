@@ -19,7 +19,7 @@ constexpr std::string_view doc_indent = "    ";
         ErrorKind::usage,
         "alembic_history",
         what,
-        "does `alembic history -v` list the project's revisions when it is run by hand?"
+        "run `alembic history -v` by hand, and check that it lists the project's revisions"
     );
 }
 
@@ -132,7 +132,7 @@ std::size_t find_revision(const std::vector<AlembicRevision>& revisions, const s
     if (starts.size() == 1) {
         return starts.front();
     }
-    fail(fmt::format("Alembic's history names '{}', which is no revision there", name));
+    fail(fmt::format("Alembic's history refers to '{}', which is not one of its revisions", name));
 }
 
 std::vector<AlembicRevision> read_history(std::string_view text) {

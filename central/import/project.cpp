@@ -235,7 +235,8 @@ std::vector<AlembicRevision> Project::revisions() const {
             ErrorKind::usage,
             "no_revisions",
             fmt::format("Alembic knows no revision in {}", options_.directory.string()),
-            "does script_location of its ini file name the directory with env.py and versions/?"
+            "check that script_location in the ini file names the directory with env.py and "
+            "versions/"
         );
     }
     return in_order(std::move(revisions));

@@ -107,9 +107,9 @@ void Proof::check_target() {
             "this project's env.py doesn't use tapline's test database, so nothing is "
             "run "
             "online",
-            "it has to take its URL from sqlalchemy.url or from DATABASE_URL (another variable: "
-            "--url-variable NAME) and its version from public.alembic_version; or import with "
-            "--no-verify"
+            "env.py has to take its URL from sqlalchemy.url or from DATABASE_URL (for another "
+            "variable, give --url-variable NAME) and its version from public.alembic_version; or "
+            "import with --no-verify"
         );
     }
 }

@@ -46,7 +46,10 @@ SourceFile read_file(const std::filesystem::path& path) {
             ErrorKind::usage,
             "file_too_large",
             fmt::format(
-                "{} has {} bytes, {} at most", path.string(), size, revision::max_file_bytes
+                "{} has {} bytes, but the limit is {}",
+                path.string(),
+                size,
+                revision::max_file_bytes
             ),
             "split it"
         );

@@ -22,8 +22,8 @@ namespace tapline::offline {
 namespace {
 
 constexpr const char* again =
-    "nothing was settled; copy it again, or export again at the device: its journal still has "
-    "every pour";
+    "nothing was settled; copy the file again, or export again at the device, whose journal still "
+    "has every pour";
 constexpr std::string_view begins = R"({"tapline_export":)";
 
 Error bad_file(const char* code, const std::filesystem::path& file, const std::string& what) {
@@ -111,7 +111,8 @@ gzFile_s* open_plain(const std::filesystem::path& file) {
             ErrorKind::usage,
             "no_file",
             fmt::format("{} is no plain file", file.string()),
-            "give the file that `tapline-agent journal export` wrote; it is read twice"
+            "give the file that `tapline-agent journal export` wrote; a pipe won't do, because the "
+            "file is read twice"
         );
     }
     return ::gzopen(file.c_str(), "rbe");

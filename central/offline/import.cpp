@@ -106,14 +106,15 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
         throw refuse(
             "unknown_epoch",
             fmt::format("central never granted epoch {} to this journal", header.epoch),
-            "let the device say hello first; it gets an epoch that central knows"
+            "let the device connect to central first, so that it gets an epoch that central knows"
         );
     }
     if (row.boolean(3)) {
         throw refuse(
             "epoch_closed",
             fmt::format(
-                "epoch {} of this journal is closed: another side was chosen", header.epoch
+                "epoch {} of this journal is closed: another side of its fork was chosen",
+                header.epoch
             ),
             "`tapline-central controllers forks` shows the details"
         );
@@ -137,7 +138,7 @@ void check_gap(const Place& place, const Verified& file) {
             ErrorKind::data,
             "gap",
             fmt::format(
-                "the file begins with pour {}, central needs {} next",
+                "the file begins with pour {}, but central needs {} next",
                 file.header.first_seq,
                 place.cursor + 1
             ),

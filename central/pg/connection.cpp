@@ -31,7 +31,8 @@ Error unreachable(const std::string& message) {
         fmt::format(
             "can't connect to PostgreSQL: {}", message.substr(0, message.find_last_not_of('\n') + 1)
         ),
-        "check that the server runs, and address, role and password in DATABASE_URL"};
+        "check that the server is running, and check the address, role and password in "
+        "DATABASE_URL"};
 }
 
 /// What the URL says, by keyword. libpq reads URIs and key=value strings alike.

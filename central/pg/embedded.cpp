@@ -131,8 +131,8 @@ void EmbeddedServer::take_lock() {
         throw Error(
             ErrorKind::refused,
             "embedded_in_use",
-            fmt::format("another tapline-central serves with {}", directory_.string()),
-            "stop it first, or use what DIR/database_url says in DATABASE_URL"
+            fmt::format("another tapline-central is already serving with {}", directory_.string()),
+            "stop that process first, or set DATABASE_URL to the line in DIR/database_url"
         );
     }
 }
@@ -240,7 +240,8 @@ void EmbeddedServer::wait_for_orphans() const {
                     data_.string()
                 ),
                 fmt::format(
-                    "check what it is doing; kill -QUIT {} ends it without loss", left.front()
+                    "check what that process is doing; kill -QUIT {} ends it without losing data",
+                    left.front()
                 )
             );
         }

@@ -50,7 +50,7 @@ void make_private_directory(const fs::path& directory, const Account& account) {
                                 chown(directory.c_str(), account.uid, account.gid) == 0);
     if (!given || chmod(directory.c_str(), 0700) != 0) {
         refuse_directory(
-            fmt::format("{} belongs to somebody else", directory.string()),
+            fmt::format("{} belongs to another user", directory.string()),
             "move it away or give --embedded another directory"
         );
     }

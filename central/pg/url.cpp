@@ -346,7 +346,8 @@ std::optional<DatabaseUrl> database_url_from(const Environment& environment) {
             ErrorKind::usage,
             "database_url_conflict",
             fmt::format(
-                "two databases are named: DATABASE_URL is {} and POSTGRES_* mean {}{}",
+                "two databases are named: DATABASE_URL is {}, but the POSTGRES_* variables give "
+                "{}{}",
                 url.masked,
                 other.masked,
                 passwords_differ ? " (the passwords differ)" : ""

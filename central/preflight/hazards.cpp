@@ -112,8 +112,8 @@ void refuse_hazards(
         ErrorKind::refused,
         "lint",
         fmt::format("{} hazards to a live database in the steps to run", blocking),
-        "nothing was changed; write them the safe way shown above, or say why one may stay: "
-        "`-- tapline: allow <hazard>: <reason>` before the statement"
+        "nothing was changed; rewrite these steps the safe way shown above, or allow a hazard with "
+        "`-- tapline: allow <hazard>: <reason>` before its statement"
     );
 }
 

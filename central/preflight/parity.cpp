@@ -38,7 +38,8 @@ std::map<std::string, std::string> read_accept(const std::vector<std::string>& a
                 ErrorKind::usage,
                 "accept",
                 fmt::format("--accept '{}' gives no reason", printable(one, 100)),
-                "write why it may stay, in place of WHY: it is kept with your name"
+                "in place of WHY, write why the difference may stay; the reason is stored with "
+                "your name"
             );
         }
         reasons[one.substr(0, at)] = one.substr(at + 1);

@@ -223,7 +223,7 @@ void require_ready(pg::Session& session, const Position& position, const Contrac
             ErrorKind::refused,
             "wrong_phase",
             fmt::format(
-                "the contract follows {}_promote, and this database is at {}",
+                "the contract can be written only after {}_promote, but this database is at {}",
                 conversion.name,
                 position.last_whole()
             ),

@@ -105,7 +105,8 @@ void retreat(
         throw Error(
             ErrorKind::refused,
             "receipts_untranslated",
-            "tapline's receipts still hold uuids, and couldn't be translated after this",
+            "tapline's receipts still hold uuids, which couldn't be translated back after this "
+            "downgrade",
             "nothing was changed; run `tapline-central rekey repair --rows` first"
         );
     }

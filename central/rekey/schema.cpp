@@ -211,7 +211,8 @@ std::string find_table(const Schema& schema, const std::string& typed) {
         ErrorKind::usage,
         "unknown_table",
         fmt::format("the bar has no table {}", printable(typed)),
-        "`tapline-central rekey plan` lists the tables with integer keys; spell the name as it does"
+        "`tapline-central rekey plan` lists the tables with integer keys; spell the name as in "
+        "that list"
     );
 }
 

@@ -167,7 +167,10 @@ AloneStatement read_alone(const Revision& revision, const Statement& statement) 
                 revision.file,
                 statement.line
             ),
-            fmt::format("it takes {}; put everything else into a revision of its own", closed_list)
+            fmt::format(
+                "transaction=off allows only {}; put everything else into a revision of its own",
+                closed_list
+            )
         );
     }
     return std::move(*found);

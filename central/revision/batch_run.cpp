@@ -52,7 +52,7 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
                 step.table,
                 step.key,
                 found.empty() ? "isn't in the database"
-                              : "may be NULL, and such rows would be in no page of the batch"
+                              : "may be NULL, and the batch would skip such rows"
             ),
             "name a NOT NULL column with an index, best the primary key"
         );

@@ -86,15 +86,13 @@ void refuse_cluster_wide(pg::Session& session, const Revision& revision, Directi
             ErrorKind::refused,
             "cluster_wide",
             fmt::format(
-                "{} line {} changes roles, databases or the server, and this is only a trial "
-                "beside "
-                "the live database",
+                "{} line {} changes roles, databases or the server, which isn't allowed here: this "
+                "is only a trial beside the live database",
                 revision.file,
                 statement.line
             ),
-            "take it out of the revision: roles and their rights on databases are set up by hand, "
-            "or "
-            "with `tapline-central grants`"
+            "take that statement out of the revision: roles and their rights on databases are set "
+            "up by hand, or with `tapline-central grants`"
         );
     }
 }

@@ -163,7 +163,8 @@ void Runner::take_runner_lock() {
                 ErrorKind::refused,
                 "runner_busy",
                 fmt::format("another upgrade of this database runs: {}", holder),
-                "wait for it to finish, then run this again; it resumes where that one stopped"
+                "wait for that upgrade to finish, then run this again; this one resumes where the "
+                "other stopped"
             );
         }
         stop_if_asked(options_, "waiting for another upgrade");
@@ -236,7 +237,8 @@ void Runner::check_dependents(const IdSet& gone) {
                     ErrorKind::refused,
                     "dependency_missing",
                     fmt::format("{} of the lineage tapline is applied and needs {}", id, needed),
-                    "nothing was changed; without --lineage both are downgraded in the right order"
+                    "nothing was changed; leave --lineage out, so that both lineages are "
+                    "downgraded in the right order"
                 );
             }
         }

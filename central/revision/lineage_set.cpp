@@ -54,8 +54,8 @@ bool is_tapline(const std::vector<SourceFile>& files) {
         ErrorKind::usage,
         "revision_directory",
         fmt::format("there are no revision files in {}", directory.string()),
-        "it holds <id>_<words>.sql files, or folders app and tapline with them; name the right one "
-        "with --dir DIR, or leave --dir out for the built-in files"
+        "the directory must hold <id>_<words>.sql files, or the folders app and tapline with such "
+        "files; name the right directory with --dir DIR, or leave --dir out for the built-in files"
     );
 }
 

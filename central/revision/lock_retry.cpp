@@ -47,7 +47,8 @@ void LockRetry::run(const std::string& what, const std::function<void()>& attemp
                 ErrorKind::unreachable,
                 "table_locked",
                 fmt::format("{} waits for a lock held by {}", what, *blockers),
-                "it was rolled back; end that session or choose a quieter hour"
+                "the waiting step was rolled back; end the session that holds the lock, or choose "
+                "a quieter hour"
             );
         }
         stop_if_asked(options_, what);

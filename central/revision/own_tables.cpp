@@ -66,7 +66,7 @@ void refuse_what_is_there(pg::Session& session) {
         throw Error(
             ErrorKind::refused,
             "bar_tables",
-            "the tables of this database are those of the bar's revisions, for which there are "
+            "this database has the bar's standard tables, for which tapline already has settling "
             "rules",
             "nothing was changed; `tapline-central upgrade` creates the schema tapline for them"
         );

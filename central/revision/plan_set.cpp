@@ -94,7 +94,8 @@ std::vector<std::size_t> owners_of(const LineageSet& set, const std::string& tar
             ErrorKind::usage,
             "not_found",
             fmt::format("no revision is called '{}' or begins with it", target),
-            "'history' lists the ids; is the file in the directory that was read?"
+            "'history' lists the ids; check that the revision's file is in the directory that was "
+            "read"
         );
     }
     if (owners.size() > 1 && !is_for_all(name)) {

@@ -146,7 +146,7 @@ void refuse_pieces(const Revision& revision, Direction direction) {
     throw Error(
         ErrorKind::usage,
         "offline_pieces",
-        fmt::format("{} commits in pieces, and a script can't", revision.file),
+        fmt::format("{} commits in pieces, which a script can't do", revision.file),
         fmt::format(
             "make separate scripts for the steps before and after this revision; between them, "
             "run `tapline-central {} {}` on the database",

@@ -352,7 +352,8 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
                 piece.alone.name,
                 piece.alone.relation
             ),
-            "is there an index of that name on another table? Give it another name"
+            "check whether another table has an index of that name; if so, give the new index "
+            "another name"
         );
     }
 }

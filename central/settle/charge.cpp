@@ -138,7 +138,9 @@ Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charge
         return take_their_keys(inserted, charged);
     }
     if (inserted.columns() != 1) {
-        bar::refuse_text(rules.book, "it has to end with RETURNING, and the key of each pour");
+        bar::refuse_text(
+            rules.book, "it has to end with RETURNING and return the key of each pour"
+        );
     }
     Charged left_out;
     if (inserted.rows() == static_cast<int>(charged.size())) {

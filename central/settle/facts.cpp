@@ -234,7 +234,7 @@ FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows) 
             throw Error(
                 ErrorKind::pg,
                 "schema_changes",
-                "the bar's tables are altered again and again while a pour is settled",
+                "the bar's tables kept being altered while a pour was being settled",
                 "no action is needed: the pour is sent again",
                 "40001"
             );

@@ -34,7 +34,7 @@ void refuse_settled_twin(pg::Session& session, std::int64_t quarantine_id, const
         ErrorKind::refused,
         "settled_already",
         fmt::format(
-            "{}: the journal's index has this row as {}, and that pour is settled",
+            "{}: the journal's index identifies this row as pour {}, and that pour is settled",
             quarantine_id,
             printable(*twin)
         ),

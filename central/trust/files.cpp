@@ -28,9 +28,8 @@ std::string must_read(const std::filesystem::path& path) {
             ErrorKind::usage,
             "tls_files",
             fmt::format("there is no file {}", path.string()),
-            "`tapline-central tls init --name HOST` makes them, --dir or --tls says where they "
-            "are; "
-            "docs/trust.md has the rest"
+            "`tapline-central tls init --name HOST` creates the certificates; if they exist "
+            "elsewhere, name their directory with --dir or --tls. See docs/trust.md"
         );
     }
     return std::move(*text);

@@ -107,7 +107,7 @@ SourceFile compose(const NewRevision& revision) {
             ErrorKind::usage,
             "bad_revision_id",
             fmt::format("'{}' can't be a revision id", revision.id),
-            "an id is 4 to 32 of 0-9 A-Z a-z _, and not head, heads or base"
+            "an id is 4 to 32 characters from 0-9 A-Z a-z _, and not head, heads or base"
         );
     }
     const std::string slug = slug_of(revision.message);

@@ -84,7 +84,8 @@ std::string find_start(
         refuse_name(
             "not_found",
             fmt::format("no revision or branch label is called '{}' or begins with it", symbol),
-            "'history' lists the ids; is the file in the directory that was read?"
+            "'history' lists the ids; check that the revision's file is in the directory that was "
+            "read"
         );
     }
     if (found.size() > 1) {
@@ -231,7 +232,7 @@ void fail_multiple_heads(const Lineage& lineage, std::string_view text, const Id
             heads.size(),
             list_with_files(lineage, heads),
             parent.empty() ? "they have no parent in common"
-                           : "they part after " + with_file(lineage, parent)
+                           : "they branch after " + with_file(lineage, parent)
         ),
         fmt::format(
             "join them with `tapline-central merge {}`, name one of them, or write 'heads' for all",

@@ -123,7 +123,7 @@ Ids list_range(const Lineage& lineage, const Ids& applied, const Range& range) {
         if (!listed.contains(id)) {
             refuse_name(
                 "not_ancestor",
-                fmt::format("{} ({}) is not below {}", id, lineage.at(id).file, to),
+                fmt::format("{} ({}) is not an ancestor of {}", id, lineage.at(id).file, to),
                 "a range goes from the older revision to the newer one, on one branch"
             );
         }
@@ -147,7 +147,7 @@ OfflinePlan plan_offline(const Lineage& lineage, Direction direction, std::strin
     if (!range && !up) {
         refuse_name(
             "bad_range",
-            fmt::format("downgrade --sql {} doesn't say where the database is", text),
+            fmt::format("downgrade --sql {} doesn't say which revision the database is at", text),
             fmt::format("write FROM:TO, as in head:{}", text)
         );
     }

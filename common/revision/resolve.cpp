@@ -37,7 +37,7 @@ Place as_place(const Ids& ids) {
     refuse_name(
         "ambiguous",
         fmt::format("'{}' {}: {}", name.text, where, list_with_files(lineage, ids)),
-        "name the revision, or the branch as in label@+1"
+        "name the revision by its id, or name the branch, as in label@+1"
     );
 }
 
@@ -135,9 +135,7 @@ Place walk(const Lineage& lineage, Place start, const Name& name, AtEnd at_end) 
         if (!next) {
             refuse_name(
                 "too_many_steps",
-                fmt::format(
-                    "'{}' asks for {} steps, and only {} are there", name.text, wanted, done
-                ),
+                fmt::format("'{}' asks for {} steps, but can go only {}", name.text, wanted, done),
                 up ? "write 'head' to go to the end" : "write 'base' to go to the beginning"
             );
         }

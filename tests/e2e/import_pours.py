@@ -289,7 +289,7 @@ class ImportPours(unittest.TestCase):
                 self.refused(str(file), "trailing_data")
         error = self.bring(str(file), expect=5)["error"]
         self.assertIn(str(file), error["message"])
-        self.assertIn("copy it again", error["hint"])
+        self.assertIn("copy the file again", error["hint"])
         plain = gzip.decompress(good)
         file.write_bytes(gzip.compress(plain[:9_999]) + gzip.compress(plain[9_999:]))
         self.assertEqual(self.bring(str(file))["taken"], 700)

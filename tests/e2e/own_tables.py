@@ -186,7 +186,7 @@ class OwnTables(unittest.TestCase):
             ("SET credit", "SET credits", "section `charge`"),
             ("upper(i.card)", "i.card", "finds no card"),
             ("sales.pour_id, ", "sales.till, ", "sales.till is missing"),
-            ("-- tapline: draw", "-- tapline: drawn", "nothing asks for a section `drawn`"),
+            ("-- tapline: draw", "-- tapline: drawn", "`drawn` is not a known section"),
             ("s.card_no, s.barrel_no, s.ml, s.paid", "s.barrel_no, s.card_no, s.ml, s.paid", "`pours` mixes up"),
             (", $3::timestamptz[]) AS i(keg, ml, last_pour_at)", ") AS i(keg, ml)", "3 parameters"),
             ("(d.price_per_liter * 100)::bigint", "NULL::bigint", "no price for the keg"),

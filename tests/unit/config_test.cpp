@@ -72,8 +72,8 @@ TEST_CASE("config: the hint on an unknown key names those that there are") {
         return std::string("no error");
     };
     CHECK_THAT(hint_of("[gateway]\nidel_ms = 3"), Contains("[gateway] has idle_ms"));
-    CHECK_THAT(hint_of("lisen = 'x'"), Contains("there are [gateway], listen"));
-    CHECK_THAT(hint_of("[gate]\nidle_ms = 3"), Contains("there are [gateway], listen"));
+    CHECK_THAT(hint_of("lisen = 'x'"), Contains("the known names are [gateway], listen"));
+    CHECK_THAT(hint_of("[gate]\nidle_ms = 3"), Contains("the known names are [gateway], listen"));
 }
 
 TEST_CASE("A missing file is empty unless it was asked for") {
