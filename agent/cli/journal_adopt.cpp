@@ -17,6 +17,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/schema/adopt.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -63,18 +64,16 @@ void print_adoption(const journal::AdoptReport& report, const std::string& file)
     if (!report.changed) {
         fmt::print("{} is adopted already, at revision {}; nothing to do.\n", file, report.head);
     } else {
+        std::int64_t rows = 0;
+        for (const auto& [status, count] : report.rows) {
+            rows += count;
+        }
         fmt::print(
-            "{}: {} -> {}; {} pours up to seq {} were already in the journal\n",
+            "{}: {} -> {}; the journal already held {}, up to seq {}\n",
             file,
             report.recognised,
             report.head,
-            [&] {
-                std::int64_t rows = 0;
-                for (const auto& [status, count] : report.rows) {
-                    rows += count;
-                }
-                return rows;
-            }(),
+            counted(rows, "pour"),
             report.adopted_through
         );
     }

@@ -14,6 +14,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/whole_file.hpp"
 #include "agent/journal/export.hpp"
+#include "common/counted.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::cli {
@@ -72,12 +73,10 @@ int run_export(const ExportArguments& arguments) {
         );
     } else {
         fmt::print(
-            "{}: {} pours, {} to {} of journal {}, epoch {}\n"
-            "  sha256 {}\n"
-            "  Take it to central and run `tapline-central import {}`; the journal stays as it "
-            "is.\n",
+            "{}: {}, {} to {} of journal {}, epoch {}\n  sha256 {}\n  Take it to central and run "
+            "`tapline-central import {}`; the journal stays as it is.\n",
             arguments.output,
-            rows,
+            counted(rows, "pour"),
             said.at("first_seq").get<std::int64_t>(),
             said.at("last_seq").get<std::int64_t>(),
             said.at("journal_id").get<std::string>(),

@@ -16,6 +16,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
 #include "agent/journal/check.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::cli {
 
@@ -124,7 +125,10 @@ int print_check(const LookArguments& arguments) {
     } else {
         if (report.problem.empty()) {
             fmt::print(
-                "{}: {}, {} pours, sound\n", arguments.file, report.recognised, report.totals.rows
+                "{}: {}, {}, sound\n",
+                arguments.file,
+                report.recognised,
+                counted(report.totals.rows, "pour")
             );
         } else {
             fmt::print("{}: {}\n", arguments.file, report.problem);

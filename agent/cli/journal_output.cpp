@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/counted.hpp"
+
 namespace tapline::cli {
 
 namespace {
@@ -92,7 +94,7 @@ void print_locks(std::int64_t steps, std::chrono::milliseconds longest_lock) {
     if (steps == 0) {
         fmt::print("  in one transaction");
     } else {
-        fmt::print("  in {} steps", steps);
+        fmt::print("  in {}", counted(steps, "step"));
     }
     fmt::print("; the tap's program was kept waiting {} ms at most\n", longest_lock.count());
 }

@@ -12,6 +12,7 @@
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/salvage/salvage.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -62,9 +63,9 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
     }
     if (report.brought_back > 0) {
         fmt::print(
-            "{}: {} pours that followed a broken frame of its -wal were recovered\n",
+            "{}: recovered {} that followed a broken frame of its -wal\n",
             file,
-            report.brought_back
+            counted(report.brought_back, "pour")
         );
     }
     if (report.pages == 0) {

@@ -14,6 +14,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/stats.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -118,10 +119,10 @@ void print_counts(const char* title, const std::map<std::string, std::int64_t>& 
 
 void print_stats(const std::string& file, const journal::Stats& stats) {
     fmt::print(
-        "{}: {} pours, {} wait for central{}\n",
+        "{}: {}, {} for central{}\n",
         file,
-        stats.all.rows,
-        stats.waiting.rows,
+        counted(stats.all.rows, "pour"),
+        counted(stats.waiting.rows, "waits", "wait"),
         stats.waiting.rows > 0 && stats.oldest_recorded_at
             ? ", the oldest from " + printable(*stats.oldest_recorded_at)
             : ""
@@ -142,11 +143,11 @@ void print_stats(const std::string& file, const journal::Stats& stats) {
         );
     }
     fmt::print(
-        "file {} KiB, WAL {} KiB, free {} MiB; {} pours may be pruned\n",
+        "file {} KiB, WAL {} KiB, free {} MiB; {} may be pruned\n",
         stats.file_bytes / kib,
         stats.wal_bytes / kib,
         stats.free_bytes / (kib * kib),
-        stats.prunable_rows
+        counted(stats.prunable_rows, "pour")
     );
 }
 

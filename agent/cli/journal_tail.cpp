@@ -21,6 +21,7 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/pour_view.hpp"
 #include "agent/journal/reading.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -178,7 +179,9 @@ void print_pour(const journal::SeenPour& seen, const json& facts, const CardName
         const auto value = card ? cards.shown(column.value) : column.value;
         line(column.name, cell_text(&value));
     }
-    line("status", fmt::format("{}, {} attempts", printable(seen.status), seen.attempts));
+    line(
+        "status", fmt::format("{}, {}", printable(seen.status), counted(seen.attempts, "attempt"))
+    );
     line("row hash", facts.at("row_hash").is_null() ? "unknown" : facts.at("row_hash"));
     line("revision", facts.value("revision", ""));
     line("adoption", facts.at("there_at_adoption") ? "was there before tapline" : "");

@@ -32,6 +32,7 @@
 #include "agent/service/settings.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/salvage_note.hpp"
@@ -258,8 +259,8 @@ void take_copies(Line& line) {
     }
     if (const auto copy = journal::find_unsent_copy(real)) {
         line.trouble = fmt::format(
-            "{} pours are in {} only, a copy of a journal that was here before",
-            copy->pours,
+            "{} in {} only, a copy of a journal that was here before",
+            counted(copy->pours, "pour is", "pours are"),
             copy->file.string()
         );
         const bool more = line.exit_code == attention && !line.what_to_do.empty();
@@ -390,7 +391,7 @@ std::string time_or(const std::optional<UtcTime>& time, const char* otherwise) {
 std::string free_space(const Line& line) {
     auto text = fmt::format("{} MiB", line.facts->free_bytes / (1024 * 1024));
     if (line.running && line.running->days_left) {
-        text += fmt::format(", about {} days of pours", *line.running->days_left);
+        text += fmt::format(", about {} of pours", counted(*line.running->days_left, "day"));
     }
     if (line.room != sync::Room::ample) {
         text += fmt::format(" ({}): {}", sync::name_of(line.room), sync::what_to_do(line.room));
@@ -410,9 +411,9 @@ void print_line(const Line& line) {
         print_field(
             "waiting",
             fmt::format(
-                "{}{} pours{}",
+                "{}{}{}",
                 facts.depth_exact ? "" : "about ",
-                facts.depth,
+                counted(facts.depth, "pour"),
                 facts.depth > 0 ? oldest : ""
             )
         );

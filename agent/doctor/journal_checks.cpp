@@ -15,6 +15,7 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/service/offline.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/pour.hpp"
 
@@ -93,7 +94,7 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
     tell(
         {"quarantined",
          quarantined > 0 ? Verdict::warn : Verdict::ok,
-         fmt::format("{} pours", quarantined),
+         counted(quarantined, "pour"),
          quarantined > 0 ? "Tell central's operator: tapline-central quarantine list." : "",
          ""}
     );
@@ -102,7 +103,7 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
         {"foreign_status",
          foreign > 0 ? Verdict::warn : Verdict::ok,
          fmt::format(
-             "{} pours that central hasn't confirmed were marked by another program", foreign
+             "another program marked {} that central hasn't confirmed", counted(foreign, "pour")
          ),
          foreign > 0
              ? fmt::format(
@@ -165,9 +166,9 @@ void check_backlog(const service::JournalFacts& facts, const Tell& tell) {
         {"backlog",
          stuck ? Verdict::warn : Verdict::ok,
          fmt::format(
-             "{}{} pours wait, the oldest from {}",
+             "{}{}, the oldest from {}",
              facts.depth_exact ? "" : "about ",
-             facts.depth,
+             counted(facts.depth, "pour waits", "pours wait"),
              facts.oldest_recorded_at.value_or("-")
          ),
          stuck

@@ -12,6 +12,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "common/child.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::doctor {
 
@@ -114,7 +115,7 @@ void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
          fmt::format(
              "{}{}",
              alarm ? "now" : "not now",
-             drops ? fmt::format(", {} times in the kernel's log", *drops) : ""
+             drops ? fmt::format(", {} in the kernel's log", counted(*drops, "time")) : ""
          ),
          low ? power_advice : "",
          ""}

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::doctor {
 
@@ -69,10 +70,10 @@ void check_limit(const Look& look, const Tell& tell) {
         const bool tight = used > *limit / 10 * 9 || kills > 0;
         check.verdict = tight ? Verdict::warn : Verdict::ok;
         check.measured = fmt::format(
-            "{} of {} MiB used, {} processes were killed for exceeding the limit",
+            "{} of {} MiB used, {} killed for exceeding the limit",
             used / mib,
             *limit / mib,
-            kills
+            counted(kills, "process was", "processes were")
         );
         check.what_to_do = tight ? "Raise MemoryMax= of the unit (or the container's), or find "
                                    "what uses the memory: systemd-cgtop -m."

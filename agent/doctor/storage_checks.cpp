@@ -8,6 +8,7 @@
 #include "agent/journal/file/modes.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "common/counted.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::doctor {
@@ -133,7 +134,7 @@ void look_at_storage(const std::string& named, const Tell& tell) {
     tell(
         {"journal_hard_links",
          linked ? Verdict::fail : Verdict::ok,
-         fmt::format("{} names", file.st_nlink),
+         counted(file.st_nlink, "name"),
          linked ? fmt::format(
                       "Find the hard links (find / -samefile {}) and remove all but one.",
                       in_shell_quotes(journal.string())

@@ -15,6 +15,7 @@
 #include "agent/journal/reading.hpp"
 #include "agent/service/living.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace fs = std::filesystem;
@@ -182,8 +183,8 @@ void look_for_strays(
          found ? Verdict::warn : Verdict::ok,
          found ? search.text()
                : fmt::format(
-                     "none in {} directories{}",
-                     search.directories(),
+                     "none in {}{}",
+                     counted(search.directories(), "directory", "directories"),
                      search.adopted().empty()
                          ? ""
                          : "; adopted, and not handed over yet: " + printable(search.adopted())
@@ -217,7 +218,9 @@ void look_for_copies(const std::vector<std::string>& journals, const Tell& tell)
                 {"unsent_copy",
                  Verdict::warn,
                  fmt::format(
-                     "{} pours are in {} only", copy->pours, printable(copy->file.string())
+                     "{} in {} only",
+                     counted(copy->pours, "pour is", "pours are"),
+                     printable(copy->file.string())
                  ),
                  "A journal was removed or replaced before central received these pours: " +
                      journal::unsent_copy_advice(copy->file),

@@ -11,6 +11,7 @@
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_file.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::doctor {
 
@@ -72,7 +73,7 @@ void look_at_wal(const Look& look, const std::string& named, const Tell& tell) {
     tell(
         {"wal_size",
          large ? Verdict::warn : Verdict::ok,
-         fmt::format("{} pages", pages),
+         counted(pages, "page"),
          large ? "The WAL could not be checkpointed. See wal_pinned; otherwise start tapline-agent."
                : "",
          ""}

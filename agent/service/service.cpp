@@ -9,6 +9,7 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 
+#include "common/counted.hpp"
 #include "common/spdlog.hpp"
 
 namespace asio = boost::asio;
@@ -77,7 +78,10 @@ int Service::run() {
     write_status();
     tell_ready(clock_.now_mono() + first_look_may_take);
     spdlog::info(
-        "serving {} journals as {} to {}", served_.size(), settings_.name, settings_.central
+        "serving {} as {} to {}",
+        counted(served_.size(), "journal"),
+        settings_.name,
+        settings_.central
     );
     io_.run();
     asio::post(storage_, [this] { watch_.stop(); });

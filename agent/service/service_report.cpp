@@ -10,6 +10,7 @@
 #include "agent/service/service.hpp"
 #include "agent/service/status_json.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
 #include "common/version.hpp"
@@ -90,7 +91,7 @@ void Service::write_status() {
     if (status_file_) {
         status_file_->write(encode(status));
     }
-    std::string line = fmt::format("{}; {} pours wait", states, depth);
+    std::string line = fmt::format("{}; {}", states, counted(depth, "pour waits", "pours wait"));
     if (!refusal_.empty()) {
         line += "; new settings refused: " + refusal_;
     }

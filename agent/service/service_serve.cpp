@@ -10,6 +10,7 @@
 #include "agent/service/mending.hpp"
 #include "agent/service/raising.hpp"
 #include "agent/service/service.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
@@ -82,7 +83,9 @@ void Service::take(Settings fresh) {
     }
     settings_ = std::move(fresh);
     choose_log_level();
-    spdlog::info("reload: {} journals, {}", settings_.journals.size(), settings_.central);
+    spdlog::info(
+        "reload: {}, {}", counted(settings_.journals.size(), "journal"), settings_.central
+    );
 }
 
 bool Service::wanted(const Served& served) const {

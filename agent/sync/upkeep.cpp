@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/sync/waits.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
 
@@ -378,7 +379,8 @@ void Upkeep::look_at_room(const journal::Counts& counts) {
         status_.file,
         name_of(status_.room),
         counts.free_bytes >> 20U,
-        status_.days_left ? fmt::format(", about {} days of pours", *status_.days_left) : "",
+        status_.days_left ? fmt::format(", about {} of pours", counted(*status_.days_left, "day"))
+                          : "",
         what_to_do(status_.room)
     );
     if (status_.room >= Room::scarce && before < Room::scarce) {

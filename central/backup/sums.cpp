@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::backup {
@@ -95,12 +96,15 @@ std::vector<std::string> differences(
             lines.push_back(fmt::format("{}: not there", name));
         } else if (other->second.rows != sum.rows) {
             lines.push_back(fmt::format(
-                "{}: {} rows were expected, {} are there", name, sum.rows, other->second.rows
+                "{}: {} expected, {} there",
+                name,
+                counted(sum.rows, "row was", "rows were"),
+                counted(other->second.rows, "is", "are")
             ));
         } else if (hashes && other->second.hash != sum.hash) {
-            lines.push_back(
-                fmt::format("{}: {} rows in both, but their values differ", name, sum.rows)
-            );
+            lines.push_back(fmt::format(
+                "{}: {} in both, but their values differ", name, counted(sum.rows, "row")
+            ));
         }
     }
     for (const auto& [name, sum] : found) {

@@ -8,6 +8,7 @@
 #include "central/cli/revision_options.hpp"
 #include "central/fleet/backups.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::cli {
 
@@ -20,11 +21,10 @@ void begin(const Context& context, const std::string& note) {
         context,
         {{"backup", begun.id}, {"journals", begun.journals}},
         fmt::format(
-            "{}\n"
-            "{} journals recorded. Take the backup now; after you have restored and checked it, "
-            "run: tapline-central backup mark-verified {}\n",
+            "{}\n{} recorded. Take the backup now; after you have restored and checked it, run: "
+            "tapline-central backup mark-verified {}\n",
             begun.id,
-            begun.journals,
+            counted(begun.journals, "journal"),
             begun.id
         )
     );
@@ -36,7 +36,9 @@ void mark_verified(const Context& context, const std::string& id) {
     print(
         context,
         {{"backup", id}, {"moved", moved}},
-        fmt::format("{} is verified; {} journals may be pruned further than before\n", id, moved)
+        fmt::format(
+            "{} is verified; {} may be pruned further than before\n", id, counted(moved, "journal")
+        )
     );
 }
 

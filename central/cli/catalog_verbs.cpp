@@ -19,6 +19,7 @@
 #include "central/cli/version_trouble.hpp"
 #include "central/draft/repair.hpp"
 #include "central/preflight/parity.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -77,7 +78,7 @@ void report_findings(
     } else {
         std::cout << catalog::findings_text(findings)
                   << (findings.empty() ? std::string("no differences\n")
-                                       : fmt::format("{} differences\n", findings.size()));
+                                       : counted(findings.size(), "difference") + "\n");
     }
     if (!findings.empty()) {
         context.exit_code = negative_finding;
@@ -109,9 +110,9 @@ void tell_about_comments(const std::vector<catalog::Finding>& findings) {
     const auto comments = std::count_if(findings.begin(), findings.end(), catalog::is_comment_only);
     if (comments > 0) {
         std::cerr << fmt::format(
-            "{} of {} differences are comments only, which doesn't count as drift\n",
+            "{} of {} comments only, which doesn't count as drift\n",
             comments,
-            findings.size()
+            counted(findings.size(), "difference is", "differences are")
         );
     }
 }
@@ -201,9 +202,8 @@ void run_check(Context& context, const CatalogOptions& options) {
     tell_about_owners(findings, owners);
     if (stand > 0) {
         std::cerr << fmt::format(
-            "{} accepted difference{} ignored; `tapline-central accepted` lists them\n",
-            stand,
-            stand == 1 ? "" : "s"
+            "{} ignored; `tapline-central accepted` lists them\n",
+            counted(stand, "accepted difference")
         );
     }
 }
@@ -241,7 +241,7 @@ void run_snapshot(Context& context, CatalogOptions options) {
         );
         if (!context.json) {
             std::cout << fmt::format(
-                "{}: {} objects\n", file.string(), snapshot.catalog.objects.size()
+                "{}: {}\n", file.string(), counted(snapshot.catalog.objects.size(), "object")
             );
         }
     }

@@ -14,6 +14,7 @@
 #include "central/cli/fleet_text.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -71,12 +72,12 @@ std::string keepers_text(const std::vector<hold::Keeper>& keepers) {
     std::string text;
     for (const hold::Keeper& one : keepers) {
         text += fmt::format(
-            "  {}  {}, {} pours wait there, room {}\n",
+            "  {}  {}, {} there, room {}\n",
             one.controller,
             one.is_away() ? "away"
             : one.told    ? "knows it"
                           : "not told yet",
-            one.depth,
+            counted(one.depth, "pour waits", "pours wait"),
             one.buffer_seconds ? fmt::format("for {} h", *one.buffer_seconds / 3'600) : "unknown"
         );
     }

@@ -17,6 +17,7 @@
 #include "central/cli/private_server.hpp"
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
 
@@ -168,7 +169,7 @@ void refuse(
     Context& context, const std::vector<ImportedFiles>& all, const std::vector<MissingStep>& missing
 ) {
     const std::string message =
-        fmt::format("Alembic can't render the SQL of {} steps", missing.size());
+        fmt::format("Alembic can't render the SQL of {}", counted(missing.size(), "step"));
     const std::string hint =
         "nothing was written; --incomplete writes the rest, and replaces these steps with sections "
         "that refuse to run";
@@ -231,7 +232,7 @@ void import_project(Context& context, alembic::Project& project, const ImportOpt
     std::string text = revisions_text(all);
     text += missing_text(missing);
     text += options.no_verify ? "nothing was verified\n" : summary_text(proofs);
-    text += keep ? fmt::format("{} files in {}\n", files.size(), options.to)
+    text += keep ? fmt::format("{} in {}\n", counted(files.size(), "file"), options.to)
                  : "nothing was written; --incomplete writes the files as they are\n";
     print(
         context,

@@ -13,6 +13,7 @@
 #include "central/offline/import.hpp"
 #include "central/revision/execute.hpp"
 #include "central/revision/own_tables.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -69,10 +70,10 @@ void print_import(const offline::ImportResult& result, bool dry_run) {
         to_hex(result.file.end.sha256)
     );
     std::cout << fmt::format(
-        "{} {} pours; {} were here already\n",
+        "{} {}; {} here already\n",
         dry_run ? "would take" : "took",
-        result.fresh_rows,
-        result.known_rows
+        counted(result.fresh_rows, "pour"),
+        counted(result.known_rows, "was", "were")
     );
     for (const auto& [code, rows] : result.quarantined) {
         std::cout << fmt::format("  {} in quarantine: {}\n", rows, code);

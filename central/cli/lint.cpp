@@ -16,6 +16,7 @@
 #include "central/preflight/hazards.hpp"
 #include "central/revision/lineage_set.hpp"
 #include "central/revision/plan_set.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
 
@@ -158,7 +159,11 @@ std::string lint_text(const lint::Report& report) {
             "{}:{}: 'allow {}' silences nothing; remove it\n", each.file, each.line, each.hazard
         );
     }
-    return text + fmt::format("{} findings, {} of them block\n", report.findings.size(), blocking);
+    return text + fmt::format(
+                      "{}, {}\n",
+                      counted(report.findings.size(), "finding"),
+                      counted(blocking, "of them blocks", "of them block")
+                  );
 }
 
 }  // namespace

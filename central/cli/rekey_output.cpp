@@ -4,6 +4,7 @@
 
 #include "central/rekey/contract.hpp"
 #include "central/rekey/survey.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -45,7 +46,7 @@ void RekeyOutput::add_plan(
             {"bytes", table.bytes},
             {"group", member.group},
             {"estimate", nullptr}};
-        text += fmt::format("  {}: about {} rows", member.name, table.rows);
+        text += fmt::format("  {}: about {}", member.name, counted(table.rows, "row"));
         if (const auto cost = rekey::estimate(session, table, conversion, member)) {
             one["estimate"] = {
                 {"sampled_rows", cost->sampled_rows},
@@ -114,7 +115,8 @@ void RekeyOutput::add_tables(pg::Session& session, const rekey::Position& positi
             {"rows_left", table.rows_left},
             {"seconds_left", nullptr}};
         text += fmt::format("  {:<10} {}", table.phase, table.table);
-        text += table.rows_left > 0 ? fmt::format(": {} rows left", table.rows_left) : "";
+        text +=
+            table.rows_left > 0 ? fmt::format(": {} left", counted(table.rows_left, "row")) : "";
         queued += table.rows_left;
         if (rate && table.rows_left > 0) {
             json["rows_per_s"] = *rate;

@@ -18,6 +18,7 @@
 #include "central/preflight/hazards.hpp"
 #include "central/preflight/parity.hpp"
 #include "central/revision/script.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/range.hpp"
 
@@ -241,8 +242,9 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
 /// With the whole list, which an Error can't carry.
 void refuse_stamp(Context& context, const preflight::Parity& parity) {
     const std::vector<catalog::Finding>& findings = parity.blocking;
-    const std::string message =
-        fmt::format("the schema doesn't match these revisions: {} differences", findings.size());
+    const std::string message = fmt::format(
+        "the schema doesn't match these revisions: {}", counted(findings.size(), "difference")
+    );
     constexpr const char* hint =
         "nothing was stamped; fix the schema, stamp another revision, or accept the differences to "
         "keep: --accept 'OBJECT=REASON' for each";

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "common/counted.hpp"
+
 namespace tapline::compat {
 
 namespace {
@@ -110,14 +112,17 @@ std::string why(const Blocker& blocker) {
         case Reason::never_seen:
             return "enrolled, and never said hello";
         case Reason::writes_old:
-            return blocker.rows == 0
-                       ? fmt::format("writes {}", blocker.revision)
-                       : fmt::format(
-                             "writes {}, {} pours wait there", blocker.revision, blocker.rows
-                         );
+            return blocker.rows == 0 ? fmt::format("writes {}", blocker.revision)
+                                     : fmt::format(
+                                           "writes {}, {} there",
+                                           blocker.revision,
+                                           counted(blocker.rows, "pour waits", "pours wait")
+                                       );
         case Reason::holds_old:
             return fmt::format(
-                "{} pours from {} on wait there", blocker.rows, blocker.oldest_unacked
+                "{} there from {} on",
+                counted(blocker.rows, "pour waits", "pours wait"),
+                blocker.oldest_unacked
             );
         case Reason::unknown:
             return fmt::format(

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/compat/lock.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::compat {
 
@@ -102,10 +103,10 @@ Blocked::Blocked(const Contract& contract, std::vector<Blocker> blockers)
           ErrorKind::refused,
           "fleet_behind",
           fmt::format(
-              "{} requires journals at {}; {} stand in the way: {}",
+              "{} requires journals at {}; {} in the way: {}",
               contract.id,
               contract.journal,
-              blockers.size(),
+              counted(blockers.size(), "stands", "stand"),
               some(blockers)
           ),
           fmt::format(

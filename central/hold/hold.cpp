@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "central/hold/buffer.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::hold {
@@ -289,7 +290,8 @@ Freeze plan_freeze(pg::Session& session, const std::string& role) {
     Freeze freeze;
     freeze.sessions = rows[0].integer(1);
     freeze.statements = {
-        statement, fmt::format("end {} sessions of {} in this database", freeze.sessions, role)};
+        statement,
+        fmt::format("end {} of {} in this database", counted(freeze.sessions, "session"), role)};
     return freeze;
 }
 

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/counted.hpp"
+
 namespace tapline::alembic {
 
 namespace {
@@ -83,9 +85,9 @@ DataDifferences compare_data(const DatabaseData& alembic, const DatabaseData& ou
         }
         if (theirs.rows != mine->second.rows) {
             differences.found.push_back(fmt::format(
-                "table {}: {} rows with Alembic, {} with tapline",
+                "table {}: {} with Alembic, {} with tapline",
                 name,
-                theirs.rows,
+                counted(theirs.rows, "row"),
                 mine->second.rows
             ));
         } else if (theirs.steady != mine->second.steady) {

@@ -14,6 +14,7 @@
 #include "central/settle/prepare.hpp"
 #include "central/settle/rows.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::offline {
@@ -385,7 +386,9 @@ void settle_twice(
     const std::int64_t written = inserted(session, rules_used) - there;
     if (written > static_cast<std::int64_t>(rows.size())) {
         trial.faults.push_back(fmt::format(
-            "`book` wrote {} rows for two pours into {}", written, bar::target_of(rules_used).table
+            "`book` wrote {} for two pours into {}",
+            counted(written, "row"),
+            bar::target_of(rules_used).table
         ));
     }
     compare(rows, before, settle::find_facts(session, all).facts, trial);

@@ -8,6 +8,7 @@
 #include "central/lint/lint.hpp"
 #include "central/preflight/hazards.hpp"
 #include "central/revision/alone.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::preflight {
 
@@ -145,9 +146,9 @@ std::string lock_text(const ordered_json& held) {
     if (held.contains("bytes")) {
         text += fmt::format(", {}", size_text(held.at("bytes").get<std::int64_t>()));
         const auto rows = held.at("rows").get<std::int64_t>();
-        text += rows < 0 ? ", never analyzed" : fmt::format(", about {} rows", rows);
+        text += rows < 0 ? ", never analyzed" : fmt::format(", about {}", counted(rows, "row"));
         if (const auto users = held.at("used_by").get<std::int64_t>(); users > 0) {
-            text += fmt::format(", in use by {} sessions now", users);
+            text += fmt::format(", in use by {} now", counted(users, "session"));
         }
     }
     return text + "\n";

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/lint/lint.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::preflight {
@@ -111,7 +112,7 @@ void refuse_hazards(
     throw Error(
         ErrorKind::refused,
         "lint",
-        fmt::format("{} hazards to a live database in the steps to run", blocking),
+        fmt::format("the steps to run contain {} to a live database", counted(blocking, "hazard")),
         "nothing was changed; rewrite these steps the safe way shown above, or allow a hazard with "
         "`-- tapline: allow <hazard>: <reason>` before its statement"
     );

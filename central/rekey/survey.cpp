@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::rekey {
@@ -154,7 +155,12 @@ std::vector<Remark> soft_references(
         }
         if (passed_over > 0) {
             found.push_back(
-                {"not_sampled", name, fmt::format("{} text columns weren't sampled", passed_over)}
+                {"not_sampled",
+                 name,
+                 fmt::format(
+                     "{} sampled",
+                     counted(passed_over, "text column wasn't", "text columns weren't")
+                 )}
             );
         }
     }

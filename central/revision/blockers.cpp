@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -45,7 +46,10 @@ std::string describe_blockers(pg::Session& session, int pid) {
         );
     }
     if (!text.empty()) {
-        text += fmt::format("; {} queue behind us", session.query(queue_sql, pid)[0].integer(0));
+        text += fmt::format(
+            "; {} behind us",
+            counted(session.query(queue_sql, pid)[0].integer(0), "session queues", "sessions queue")
+        );
     }
     return text;
 }

@@ -8,6 +8,7 @@
 #include "central/revision/blockers.hpp"
 #include "central/revision/new_objects.hpp"
 #include "central/revision/step.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/sha256.hpp"
@@ -390,7 +391,7 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at, bool beside_writers
         to_do = pages->remaining();
     }
     Rate rate(at.rows, to_do);
-    say(fmt::format("  {}: {} rows to do", piece.batch->table, to_do));
+    say(fmt::format("  {}: {} to do", piece.batch->table, counted(to_do, "row")));
     std::optional<int> late_pages;  // since the first pass over the keys ended
     while (at.pieces == mine) {
         const auto begun = steady_clock::now();

@@ -15,6 +15,7 @@
 #include "central/settle/pour_ids.hpp"
 #include "central/settle/statements.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/test_hook.hpp"
 
@@ -172,7 +173,10 @@ Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charge
 void must_have_changed(const pg::Result& result, std::size_t expected, std::string_view what) {
     if (result.affected() != static_cast<std::int64_t>(expected)) {
         swallowed(fmt::format(
-            "the update of {} changed {} rows instead of {}", what, result.affected(), expected
+            "the update of {} changed {} instead of {}",
+            what,
+            counted(result.affected(), "row"),
+            expected
         ));
     }
 }

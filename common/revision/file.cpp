@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/counted.hpp"
 #include "common/revision/header.hpp"
 #include "common/revision/section.hpp"
 
@@ -78,7 +79,7 @@ void check_way_back(const Source& source, const Revision& revision, int last_lin
             source,
             revision.downgrade.line,
             "no SQL in the downgrade section of an irreversible revision",
-            fmt::format("found {} statements", revision.downgrade.statements.size())
+            fmt::format("found {}", counted(revision.downgrade.statements.size(), "statement"))
         );
     }
     if (!revision.irreversible && revision.downgrade.line == 0) {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::revision {
@@ -15,7 +16,7 @@ const Lineage::Node& Lineage::node(std::string_view id) const {
         throw Error(
             ErrorKind::usage,
             "not_found",
-            fmt::format("no revision {} among {} files", id, revisions_.size()),
+            fmt::format("no revision {} among {}", id, counted(revisions_.size(), "file")),
             "'history' lists the ids; a database may have been migrated by a newer version"
         );
     }

@@ -87,7 +87,7 @@ class Rekey(RekeyCase):
     def test_the_plan_names_text_columns_beyond_its_limit(self):
         self.create(f"CREATE TABLE wide (id serial PRIMARY KEY, {', '.join(f'c{n} text' for n in range(501))});")
         self.assertEqual([each["message"] for each in self.good("rekey", "plan")["soft_references"]],
-                         ["1 text columns weren't sampled"])
+                         ["1 text column wasn't sampled"])
 
     def test_old_and_new_programs_and_settling_work_through_each_phase_forward_back_and_forward(self):
         self.create()

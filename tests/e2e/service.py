@@ -236,7 +236,7 @@ class Reloading(ServiceCase):
             self.configure(stage, agent, [journal], central=away, tap_gate="custody", log_level="info")
             reload(agent)
             wait_until(lambda: sql(journal, "SELECT DISTINCT status FROM pours") == [("held",)], PATIENCE_S, "held by custody")
-            self.assertIn("reload: 1 journals", agent.log_text())
+            self.assertIn("reload: 1 journal,", agent.log_text())
             self.configure(stage, agent, [journal])
             reload(agent)
             self.settled(stage)

@@ -16,6 +16,7 @@
 #include "agent/journal/schema/raise.hpp"
 #include "agent/journal/schema/rehearse.hpp"
 #include "agent/journal/schema/step_tables.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::journal {
 
@@ -216,7 +217,7 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
             {name,
              "changed",
              "every pour that the file has without its -wal",
-             fmt::format("{} pours missing or changed with this -wal", lost)}
+             fmt::format("{} missing or changed with this -wal", counted(lost, "pour"))}
         );
     }
 }

@@ -11,6 +11,7 @@
 #include "agent/journal/schema/fence.hpp"
 #include "agent/journal/schema/schema.hpp"
 #include "agent/journal/schema/writer_statements.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::journal {
@@ -356,7 +357,7 @@ void refuse_broken(
         if (after[i].failed_with(ErrorKind::storage_full) || is_io_error(after[i])) {
             throw Error(*after[i].error);
         }
-        auto why = fmt::format("{} rows before, none after", before[i].rows);
+        auto why = fmt::format("{} before, none after", counted(before[i].rows, "row"));
         if (fails_again) {
             why = fmt::format(
                 "it fails when it is sent again with a pour that is already in the journal: {}",
