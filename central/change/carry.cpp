@@ -9,7 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "central/bar/choose.hpp"
-#include "central/change/counted.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {

@@ -7,7 +7,6 @@
 #include "central/access/environment.hpp"
 #include "central/backup/store.hpp"
 #include "central/catalog/expectation.hpp"
-#include "central/change/counted.hpp"
 #include "central/change/held_taps.hpp"
 #include "central/change/swap.hpp"
 #include "central/hold/hold.hpp"
@@ -17,6 +16,7 @@
 #include "central/preflight/uncommitted.hpp"
 #include "central/revision/fleet_gate.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 

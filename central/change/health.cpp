@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "central/change/counted.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::change {
 

@@ -8,8 +8,8 @@
 
 #include "central/backup/take.hpp"
 #include "central/change/carry_page.hpp"
-#include "central/change/counted.hpp"
 #include "central/change/others.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/shell.hpp"

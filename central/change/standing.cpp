@@ -6,13 +6,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "central/change/counted.hpp"
 #include "central/change/lost_files.hpp"
 #include "central/change/rehearse.hpp"
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
 #include "central/change/way_back.hpp"
 #include "central/hold/hold.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/shell.hpp"

@@ -6,13 +6,13 @@
 #include <fmt/format.h>
 
 #include "central/change/approve.hpp"
-#include "central/change/counted.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -225,9 +225,8 @@ void audit(Context& context, const LookOptions& options) {
     print(
         context,
         {{"changes", all.size()}, {"findings", json}},
-        text.empty()
-            ? fmt::format("{}, all records are unaltered\n", change::counted(all.size(), "change"))
-            : text
+        text.empty() ? fmt::format("{}, all records are unaltered\n", counted(all.size(), "change"))
+                     : text
     );
 }
 

@@ -4,7 +4,6 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
-#include "central/change/counted.hpp"
 #include "central/change/gates.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/planning.hpp"
@@ -12,6 +11,7 @@
 #include "central/change/review.hpp"
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -30,8 +30,7 @@ std::string plan_text(
     }
     if (!plan.blockers.empty()) {
         text += fmt::format(
-            "it is blocked by {}: see `fleet compat`\n",
-            change::counted(plan.blockers.size(), "journal")
+            "it is blocked by {}: see `fleet compat`\n", counted(plan.blockers.size(), "journal")
         );
     }
     std::string next = "tapline-central change rehearse " + id;

@@ -7,7 +7,6 @@
 #include <fmt/ranges.h>
 
 #include "central/backup/take.hpp"
-#include "central/change/counted.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/phases.hpp"
 #include "central/change/standing.hpp"
@@ -18,6 +17,7 @@
 #include "central/settle/decide.hpp"
 #include "central/settle/quarantine.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -54,7 +54,7 @@ std::string outcome_text(
     const change::CarriedSince& carried = restored.carried;
     std::string pours = fmt::format(
         "{} since then came along, charged as before ({})",
-        change::counted(carried.pours, "pour"),
+        counted(carried.pours, "pour"),
         settle::money_text(carried.charged_cents)
     );
     if (carried.pours == 0) {
@@ -68,13 +68,13 @@ std::string outcome_text(
         restored.kept
     );
     for (const auto& [table, rows] : carried.added) {
-        text += fmt::format("  {}: {} came along\n", table, change::counted(rows, "new row"));
+        text += fmt::format("  {}: {} came along\n", table, counted(rows, "new row"));
     }
     for (const auto& [table, rows] : carried.set) {
         text += fmt::format(
             "  {}: {} the values that staff set since the backup\n",
             table,
-            change::counted(rows, "row keeps", "rows keep")
+            counted(rows, "row keeps", "rows keep")
         );
     }
     for (const std::string& setting : restored.settings_left) {
@@ -258,9 +258,8 @@ void recover(const Context& context, const RecoverOptions& options) {
             change::lost_files_text(record) +
             (settled == 0
                  ? ""
-                 : fmt::format(
-                       "settled {} that the change had refused\n", change::counted(settled, "pour")
-                   ))
+                 : fmt::format("settled {} that the change had refused\n", counted(settled, "pour"))
+            )
     );
 }
 

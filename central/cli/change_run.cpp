@@ -6,7 +6,6 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
-#include "central/change/counted.hpp"
 #include "central/change/gates.hpp"
 #include "central/change/migrate.hpp"
 #include "central/change/notice.hpp"
@@ -15,6 +14,7 @@
 #include "central/cli/change_common.hpp"
 #include "central/cli/duration.hpp"
 #include "central/cli/typed_word.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -125,7 +125,7 @@ void run_change(Context& context, const RunOptions& options) {
         fmt::format(
             "{}: {} on {}, {}",
             found.id,
-            change::counted(plan.steps.size(), "step"),
+            counted(plan.steps.size(), "step"),
             plan.database,
             hold_text(plan, options, gates)
         )

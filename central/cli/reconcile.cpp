@@ -9,7 +9,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/change/counted.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/reconcile_output.hpp"
 #include "central/reconcile/correct.hpp"
@@ -17,6 +16,7 @@
 #include "central/revision/ledger.hpp"
 #include "central/settle/decide.hpp"
 #include "central/settle/prepare.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
@@ -130,7 +130,7 @@ void look_at_accounts(
     if (!id) {
         findings.text += fmt::format(
             "{}, {} with a difference\n",
-            change::counted(accounts.size(), guest ? "guest" : "keg"),
+            counted(accounts.size(), guest ? "guest" : "keg"),
             differing
         );
     }
@@ -237,7 +237,7 @@ std::string wrong_text(const std::vector<reconcile::WrongPour>& pours, std::int6
     }
     return text + fmt::format(
                       "{} charged at the price in effect when poured; guests {} {}\n",
-                      change::counted(pours.size(), "pour wasn't", "pours weren't"),
+                      counted(pours.size(), "pour wasn't", "pours weren't"),
                       difference < 0 ? "owe" : "get back",
                       money(difference < 0 ? -difference : difference)
                   );

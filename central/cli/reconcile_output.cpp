@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/change/counted.hpp"
 #include "central/settle/decide.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -227,7 +227,7 @@ std::string journal_text(const reconcile::JournalState& state) {
         state.epoch,
         state.controller.empty() ? "unknown to central" : printable(state.controller, 64),
         state.complete_through,
-        change::counted(state.rows, "row"),
+        counted(state.rows, "row"),
         state.volume_ml,
         settle::money_text(state.amount_cents),
         state.hash
@@ -252,16 +252,14 @@ std::string journal_text(const reconcile::JournalState& state) {
     }
     const auto named = static_cast<std::int64_t>(state.holes.size());
     if (state.hole_count > named) {
-        text +=
-            fmt::format("  and {}\n", change::counted(state.hole_count - named, "more such range"));
+        text += fmt::format("  and {}\n", counted(state.hole_count - named, "more such range"));
     }
     for (const auto& fault : state.faults) {
         text += fmt::format("  DIFFERS at {}: {}: {}\n", fault.seq, fault.code, fault.detail);
     }
     const auto told = static_cast<std::int64_t>(state.faults.size());
     if (state.fault_count > told) {
-        text +=
-            fmt::format("  and {}\n", change::counted(state.fault_count - told, "more difference"));
+        text += fmt::format("  and {}\n", counted(state.fault_count - told, "more difference"));
     }
     return text;
 }
@@ -298,7 +296,7 @@ std::string day_text(const reconcile::TapDay& day) {
         "tap {}: {}, {} ml, {}\n"
         "  receipts {}, {} ml, {}; the bar's own program {}, {} ml, {}\n",
         day.tap_id,
-        change::counted(day.rows, "pour"),
+        counted(day.rows, "pour"),
         day.volume_ml,
         settle::money_text(day.amount_cents),
         day.receipt_rows,
