@@ -223,8 +223,9 @@ Check verdict_of(
     if (const auto foreign = foreign_taps(reply, question.taps); !foreign.empty()) {
         check.verdict = Verdict::fail;
         check.measured = fmt::format(
-            "this journal has pours of tap {}, but central accepts only tap {} from {}: the other "
+            "{} {}, but central accepts only tap {} from {}: the other "
             "pours stay in quarantine",
+            foreign_taps_words,
             fmt::join(foreign, ", "),
             fmt::join(reply.taps, ", "),
             controller

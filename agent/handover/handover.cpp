@@ -78,7 +78,7 @@ class Handover {
         } else if (!is("settings", Verdict::ok)) {
             // Guests would be refused for the length of the watch, and nothing could follow.
             add({"old_loop", Verdict::skip, "not tried: see settings", "", order_.journal});
-        } else if (!order_.check_only && is("central_accepts", Verdict::fail)) {
+        } else if (!order_.check_only && has_foreign_taps()) {
             add({"old_loop", Verdict::skip, "not tried: see central_accepts", "", order_.journal});
         } else {
             try_loop();
@@ -153,6 +153,11 @@ class Handover {
               doctor::old_loop_group(order_.look, settings_, journal)}) {
             take(group, looks_limit);
         }
+    }
+
+    [[nodiscard]] bool has_foreign_taps() const {
+        const auto accepts = find("central_accepts");
+        return accepts && accepts->measured.starts_with(doctor::foreign_taps_words);
     }
 
     void try_loop() {
