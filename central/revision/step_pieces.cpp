@@ -22,7 +22,8 @@ using std::chrono::steady_clock;
 
 constexpr std::string_view session_path_sql = "SET search_path = public";
 constexpr std::string_view reset_sql =
-    "RESET search_path; RESET lock_timeout; RESET statement_timeout";
+    "RESET search_path; RESET lock_timeout; RESET statement_timeout; RESET "
+    "max_parallel_maintenance_workers";
 /// In HalfDone::before: the batch step has failed after some pages. One that was only interrupted
 /// has to finish with the statement that it began with.
 constexpr const char* batch_failed = "batch failed";
@@ -31,6 +32,7 @@ constexpr milliseconds report_pause{1'000};
 constexpr int most_late_pages = 100;
 // Beside writers, parallel workers would take the cores that those need.
 constexpr const char* one_core_sql = "; SET LOCAL max_parallel_workers_per_gather = 0";
+constexpr std::string_view index_on_one_core_sql = "SET max_parallel_maintenance_workers = 0";
 
 /// Settings for a statement that runs outside a transaction; back to the session's own at the end.
 class SessionSettings {
@@ -157,6 +159,9 @@ void StepRunner::run_piece(const Piece& piece, HalfDone& at) {
             retry_.run(step_.id, [&] { run_together(piece, at); });
             break;
         case Piece::Kind::alone:
+            if (beside_writers) {
+                session_.run(index_on_one_core_sql);  // until run_alone resets it
+            }
             run_alone(piece, at);
             break;
         case Piece::Kind::batch:

@@ -70,6 +70,17 @@ class LongSteps(ChangeCase):
         self.assertGreater(self.filled_outside(), 100)
         self.all_arrives()
 
+    def test_an_index_is_built_without_parallel_workers_while_taps_pour(self):
+        tells = """CREATE FUNCTION tells() RETURNS boolean IMMUTABLE LANGUAGE plpgsql AS $$
+BEGIN RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers'); RETURN true; END $$;"""
+        index = revision("bbbb", "aaaa", "CREATE INDEX CONCURRENTLY by_ml ON pours (volume_ml) WHERE tells();", "DROP INDEX by_ml;")
+        self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", tells, "DROP FUNCTION tells();"),
+                                  bbbb=index.replace("tapline: upgrade", "tapline: upgrade transaction=off"))
+        self.prepared()
+        self.good("change", "run", "--confirm", WORD)
+        with open(self.stage.cluster.log, encoding="utf-8") as log:
+            self.assertIn("LOG:  workers: 0", log.read())
+
     @begins_with(fill_is_approved)
     def test_hold_all_keeps_one_hold_from_before_the_backup(self):
         self.pouring()
