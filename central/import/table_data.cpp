@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "common/counted.hpp"
-
 namespace tapline::alembic {
 
 namespace {
@@ -85,9 +83,9 @@ DataDifferences compare_data(const DatabaseData& alembic, const DatabaseData& ou
         }
         if (theirs.rows != mine->second.rows) {
             differences.found.push_back(fmt::format(
-                "table {}: {} with Alembic, {} with tapline",
+                "table {}: {} rows with Alembic, {} with tapline",
                 name,
-                counted(theirs.rows, "row"),
+                theirs.rows,
                 mine->second.rows
             ));
         } else if (theirs.steady != mine->second.steady) {
