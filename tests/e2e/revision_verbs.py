@@ -148,7 +148,7 @@ class RevisionVerbs(unittest.TestCase):
         self.graph()
         error = self.error("upgrade", "head", "--show-steps", "--current", "base")
         self.assertEqual(error["kind"], "multiple_heads")
-        for words in ("lef2_about_lef2.sql", "rig1_about_rig1.sql", "part after root (root_about_root.sql)"):
+        for words in ("lef2_about_lef2.sql", "rig1_about_rig1.sql", "branch after root (root_about_root.sql)"):
             self.assertIn(words, error["message"])
         self.assertIn("tapline-central merge heads", error["hint"])
 
