@@ -73,7 +73,8 @@ class LongSteps(ChangeCase):
     def test_an_index_is_built_without_parallel_workers_while_taps_pour(self):
         tells = """CREATE FUNCTION tells() RETURNS boolean IMMUTABLE LANGUAGE plpgsql AS $$
 BEGIN RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers'); RETURN true; END $$;"""
-        index = revision("bbbb", "aaaa", "CREATE INDEX CONCURRENTLY by_ml ON pours (volume_ml) WHERE tells();", "DROP INDEX by_ml;")
+        index = revision("bbbb", "aaaa", "CREATE INDEX CONCURRENTLY by_ml ON pours (volume_ml) WHERE tells();",
+                         "DROP INDEX by_ml;")
         self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", tells, "DROP FUNCTION tells();"),
                                   bbbb=index.replace("tapline: upgrade", "tapline: upgrade transaction=off"))
         self.prepared()
