@@ -224,10 +224,10 @@ class Salvage(unittest.TestCase):
         triggers = sql(journal, "SELECT count(*) FROM sqlite_schema WHERE type = 'trigger' AND name LIKE 'tapline_pour%'")
         self.assertEqual(triggers, [(4,)])
         # The report holds no pour, so it can be dismissed even in production.
-        cluster = self.stage.cluster
-        cluster.rows("UPDATE tapline.setting SET value = 'production' WHERE key = 'environment'")
-        (item,), = cluster.rows("SELECT quarantine_id FROM tapline.quarantine")
-        must("tapline-central", ["quarantine", "dismiss", str(item), "--reason", "read"], env={"DATABASE_URL": cluster.url()})
+        self.stage.verb("environment", "production")
+        item = self.stage.cluster.one("SELECT quarantine_id FROM tapline.quarantine")
+        self.stage.verb("quarantine", "dismiss", str(item), "--reason", "read")
+        self.assertEqual(self.stage.cluster.one("SELECT state FROM tapline.quarantine"), "dismissed")
 
     def test_rows_that_lost_their_index_entry_are_charged_when_an_operator_says_so(self):
         self.stage_with()
