@@ -223,6 +223,19 @@ class BlockedTap(unittest.TestCase):
         self.assertIn("4 pours are in", self.check("unsent_copy")["measured"])
         self.put_back(agent, "is empty, but it used to hold a journal")
 
+    def test_the_doctor_keeps_the_wal_of_a_journal_that_was_emptied(self):
+        agent = self.stage.add_agent(self.journal).start()
+        self.stage.central.sigkill()
+        self.assertTrue(self.pour())
+        wait_until(lambda: sql(self.journal, "SELECT status FROM pours") == [("held",)], 20, "the agent has the pour")
+        os.remove(self.journal)
+        wait_until(lambda: "it was replaced or removed" in agent.log_text(), 20, "it is saved")
+        agent.stop()
+        open(self.journal, "x").close()
+        wal_bytes = os.path.getsize(self.journal + "-wal")
+        self.assertEqual(self.check("unsent_copy")["verdict"], "warn")
+        self.assertEqual(os.path.getsize(self.journal + "-wal"), wal_bytes)
+
     def test_who_still_pours_into_a_removed_journal_is_named_with_the_way_to_save_it(self):
         self.save_from_the_tap("", "-wal", "-shm")
 
