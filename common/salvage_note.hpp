@@ -8,5 +8,9 @@ namespace tapline {
 
 inline constexpr std::string_view salvage_column = "salvage";
 inline constexpr std::string_view salvaged_code = "salvaged";
+/// The member `why` of a salvage's report. Central recognises stored reports by it, so it is
+/// frozen.
+inline constexpr std::string_view salvage_report_reason =
+    "the journal was damaged and salvaged; this row tells of it and is no pour";
 
 }  // namespace tapline

@@ -1,6 +1,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/salvage/salvage.hpp"
+#include "common/salvage_note.hpp"
 
 namespace tapline::salvage {
 
@@ -8,7 +9,7 @@ std::string encode(const SalvageReport& report) {
     using nlohmann::ordered_json;
     // The reason first: central shows the beginning.
     ordered_json json{
-        {"why", "the journal was damaged and salvaged; this row tells of it and is no pour"},
+        {"why", salvage_report_reason},
         {"whole", report.whole},
         {"proven", report.proven},
         {"settled_through", report.settled_through},

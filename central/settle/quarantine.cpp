@@ -26,8 +26,6 @@ namespace tapline::settle {
 namespace {
 
 constexpr const char* lock_timeout = "2s";
-/// As agent/salvage/report.cpp has always written it.
-constexpr std::string_view salvage_report_start = R"({"why":"the journal was damaged and salvaged)";
 
 constexpr pg::Statement list_items{
     "quar_list",
@@ -111,7 +109,8 @@ struct Item {
 bool is_salvage_report(const Item& item) {
     const auto* note = std::get_if<Text>(item.raw.find(salvage_column));
     return item.code == salvaged_code && note != nullptr &&
-           note->bytes.starts_with(salvage_report_start) && item.raw.find("volume_ml") == nullptr;
+           note->bytes.starts_with(fmt::format(R"({{"why":"{}")", salvage_report_reason)) &&
+           item.raw.find("volume_ml") == nullptr;
 }
 
 [[noreturn]] void not_there(pg::Session& session, std::int64_t id) {
