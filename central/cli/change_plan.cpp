@@ -40,11 +40,10 @@ std::string plan_text(
         next = "tapline-central backup take && " + next;
     }
     return text + fmt::format(
-                      "{}{} is planned: {} step{}, digest {}\nnext: {}\n",
+                      "{}{} is planned: {}, digest {}\nnext: {}\n",
                       change::window_text(plan),
                       id,
-                      plan.steps.size(),
-                      plan.steps.size() == 1 ? "" : "s",
+                      counted(plan.steps.size(), "step"),
                       plan.digest.substr(0, 12),
                       change::is_blocked_by_lint(plan) ? change::blocked_advice : next
                   );

@@ -13,6 +13,7 @@
 #include "central/cli/production_hints.hpp"
 #include "central/preflight/parity.hpp"
 #include "central/revision/own_tables.hpp"
+#include "common/counted.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::cli {
@@ -349,10 +350,9 @@ std::string words_of(const Recognition& one) {
     }
     if (one.equal.empty()) {
         text += fmt::format(
-            "; the schema matches no revision, the nearest is {} with {} difference{}",
+            "; the schema matches no revision, the nearest is {} with {}",
             shown_heads(one.nearest.heads),
-            one.nearest.findings.size(),
-            one.nearest.findings.size() == 1 ? "" : "s"
+            counted(one.nearest.findings.size(), "difference")
         );
         return one.other_files ? text +
                                      "; tables of the bar are there, so it isn't base either: "
