@@ -46,7 +46,7 @@ void take_broken_triggers(CheckReport& report) {
 std::string advice_for(const CheckReport& report, const std::filesystem::path& file) {
     if (report.problem == "drift") {
         return "Somebody changed tapline's own tables or triggers by hand. The agent restores its "
-               "triggers when it starts; undo the other changes before you start it.";
+               "triggers by itself; stop the agent and undo the other changes.";
     }
     if (report.problem == "broken_trigger") {
         return "Somebody added a trigger that fails, or will fail as soon as it has pours to "

@@ -94,7 +94,8 @@ void refuse_lost_end(Database& database) {
     }
 }
 
-/// A missing trigger is a sign of deleted pours, so it stays missing until they are dealt with.
+/// The first check needs a missing trigger as its sign of deleted pours, so it comes before the
+/// repair. The second finds a pour that was deleted between the two.
 void guard_pours(Database& database, const std::string& revision) {
     refuse_lost_end(database);
     put_back_guards(database, revision);
@@ -337,7 +338,7 @@ class SqliteJournal final : public Journal {
         }
     }
 
-    /// What a reader keeps from being done now is done with the next call.
+    /// Skips the work while another program reads or writes. Each caller tries again later.
     template <typename Work>
     static void unless_busy(Work work) {
         try {

@@ -74,7 +74,7 @@ class Journal : public JournalReader {
     /// Of the newest pour; 0 without any.
     [[nodiscard]] virtual Seq max_seq() = 0;
     /// True when the path no longer names the file that is open: somebody swapped it; or its -wal,
-    /// and all pours of ours are acked.
+    /// and all pours of ours are acked. It also restores tapline's triggers after a schema change.
     [[nodiscard]] virtual bool swapped() = 0;
     /// Its name, or that of its -wal, no longer leads to what is open.
     [[nodiscard]] virtual bool is_displaced() const = 0;

@@ -39,7 +39,7 @@ std::int64_t unsent_in(const std::filesystem::path& copy, const std::filesystem:
         if (!recognise(database).name.starts_with('j')) {
             return 0;  // from before tapline; what it has was taken over
         }
-        // SQLite would delete an orphaned -wal.
+        // Attaching an empty journal would make SQLite delete the -wal beside it.
         if (!key_of(journal) || has_orphaned_wal(journal)) {
             return database.integer(unacked_sql);
         }
@@ -59,8 +59,7 @@ std::int64_t unsent_in(const std::filesystem::path& copy, const std::filesystem:
 std::string put_back_advice(const std::filesystem::path& copy, const std::filesystem::path& file) {
     return fmt::format(
         "stop the tap's program, put the newest copy back with `sudo cp -p --remove-destination {} "
-        "{}`, and start the "
-        "program again.",
+        "{}`, and start the program again.",
         in_shell_quotes(copy.string()),
         in_shell_quotes(file.string())
     );

@@ -206,7 +206,8 @@ class MorningReader {
         place_idle_kegs(rows);
     }
 
-    /// No pour of the last day tells their bar, and a keg that was left empty is one of them.
+    /// A keg without a pour in the last day gets the bar of the device that is enrolled for its
+    /// tap.
     void place_idle_kegs(const pg::Result& rows) {
         std::multimap<std::string_view, Keg*> by_tap;
         pg::ArrayBuilder taps;

@@ -11,8 +11,8 @@ namespace tapline::journal {
 
 class Database;
 
-/// That the newest pours are gone which central has: deleted with the triggers off, say. The tap
-/// gives their numbers anew, and what has them would count as sent. Empty: they are there.
+/// Says so if the newest pours that central has were deleted, for example with the triggers off, or
+/// if later pours have taken their numbers and would count as sent. Empty: neither has happened.
 [[nodiscard]] std::string lost_end(Database& database);
 
 /// What neither quick_check nor integrity_check finds: flipped.hpp, and lost_end. Empty: nothing.
