@@ -18,7 +18,8 @@ namespace tapline::cli {
 
 void add_journal_verbs(CLI::App& app, int& exit_code) {
     auto* verbs = app.add_subcommand(
-        "journal", "Inspect, adopt, upgrade or downgrade a journal file; needs no network"
+        "journal",
+        "Inspect, adopt, upgrade or downgrade a journal file; only handover needs central"
     );
     verbs->require_subcommand(1);
     add_journal_adopt(*verbs, exit_code);

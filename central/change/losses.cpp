@@ -320,11 +320,12 @@ void Losses::refuse(const std::vector<Loss>& lost) {
         ),
         fmt::format(
             "{}.{} To accept the loss, repeat the command and add{}",
-            steps_down_ == 0 ? "nothing was taken back"
-                             : fmt::format(
-                                   "{} reverted, but this one wasn't",
-                                   counted(steps_down_, "step was", "steps were")
-                               ),
+            steps_down_ == 0
+                ? "nothing was taken back"
+                : fmt::format(
+                      "{} reverted; the rollback stopped before the step that would lose this data",
+                      counted(steps_down_, "step was", "steps were")
+                  ),
             files.empty() ? ""
                           : fmt::format(
                                 " The rows, and SQL that applies them again, are in {}.",

@@ -14,7 +14,11 @@ void BackupOptions::add_to(CLI::App& verb) {
     verb.add_option("--dir", directory, "the backup directory")
         ->type_name("DIR")
         ->option_text(std::string("DIR (") + default_backup_directory + ")");
-    verb.add_option("--keep-days", keep_days, "remove older backups, except the newest three")
+    verb.add_option(
+            "--keep-days",
+            keep_days,
+            "remove older backups, but keep the newest three verified ones"
+    )
         ->check(CLI::Range(1, most_days))
         ->option_text("DAYS (30)");
     verb.add_option("--jobs", job_count, "number of parallel restore connections")

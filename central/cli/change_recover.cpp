@@ -294,7 +294,7 @@ void add_change_recover(CLI::App& family, Context& context) {
         ->check(CLI::IsMember({"current", "current-and-previous"}))
         ->excludes("--restore");
     verb->footer(
-        "No data written by taps is lost.\n"
+        "No data written by taps is lost, unless you use --charge-again.\n"
         "Example:\n"
         "  tapline-central change recover c0007"
     );

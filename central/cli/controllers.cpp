@@ -243,7 +243,9 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
         ->required()
         ->check(not_blank);
     verb->add_option(
-            "--journal", retired->journal, "retire only this journal, after its card was replaced"
+            "--journal",
+            retired->journal,
+            "retire only this journal, after its SD card was replaced"
     )
         ->type_name("UUID");
     verb->footer(

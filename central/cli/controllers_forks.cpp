@@ -241,7 +241,7 @@ void add_forks_verbs(CLI::App& family, Context& context) {
     verb = family.add_subcommand("move", "assign a journal to another controller");
     add_common_options(*verb, context);
     add_journal(*verb, moved);
-    verb->add_option("--to", moved->to, "the controller that has the card now")
+    verb->add_option("--to", moved->to, "the controller that has the journal's SD card now")
         ->required()
         ->type_name("NAME");
     add_fork_reason(*verb, moved);

@@ -16,6 +16,7 @@
 #include "central/hold/hold.hpp"
 #include "central/preflight/blockers.hpp"
 #include "central/revision/fleet_gate.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -242,10 +243,10 @@ void compat_of(Context& context, const CompatOptions& options) {
          {"blockers", preflight::blockers_json(found)}},
         found.empty() ? fmt::format("no journal writes or holds pours from before {}\n", required)
                       : fmt::format(
-                            "{}{} in the way of {}; `tapline-central controllers retire NAME "
-                            "--reason WHY` retires a controller\n",
+                            "{}{} migrations that require {}. If a controller won't return, retire "
+                            "it: `tapline-central controllers retire NAME --reason WHY`\n",
                             blockers_text(found),
-                            found.size(),
+                            counted(found.size(), "journal blocks", "journals block"),
                             required
                         )
     );

@@ -188,7 +188,8 @@ void add_people_verbs(CLI::App& app, Context& context) {
         ->add_option(
             "--server-user",
             flags->server_user,
-            "this person's login on the server, if it differs; nobody reviews their own change"
+            "this person's login on the server, if it isn't the account's name; it stops authors "
+            "from reviewing their own changes"
         )
         ->type_name("NAME");
     role->add_option("role", flags->role, "the new role")->required()->check(is_role);

@@ -354,7 +354,7 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         family,
         context,
         "dismiss",
-        "keep the pour but charge nobody (refused in production)",
+        "keep the pour but charge nobody (in production, only for a salvage's report)",
         "Example:\n  tapline-central quarantine dismiss 17 --reason 'cleaning water'"
     );
     verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();

@@ -279,7 +279,7 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     } else {
         std::cout << wrong_text(pours, options.limit)
                   << (book ? "booked: each guest has a row `correction` in transactions\n"
-                           : "nothing was booked; --reason 'WHY' books it, once\n");
+                           : "nothing was booked; add --reason 'WHY' to book these corrections\n");
     }
     context.exit_code = pours.empty() || book ? 0 : 1;
 }

@@ -204,8 +204,11 @@ void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
     verb->add_option(
             "revision",
             options->targets.front(),
-            "the target: an id, id prefix, branch label, head, heads, base, +N, -N or label@…; "
-            "with --sql, a range FROM:TO"
+            fmt::format(
+                "the target: an id, id prefix, branch label, head, heads, base, {} or label@…; "
+                "with --sql, a range FROM:TO",
+                up ? "+N" : "-N"
+            )
     )
         ->required(!up);
     verb->add_flag("--show-steps", options->show_steps, "print the steps without running them");

@@ -208,8 +208,8 @@ class Reader {
         if (tree.problem() || statements.size() != 1) {
             if (open.problem.empty()) {
                 open.problem = fmt::format(
-                    "what Alembic prints for it isn't SQL: {} at '{}' (does the step print, or end "
-                    "a statement with a comment?)",
+                    "Alembic's output for this step isn't SQL: {} at '{}'. Check whether the step "
+                    "calls print(), or whether one of its statements ends with a comment",
                     tree.problem() ? tree.problem()->message : "not one statement",
                     beginning(
                         tree.problem() ? std::string_view(text).substr(

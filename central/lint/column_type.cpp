@@ -140,7 +140,11 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
             s.find(
                 Hazard::breaks_clients,
                 object,
-                fmt::format("clients compare and bind the column as {}", from)
+                fmt::format(
+                    "existing programs still treat the column as {} in comparisons and query "
+                    "parameters",
+                    from
+                )
             );
         }
     }

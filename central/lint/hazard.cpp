@@ -72,8 +72,9 @@ constexpr std::array policies = {
         "whole_table_write",
         block,
         "every row stays locked until the end, and the table swells to twice its size",
-        "UPDATE and INSERT: a batch step, '-- tapline: batch …'; DELETE and MERGE: in pages, by a "
-        "program of its own"},
+        "for UPDATE and INSERT, use a batch step ('-- tapline: batch …'); run DELETE and MERGE "
+        "from "
+        "a separate program, a few rows at a time"},
     HazardPolicy{
         Hazard::data_loss,
         "data_loss",

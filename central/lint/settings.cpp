@@ -66,7 +66,8 @@ void judge_reset(Statement& s, const std::string& name, bool left) {
         s.find(
             Hazard::session_setting_left,
             object,
-            "the connection goes on with the server's default instead of the runner's setting"
+            "after this statement, the connection keeps the server's default instead of the value "
+            "that tapline set for the migration"
         );
     }
 }

@@ -105,7 +105,9 @@ void check_needs(
         const auto dot = std::min(need.find('.'), need.size());
         const Relation* table = known_table(catalog, need.substr(0, dot));
         if (table != nullptr && dot < need.size() && !table->column(need.substr(dot + 1))) {
-            problems.push_back(fmt::format("they need {}, which isn't there after it", need));
+            problems.push_back(
+                fmt::format("they need {}, which doesn't exist after this revision", need)
+            );
         }
     }
 }
@@ -120,9 +122,11 @@ void check_book(
     }
     for (const std::string& name : target.columns) {
         if (table->column(name) == nullptr) {
-            problems.push_back(
-                fmt::format("`book` fills {}.{}, which isn't there after it", target.table, name)
-            );
+            problems.push_back(fmt::format(
+                "`book` writes to {}.{}, which doesn't exist after this revision",
+                target.table,
+                name
+            ));
         }
     }
     for (const Column& column : table->columns) {

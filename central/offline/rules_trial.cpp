@@ -163,7 +163,7 @@ void tell_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
         );
     } else {
         trial.seen.push_back(fmt::format(
-            "card {}: {} pays, who has {}",
+            "card {}: account {} pays, and its balance is {}",
             *facts.card_uid,
             facts.holder->guest_id,
             money_text(facts.holder->balance_cents)

@@ -123,7 +123,10 @@ CentralWord read_central_word(const std::filesystem::path& real_journal) {
     try {
         text = read_small_file(path_of(real_journal));
     } catch (const Error& failure) {
-        spdlog::warn("central's last report could not be read: {}", printable(failure.what()));
+        spdlog::warn(
+            "the saved list of journal revisions that central accepts could not be read: {}",
+            printable(failure.what())
+        );
     }
     const auto json = nlohmann::json::parse(text.value_or(""), nullptr, false);
     return json.is_object() ? CentralWord{id_in(json, revision_key), id_in(json, minimum_key)}
@@ -140,7 +143,10 @@ void remember_central(const std::filesystem::path& real_journal, const CentralWo
     try {
         write_secret_file(path_of(real_journal), json.dump() + "\n");
     } catch (const Error& failure) {
-        spdlog::warn("central's report could not be saved: {}", printable(failure.what()));
+        spdlog::warn(
+            "the journal revisions that central accepts could not be saved: {}",
+            printable(failure.what())
+        );
     }
 }
 
