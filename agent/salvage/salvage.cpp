@@ -6,6 +6,7 @@
 #include <exception>
 #include <fstream>
 #include <memory>
+#include <random>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -528,10 +529,20 @@ void Salvage::bring_back(const fs::path& directory, SalvageReport& report) {
 
 /// Behind frames that don't add up a -wal is lost with the next power cut: out of it at once. A
 /// file without a -wal, taken for empty, came out of WAL mode, which it had before.
+/// A connection reads the schema again only when this number has changed. SQLite's backup leaves 1
+/// in a file that it took for empty, so a tap that outlives two salvages would look for its tables
+/// and indexes on their old pages. A random number needs nothing from the damaged header.
+void renew_schema_version(journal::Database& database) {
+    std::random_device source;
+    const int version = std::uniform_int_distribution<int>(1 << 20, 1 << 30)(source);
+    database.exec(fmt::format("PRAGMA schema_version = {}", version));
+}
+
 void Salvage::finish() {
     journal::sync_file(file_.string() + "-wal");
     journal::Database database(file_);
     journal::switch_to_wal(database);
+    renew_schema_version(database);
     journal::Checkpointer checkpointer(database);
     for (int number = 0; number < checkpoint_attempts && checkpointer.run() > 0; ++number) {
         std::this_thread::sleep_for(pause_between_attempts);

@@ -80,3 +80,29 @@ TEST_CASE("a tap that writes to its own tables with each pour still pours after 
     CHECK(tap.one("PRAGMA user_version") == "7");
     CHECK(tap.one("PRAGMA integrity_check") == "ok");
 }
+
+TEST_CASE("a tap that keeps its connection through two salvages finds its own index again") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_known_journal(file, {20, 10, 10});
+    Plain tap(file);
+    tap.exec("CREATE TABLE flow (samples); CREATE INDEX by_card ON pours (card_uid)");
+    const std::string root_of = "SELECT rootpage FROM sqlite_schema WHERE name = ";
+    int poured = 20;
+    std::string root;
+    for (int round = 0; round < 2; ++round) {
+        REQUIRE(tap.insert(release("gen8").insert, id_of(++poured), 300) == 0);
+        // A salvage creates the index behind this table's rows, so more rows move it.
+        tap.exec("INSERT INTO flow VALUES (zeroblob(100000))");
+        root = tap.one(root_of + "'by_card'");
+        const auto clock = std::stoll(tap.one(root_of + "'tapline_clock'"));
+        tap.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+        zero_page(file, map_pages(file), clock);
+        REQUIRE(salvage::salvage(file).changed);
+    }
+    REQUIRE(Plain(file).one(root_of + "'by_card'") != root);
+    CHECK(tap.insert(release("gen8").insert, id_of(++poured), 300) == 0);
+    Plain other(file);
+    CHECK(other.one("SELECT count(*) FROM pours INDEXED BY by_card WHERE card_uid > ''") == "23");
+    CHECK(other.one("PRAGMA integrity_check") == "ok");
+}
