@@ -4,6 +4,7 @@
 
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/file_key.hpp"
+#include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/pours/cursor.hpp"
@@ -33,14 +34,26 @@ constexpr std::string_view unacked_sql =
     "SELECT count(*) FROM main.pours WHERE client_tx_id IS NOT NULL AND seq > (SELECT "
     "acked_through FROM main.tapline_journal)";
 
-std::int64_t unsent_in(const std::filesystem::path& copy, const std::filesystem::path& journal) {
+/// Whether an ATTACH leaves the journal's files as they are. SQLite deletes the -wal beside an
+/// empty journal, and replaces a removed -wal or -shm even while the tap still uses the old one.
+bool can_attach(const std::filesystem::path& journal) {
+    try {
+        const auto opening = clear_to_open(journal);
+        return key_of(journal) && !has_orphaned_wal(journal);
+    } catch (const Error&) {
+        return false;
+    }
+}
+
+std::int64_t unsent_in(
+    const std::filesystem::path& copy, const std::filesystem::path& journal, bool attach
+) {
     try {
         Database database = open_to_look(copy);
         if (!recognise(database).name.starts_with('j')) {
             return 0;  // from before tapline; what it has was taken over
         }
-        // Attaching an empty journal would make SQLite delete the -wal beside it.
-        if (!key_of(journal) || has_orphaned_wal(journal)) {
+        if (!attach) {
             return database.integer(unacked_sql);
         }
         database.prepare(attach_sql).bind(1, std::string_view(journal.string())).run();
@@ -95,11 +108,12 @@ std::optional<UnsentCopy> find_unsent_copy(const std::filesystem::path& real_jou
     if (const auto saved = real_journal.string() + ".saved"; key_of(saved)) {
         copies.emplace(copies.begin(), saved);
     }
+    const bool attach = !copies.empty() && can_attach(real_journal);
     for (const auto& copy : copies) {
         if (++looked_at > max_copies) {
             break;
         }
-        const std::int64_t pours = unsent_in(copy, real_journal);
+        const std::int64_t pours = unsent_in(copy, real_journal, attach);
         if (pours > (most ? most->pours : 0)) {
             most = UnsentCopy{copy, pours};
         }

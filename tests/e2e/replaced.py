@@ -149,6 +149,31 @@ class Replaced(unittest.TestCase):
             self.stage.finish_taps()
             self.all_arrives()
 
+    def test_doctor_puts_no_new_wal_in_the_place_of_one_that_the_tap_still_uses(self):
+        os.rename(self.copy(), self.journal + ".saved")  # doctor compares such a copy with the journal
+        self.keep_pouring()
+        self.agent.stop()
+        os.remove(self.journal + "-wal")
+        done = run_command("tapline-agent", ["doctor", "--json", "--journal", self.journal, "--central", self.stage.central.url,
+                                             "--state-dir", self.stage.directory])
+        self.assertIn('"unsent_copy"', done.stdout)
+        self.assertFalse(os.path.exists(self.journal + "-wal"))
+
+    @unittest.skipUnless(os.geteuid() == 0, "a user namespace may need root")
+    def test_an_agent_stays_out_also_when_an_empty_wal_has_replaced_the_taps(self):
+        self.agent.command = ["unshare", "--map-root-user", *self.agent.command]
+        tap = self.keep_pouring()
+        self.agent.stop()
+        os.remove(self.journal + "-wal")
+        self.opens()  # as a technician's sqlite3 shell would
+        self.assertEqual(os.path.getsize(self.journal + "-wal"), 0)
+        self.agent.start()
+        said = f"was removed or replaced while process {tap.pid} "
+        wait_until(lambda: said in self.agent.log_text(), 20, "the agent names the tap's program")
+        os.kill(tap.pid, signal.SIGTERM)
+        self.stage.finish_taps()
+        self.all_arrives()
+
     def test_status_names_the_copy_of_a_removed_wal_and_the_agent_sends_it_after_later_pours(self):
         self.agent.stop()
         tap = self.stage.add_tap(self.journal, count=5, rate=400)

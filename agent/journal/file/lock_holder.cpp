@@ -99,6 +99,18 @@ bool header_says_wal(int descriptor) {
     return ::pread(descriptor, &version, 1, write_version) == 1 && version == 2;
 }
 
+/// Whether the -shm counts frames although this -wal has none. Any program that opens the journal
+/// puts an empty -wal in the place of a removed one, so its being there proves nothing.
+/// https://sqlite.org/walformat.html#the_wal_index_header
+bool lacks_frames(const std::filesystem::path& wal, int shm) {
+    constexpr off_t frames_at = 16;
+    constexpr std::uintmax_t smallest_frame_bytes = 24 + 512;
+    std::uint32_t frames = 0;
+    std::error_code missing;
+    return ::pread(shm, &frames, sizeof frames, frames_at) == sizeof frames && frames > 0 &&
+           std::filesystem::file_size(wal, missing) < smallest_frame_bytes;
+}
+
 /// False also where /proc doesn't show that process.
 bool has_open(Pid pid, const FileKey& file) {
     std::error_code gone;
@@ -139,6 +151,9 @@ std::optional<Pid> user_with_other_companions(const std::filesystem::path& journ
     }
     const auto shm = open_to_ask(shm_of(real));
     const auto of_shm = shm ? lock_holder(::fileno(shm.get()), F_WRLCK, shm_lock_bytes) : user;
+    if (shm && of_shm && lacks_frames(real.string() + "-wal", ::fileno(shm.get()))) {
+        return of_shm;
+    }
     if (!user) {
         // A program that copies its open journal loses its lock on it, and still uses that file.
         // If it uses another, a checkpoint of ours would move its pours into the wrong file.

@@ -126,7 +126,8 @@ std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal)
             describe_process(*user)
         ),
         "Run `sudo tapline-agent status`, which says whether pours must be saved first. Then "
-        "restart that program."
+        "restart that program. A program that copies its open journal as a file looks the same; it "
+        "must use VACUUM INTO instead."
     );
 }
 
