@@ -1,5 +1,6 @@
 #include "central/change/held_taps.hpp"
 
+#include <exception>
 #include <iostream>
 
 #include <fmt/format.h>
@@ -34,6 +35,16 @@ void end_hold(const pg::ConnectOptions& connect, const std::string& reason) {
         open && (reason.empty() || open->reason == reason)) {
         static_cast<void>(hold::close(session, revision::who()));
     }
+}
+
+bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& change) {
+    if (change.before_recovering.first != State::running) {
+        return false;
+    }
+    pg::Session session(connect);
+    const auto open =
+        session.run(settles_sql)[0].boolean(0) ? hold::current(session) : std::nullopt;
+    return open && open->reason == "change " + change.id;
 }
 
 ChangeHold::ChangeHold(
@@ -103,6 +114,12 @@ void ChangeHold::keep() {
 }
 
 ChangeHold::~ChangeHold() {
+    if (held_ && stays_on_failure_ && std::uncaught_exceptions() > 0) {
+        stop_keeper();
+        std::cerr << "taps stay on hold, because the change's run didn't finish; `hold status` "
+                     "says until when\n";
+        return;
+    }
     try {
         release();
     } catch (const Error& error) {
@@ -113,11 +130,15 @@ ChangeHold::~ChangeHold() {
     }
 }
 
-void ChangeHold::release() {
+void ChangeHold::stop_keeper() {
     over_ = true;
     if (keeper_.joinable()) {
         keeper_.join();
     }
+}
+
+void ChangeHold::release() {
+    stop_keeper();
     if (!held_) {
         return;
     }

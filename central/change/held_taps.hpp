@@ -1,4 +1,4 @@
-// The hold that a change uses. It is opened and drained before any step runs, and always released.
+// The hold that a change uses. It is opened and drained before any step runs.
 #pragma once
 
 #include <atomic>
@@ -6,6 +6,7 @@
 #include <string>
 #include <thread>
 
+#include "central/change/change.hpp"
 #include "central/change/planned.hpp"
 
 namespace tapline::change {
@@ -22,6 +23,9 @@ struct HoldTimes {
 /// Ends a hold that nobody works under any more: of a run that was killed, or in the database that
 /// was restored from a backup taken under one. reason: only that one's; empty: whoever's it is.
 void end_hold(const pg::ConnectOptions& connect, const std::string& reason);
+
+/// Whether taps still wait under the hold of this change's killed run, whose rollback has begun.
+[[nodiscard]] bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& change);
 
 /// While this lives the hold does: taps would write into a half-changed schema. Its length counts
 /// from when this is gone without a word.
@@ -41,16 +45,22 @@ class ChangeHold {
 
     void release();
 
+    /// From now on an exception leaves the hold open until it expires. A rollback that is refused
+    /// must not release the taps into what a killed run left half done.
+    void stay_on_failure() noexcept { stays_on_failure_ = true; }
+
     [[nodiscard]] bool is_held() const noexcept { return held_; }
 
   private:
     void keep();
+    void stop_keeper();
 
     pg::ConnectOptions connect_;
     Record& record_;
     std::string reason_;
     std::int64_t database_ = 0;  ///< its oid
     bool held_ = false;
+    bool stays_on_failure_ = false;
     std::atomic<bool> over_ = false;
     std::atomic<bool> prolonged_ = false;
     std::atomic<bool> lost_ = false;  ///< somebody else has closed it

@@ -82,17 +82,26 @@ class Restoring {
         restore_beside();
         pg::ConnectOptions elsewhere = connect_;
         elsewhere.url = pg::with_database(connect_.url, "postgres");
+        const std::string& freeze = change_.planned().settings.freeze_role;
+        const bool was_held = has_hold_of_killed_run(connect_, change_);
         // A killed run's own: the role that it froze is a setting of the database.
-        end_hold(connect_, "change " + change_.id);
+        if (!was_held || !freeze.empty()) {
+            end_hold(connect_, "change " + change_.id);
+        }
         {
             pg::Session session(elsewhere);
             take_properties(session);
         }
+        std::optional<ChangeHold> hold;
+        if (was_held) {
+            hold.emplace(site_.connect, record_, freeze, options_.hold).stay_on_failure();
+        }
         end_hold(at_copy(), "");
         auto copy = std::make_unique<CopyAtWork>(at_copy());
         carry_ahead(copy->session);
-        const std::string& freeze = change_.planned().settings.freeze_role;
-        ChangeHold hold(site_.connect, record_, freeze, options_.hold);
+        if (!hold) {
+            hold.emplace(site_.connect, record_, freeze, options_.hold);
+        }
         for (int tries = 1;; ++tries) {
             try {
                 return swap_once(elsewhere, std::move(copy));

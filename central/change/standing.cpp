@@ -322,7 +322,8 @@ std::string lost_files_text(const Record& record) {
     } else if (count("recovered") > 0) {
         advice =
             "the rollback saved SQL that applies the lost rows again; unless somebody has done so, "
-            "read each file, run it once and delete it";
+            "read each file, run it once and delete it. Keep a file that ends in -later.sql until "
+            "a later change has added its tables and columns again";
     }
     return fmt::format("{}: {}\n", advice, fmt::join(files, ", "));
 }

@@ -170,10 +170,12 @@ void require_own_heads(pg::Session& session, const Change& found) {
     }
 }
 
-bool is_untouched(const pg::ConnectOptions& connect, const std::string& heads) {
+bool is_untouched(
+    const pg::ConnectOptions& connect, const std::string& heads, const std::string& half_done
+) {
     try {
         pg::Session session(connect);
-        return backup::heads_of(session) == heads && half_done_step(session).empty();
+        return backup::heads_of(session) == heads && half_done_step(session) == half_done;
     } catch (const Error&) {
         return false;
     }
@@ -203,7 +205,11 @@ void step_back(
     const Site& site, const HoldTimes& times, Record& record, const Change& change, Losses& losses
 ) {
     const Plan& plan = change.planned();
+    const bool was_held = has_hold_of_killed_run(site.connect, change);
     ChangeHold hold(site.connect, record, plan.settings.freeze_role, times);
+    if (was_held) {
+        hold.stay_on_failure();
+    }
     const revision::LineageSet set = planned_files(plan);
     revision::RunOptions run = site.run;
     // What is dropped is compared, and signed off where it isn't what the change itself left.

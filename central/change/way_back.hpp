@@ -32,8 +32,10 @@ void require_recoverable(const std::string& directory, const Change& found);
 /// "not_the_newest"}.
 void require_own_heads(pg::Session& session, const Change& found);
 
-/// heads: of before a way back that failed. true: the change is what it was then.
-[[nodiscard]] bool is_untouched(const pg::ConnectOptions& connect, const std::string& heads);
+/// heads, half_done: of before a way back that failed. true: the change is what it was then.
+[[nodiscard]] bool is_untouched(
+    const pg::ConnectOptions& connect, const std::string& heads, const std::string& half_done
+);
 
 /// By downgrade, on hold. Throws as Losses, before the step that would lose something.
 void step_back(

@@ -126,6 +126,9 @@ change::Restored take_back(
     }
     record.add("recovering", begun);
     const std::string heads = backup::heads_of(session);
+    // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
+    const std::string half_done =
+        choice.way == change::Way::restore ? change::half_done_step(session) : "";
     const change::Change change = change::fold(record.id(), record.events());
     try {
         change::Restored restored;
@@ -148,7 +151,7 @@ change::Restored take_back(
         }
         return restored;
     } catch (const Error& error) {
-        if (change::is_untouched(context.connect_options(), heads)) {
+        if (change::is_untouched(context.connect_options(), heads, half_done)) {
             record.add("stays", {{"why", change::without_rows(error.what())}});
         }
         tell_of_copy(session, change::copy_name(change));
@@ -215,7 +218,12 @@ void recover(const Context& context, const RecoverOptions& options) {
         require_word(
             plan.database,
             options.common.confirm,
-            fmt::format("{} goes back by {}", plan.database, way)
+            fmt::format(
+                "{} goes back by {}. If that would lose data that you haven't accepted, it stops "
+                "first and lists the data.",
+                plan.database,
+                way
+            )
         );
         lock.work_on(record.id());
         restored = take_back(context, options, session, record, choice);

@@ -113,6 +113,22 @@ BEGIN RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers'
         self.assertEqual((self.order(), self.filled_outside("guests")), ("backup held aaaa released", 0))
 
     @begins_with(ChangeCase.is_backed_up)
+    def test_a_refused_rollback_keeps_the_hold_of_a_killed_run_and_the_status_gives_its_reason(self):
+        slow = FILL.format("guests", "guest_id").replace("rows=10 pause=150ms", "rows=1 pause=500ms")
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", ASK + slow, "ALTER TABLE guests DROP COLUMN held;"))
+        change = self.approved()
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
+        self.stage.cluster.rows("UPDATE beverages SET name = name || ' (new)'")
+        code, said, errors = self.verb("change", "recover", "--confirm", WORD)
+        self.assertEqual(code, 3, (said, errors))
+        self.assertEqual(self.stage.cluster.one("SELECT tapline.hold_reason()"), f"change {change}")
+        self.assertIn("is half done", errors)
+        self.assertIn("taps stay on hold", errors)
+        self.assertIn("would lose data", self.state()["rollback_refused"])
+        self.good("change", "run", "--confirm", WORD)
+        self.assertIsNone(self.stage.cluster.one("SELECT tapline.hold_reason()"))
+
+    @begins_with(ChangeCase.is_backed_up)
     def test_an_index_stays_in_the_hold_in_the_middle_of_a_conversion_or_a_fill(self):
         index = revision("bbbb", "aaaa", "CREATE INDEX CONCURRENTLY by_ml ON pours (volume_ml);", "SELECT 1;").replace(
             "tapline: upgrade", "tapline: upgrade transaction=off")
