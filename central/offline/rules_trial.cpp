@@ -27,6 +27,9 @@ using settle::money_text;
 using settle::SettleRow;
 
 constexpr const char* trial_controller = "tapline-trial";
+constexpr std::string_view unknown_card = "no such card";
+constexpr std::int64_t unknown_tap = 32'767;
+constexpr std::string_view reads_rows_sql = "SELECT has_table_privilege($1::text, 'SELECT')";
 constexpr std::string_view ids_sql =
     "SELECT gen_random_uuid(), gen_random_uuid(), gen_random_uuid(), gen_random_uuid(),"
     " to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS.MS\"Z\"')";
@@ -281,6 +284,30 @@ void check_one_row_each(
     }
 }
 
+/// A row that an inner JOIN drops would blame the card, also when the tap or its keg is missing.
+void check_unknown_ones(
+    pg::Session& session, const bar::Rules& rules, const TrialPour& pour, Trial& trial
+) {
+    pg::ArrayBuilder ids, cards, taps, times;
+    for (const bool card_is_known : {false, true}) {
+        ids.text(std::string_view(trial_controller));
+        cards.text(card_is_known ? pour.card_uid : std::string(unknown_card));
+        taps.integer(card_is_known ? unknown_tap : pour.tap_id);
+        times.timestamp_us(now_ms() * 1'000);
+    }
+    if (session.exec(rules.facts, ids, cards, taps, times).rows() < 2) {
+        trial.faults.emplace_back(
+            "`facts` gives no row for a pour whose card or tap is unknown: use LEFT JOIN for every "
+            "table, and no WHERE"
+        );
+    }
+}
+
+/// The role of `serve` may settle pours, but may not read whole rows or run `pours`.
+bool reads_whole_rows(pg::Session& session, const bar::Rules& rules) {
+    return session.query(reads_rows_sql, bar::target_of(rules).table)[0].boolean(0);
+}
+
 /// What nobody but its owner can judge. The column of the id is the one that ON CONFLICT names.
 void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& pour, Trial& trial) {
     if (rules.book.sql.find("ON CONFLICT") == std::string::npos) {
@@ -307,7 +334,7 @@ void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& po
     }
 }
 
-std::string_view fault_of_pours(const reconcile::Books& books, const SettleRow& row) {
+std::string fault_of_pours(const reconcile::Books& books, const SettleRow& row) {
     const auto& charge = std::get<Charge>(*row.decision);
     const pg::Result found = books.query(
         "SELECT p.tap_id IS NOT DISTINCT FROM $2::int AND p.guest_id IS NOT DISTINCT FROM $3::key"
@@ -323,10 +350,19 @@ std::string_view fault_of_pours(const reconcile::Books& books, const SettleRow& 
     if (found.empty()) {
         return "`pours` doesn't return a pour that `book` has written";
     }
-    return found[0].boolean(0)
-               ? ""
-               : "`pours` mixes up columns: key, tap, payer, keg, ml, money, when it "
-                 "was poured, when the row was made";
+    if (found[0].boolean(0)) {
+        return {};
+    }
+    return fmt::format(
+        "`pours` should give tap {}, payer {}, keg {}, {} ml and {} for a test pour, but doesn't. "
+        "Either `book` writes other values, or `pours` mixes up its columns: key, tap, payer, keg, "
+        "ml, money, when it was poured, when the row was made",
+        std::get<CleanPour>(*row.pour).tap_id,
+        charge.guest_id,
+        charge.keg_id,
+        charge.volume_ml,
+        money_text(charge.amount_cents)
+    );
 }
 
 /// What `reconcile` would say of them.
@@ -338,7 +374,7 @@ void check_pours_section(
     }
     try {
         for (const SettleRow& row : rows) {
-            const std::string_view fault = fault_of_pours(reconcile::Books(session), row);
+            const std::string fault = fault_of_pours(reconcile::Books(session), row);
             if (!fault.empty()) {
                 trial.faults.emplace_back(fault);
                 return;
@@ -358,6 +394,13 @@ bool all_charged(const std::vector<SettleRow>& rows, Trial& trial) {
             trial.faults.push_back(fmt::format("{}: {}", rejection->code, rejection->detail));
             return false;
         }
+        if (!std::holds_alternative<Charge>(*row.decision)) {
+            trial.faults.emplace_back(
+                "`book` inserts a pour but doesn't return it, so nobody would be charged: "
+                "RETURNING must give the pour's id first, and then its key"
+            );
+            return false;
+        }
     }
     return true;
 }
@@ -372,6 +415,7 @@ void settle_twice(
     }
     const Facts before = settle::find_facts(session, all).facts.back();
     tell_facts(pour, before, trial);
+    check_unknown_ones(session, *bar::choose_rules(session).rules, pour, trial);
     if (!trial.faults.empty()) {
         return;
     }
@@ -392,11 +436,14 @@ void settle_twice(
         ));
     }
     compare(rows, before, settle::find_facts(session, all).facts, trial);
-    if (trial.faults.empty()) {
+    const bool reads = reads_whole_rows(session, rules_used);
+    if (trial.faults.empty() && reads) {
         check_pours_section(session, rules_used, rows, trial);
     }
-    if (trial.faults.empty()) {
+    if (trial.faults.empty() && reads) {
         show_row(session, rules_used, std::get<CleanPour>(*rows[0].pour), trial);
+    }
+    if (trial.faults.empty()) {
         check_empty_keg(session, rules_used, *before.keg, trial);
     }
 }

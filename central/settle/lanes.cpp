@@ -48,14 +48,16 @@ std::vector<const Prepared*> batches_of(const Jobs& jobs) {
 
 wire::Problem database_lost() {
     return problems::try_later(
-        "unavailable", "central lost its database connection; the outcome is unknown"
+        "unavailable",
+        "central lost its database connection, or the database refused a statement; central's log "
+        "says which"
     );
 }
 
 wire::Problem no_rules() {
     return problems::try_later(
         "unknown_schema",
-        "central can't settle into the bar's tables as they are; its /readyz says why"
+        "central can't settle into the bar's tables as they are; central's log says why"
     );
 }
 

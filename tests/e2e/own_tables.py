@@ -183,6 +183,10 @@ class OwnTables(unittest.TestCase):
             ("s.pour_id = i.pour_id", "s.pour_id = 'other'", "charged twice"),
             ("c.card_no = upper(i.card)  --", "true OR c.card_no = upper(i.card)  --", "rows for 3 pours"),
             (re.search(r"INTO sales \(.*?\)", right)[0], "INTO sales", "names its columns"),
+            ("RETURNING pour_id, sale_no", "RETURNING sale_no, pour_id", "RETURNING must give the pour's id first"),
+            ("LEFT JOIN barrels", "JOIN barrels", "use LEFT JOIN"),
+            ("LEFT JOIN prepaid_cards", "JOIN prepaid_cards", "use LEFT JOIN"),
+            ("i.ml, i.amount, i.poured_at", "i.ml, i.amount / 100, i.poured_at", "Either `book` writes other values"),
             ("SET credit", "SET credits", "section `charge`"),
             ("upper(i.card)", "i.card", "finds no card"),
             ("sales.pour_id, ", "sales.till, ", "sales.till is missing"),
@@ -221,6 +225,18 @@ class OwnTables(unittest.TestCase):
         self.addCleanup(central.stop)
         self.pour(self.new_agent(central), ["8c5efc0c"], 1)
         wait_until(lambda: self.cluster.one("SELECT count(*) FROM till.sales") == POURS, 30, "all pours are in sales")
+
+    def test_a_check_as_the_role_of_serve_finds_a_forgotten_right(self):
+        self.connect_by_the_page()
+        self.cluster.rows("CREATE ROLE gateway LOGIN; CREATE ROLE forgetful LOGIN")
+        check = "DATABASE_URL='{}' tapline-central rules check --card 8c5efc0c --tap 1"
+        self.shell("tapline-central grants --gateway-role gateway")
+        self.shell(check.format(self.url.replace("//beer_user@", "//gateway@")))
+        self.shell("sed -i '/Right: dispensers/d' card_bar.sql\n"
+                   "tapline-central rules add card_bar.sql --card 8c5efc0c --tap 1\n"
+                   "tapline-central grants --gateway-role forgetful")
+        said = self.shell(check.format(self.url.replace("//beer_user@", "//forgetful@")), 1)
+        self.assertIn("permission denied for table dispensers", said)
 
     def test_the_check_warns_of_kegs_that_may_not_go_below_zero(self):
         self.connect_by_the_page()
