@@ -108,7 +108,8 @@ class Kills(ChangeCase):
             blocker.close()
         else:
             sql(f"ALTER ROLE ALL SET lab.fault = 'slow {id}'")
-            running = "SELECT pid FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep(600)%' AND state = 'active'"
+            # Earlier steps run the same statement for a moment, without sleeping.
+            running = "SELECT pid FROM pg_stat_activity WHERE query LIKE 'SELECT pg_sleep(600)%' AND wait_event = 'PgSleep'"
             ended = []
             run = threading.Thread(target=lambda: ended.append(self.run_it()))
             run.start()
