@@ -216,9 +216,10 @@ class Salvage(unittest.TestCase):
 
     def test_pours_that_take_the_numbers_of_deleted_ones_are_sent(self):
         journal, agent = self.running()
-        for name in ("tapline_pour_is_kept", "tapline_pour_is_new"):
-            sql(journal, f"DROP TRIGGER {name}")
-        sql(journal, "DELETE FROM pours")
+        # In one transaction, because the agent puts a missing trigger back as soon as it sees that.
+        with contextlib.closing(sqlite3.connect(journal)) as shell:
+            shell.executescript("BEGIN IMMEDIATE; DROP TRIGGER tapline_pour_is_kept; DROP TRIGGER tapline_pour_is_new;"
+                                " DELETE FROM pours; COMMIT")
         self.pour(journal, 30)
         wait_until(lambda: self.stage.settled() == 131, 30, "the new ones and the report are at the centre")
         triggers = sql(journal, "SELECT count(*) FROM sqlite_schema WHERE type = 'trigger' AND name LIKE 'tapline_pour%'")
