@@ -506,9 +506,9 @@ void Syncer::complain(SyncState state, const Error& failure) {
     status_.asked_at.reset();
     const std::string text = printable(failure.what());
     if (status_.state != state || status_.last_error != text) {
-        spdlog::warn(
-            "{}: {}: {} ({})", options_.file, name_of(state), text, printable(failure.hint())
-        );
+        const std::string hint =
+            failure.hint().empty() ? "" : " (" + printable(failure.hint()) + ")";
+        spdlog::warn("{}: {}: {}{}", options_.file, name_of(state), text, hint);
     }
     status_.state = state;
     status_.last_error = text;
