@@ -84,7 +84,10 @@ std::string word_for(const LostRows& rows) {
 Subject RowsAtRisk::subject_in(pg::Session& session) const {
     auto subject = subject_of(session, base_, name_);
     if (!subject) {
-        leave_unlisted("the change has dropped or renamed it");
+        leave_unlisted(
+            "the change has dropped or renamed it. A restore brings it back as it is in the "
+            "backup, but tapline can't rule out that somebody edited it since"
+        );
     }
     return std::move(*subject);
 }
