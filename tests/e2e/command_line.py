@@ -121,7 +121,7 @@ class Watching(unittest.TestCase):
         TapSim(directory, journal, "second", count=3, seed=2).run()
         for line in watch.stdout:
             depth = json.loads(line)["journals"][0]["depth"]
-            if depth != 2:
+            if depth not in (2, 3, 4):  # it may look between two pours
                 break
         self.assertEqual(depth, 5)
         watch.stdout.close()
