@@ -22,7 +22,8 @@ class Backup(unittest.TestCase):
         self.directory = self.stage.path("backups")
 
     def verb(self, *arguments, env=None):
-        environment = {"DATABASE_URL": self.stage.database_url, **(env or {})}
+        # In /var/tmp other tests make private servers too, and sweep away those that were left.
+        environment = {"DATABASE_URL": self.stage.database_url, "TMPDIR": self.stage.directory, **(env or {})}
         done = run_command("tapline-central", ["backup", *arguments, "--dir", self.directory, "--json"], env=environment)
         return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
@@ -183,8 +184,7 @@ class Backup(unittest.TestCase):
         self.assertEqual(server.rows("SELECT datname FROM pg_database WHERE datname LIKE 'tapline%'", database="postgres"), [])
 
     def private_servers(self):
-        place = os.environ.get("TMPDIR", "/var/tmp")
-        return [name for name in os.listdir(place) if name.startswith("tapline-private-")]
+        return [name for name in os.listdir(self.stage.directory) if name.startswith("tapline-private-")]
 
     def test_a_restored_database_sorts_as_it_did_and_its_owner_and_settings_are_its_own(self):
         rows = self.stage.cluster.rows
