@@ -21,7 +21,8 @@ INSERT_BEFORE = ("INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, d
                  " VALUES (?, ?, ?, 1, 6000, 400)")
 INSERT = ("INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml, temperature_c)"
           " VALUES (?, ?, ?, 1, 6000, 400, 4.5)")
-SAMPLED = "SELECT count(*) FROM tapline.sample WHERE convert_from(raw, 'UTF8') LIKE '%\"temperature_c\":4.5%'"
+SAMPLED = ("SELECT count(*) FROM tapline.sample WHERE convert_from(raw, 'UTF8') LIKE '%\"temperature_c\":4.5%'"
+           " AND convert_from(raw, 'UTF8') NOT LIKE '%nobody%'")  # quarantined pours are sampled, too
 RAW = "SELECT convert_from(raw, 'UTF8') FROM tapline.quarantine ORDER BY seq"
 
 
