@@ -58,11 +58,12 @@ class Gates(ChangeCase):
         self.commit(aaaa=MORE)
 
         sql("INSERT INTO audit_logs (log_id, action) SELECT gen_random_uuid(), 'x' FROM generate_series(1, 20000)")
-        sql("ANALYZE audit_logs")
-        wait_until(lambda: sql("SELECT n_live_tup FROM pg_stat_user_tables WHERE relname = 'audit_logs'") == [(20000,)],
-                   30, "statistics")
+        # A session reports its rows as it ends. After an ANALYZE they would be counted twice.
+        live = "SELECT n_live_tup FROM pg_stat_user_tables WHERE relname = 'audit_logs'"
+        wait_until(lambda: sql(live) == [(20000,)], 30, "statistics")
         self.only("growth")
         sql("TRUNCATE audit_logs")
+        wait_until(lambda: sql(live) == [(0,)], 30, "statistics of the empty table")
 
         backups = self.stage.path("backups")
         os.rename(backups, backups + ".away")
@@ -87,6 +88,7 @@ class Gates(ChangeCase):
 
         with contextlib.closing(psycopg2.connect(self.stage.database_url, application_name="pg_dump")):
             self.only("backup")
+        wait_until(lambda: not sql("SELECT 1 FROM pg_stat_activity WHERE application_name = 'pg_dump'"), 30, "it ends")
 
         self.settings("one_person = true\n")
         self.only("contacts")
