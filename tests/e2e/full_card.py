@@ -220,7 +220,8 @@ class VanishingCard(unittest.TestCase):
             stage.wait_quiet(30)
             away = stage.path("away")
             os.mkdir(away)
-            for name in os.listdir(stage.directory):
+            # The journal goes first and returns last, or the agent might open it without its -wal.
+            for name in sorted(os.listdir(stage.directory)):
                 if name.startswith("journal1.db"):
                     os.rename(stage.path(name), os.path.join(away, name))
 
@@ -230,7 +231,7 @@ class VanishingCard(unittest.TestCase):
 
             wait_until(lambda: "there is no such journal" in status(), 30, status)
             self.assertTrue(agent.running)
-            for name in os.listdir(away):
+            for name in sorted(os.listdir(away), reverse=True):
                 os.rename(os.path.join(away, name), stage.path(name))
             stage.add_tap(journal, 1, count=5, rate=50).run()
             stage.finish_taps()
