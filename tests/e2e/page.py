@@ -234,6 +234,7 @@ class Morning(PageCase):
         self.sql(f"ALTER ROLE {PAGE_ROLE} CONNECTION LIMIT 2")
         site = self.serve()
         sessions = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{PAGE_ROLE}'"
+        wait_until(lambda: self.sql(sessions) == [(1,)], 30, "the actor connects before a second reader can")
         site.get("/")
         wait_until(lambda: self.sql(sessions) == [(2,)], 30, "reader and actor are connected")
         by_one = site.get("/")
