@@ -261,7 +261,8 @@ class Reloading(ServiceCase):
                         file.write(f'central = "{stage.central.url}"\n')
                 reload(agent, systemd)
                 wait_until(lambda: self.status(stage)["refused_settings"], PATIENCE_S, "the refusal is told")
-                self.assertTrue(any("new settings refused" in text for _, text in systemd.all("STATUS=")))
+                wait_until(lambda: any("new settings refused" in text for _, text in systemd.all("STATUS=")),
+                           PATIENCE_S, "systemd is told too")
                 self.assertIn("old settings stay in use", agent.log_text())
                 self.pour(stage, journal)
                 self.settled(stage)
