@@ -268,7 +268,9 @@ class Replaced(unittest.TestCase):
         self.agent = self.stage.add_agent(self.journal, state_dir=self.stage.path("none")).start()
         self.keep_pouring()
         self.stage.central.sigkill()
+        os.kill(self.agent.pid, signal.SIGSTOP)  # or it puts a copy into the directory before that is gone
         shutil.rmtree(self.stage.path("app"), ignore_errors=True)
+        os.kill(self.agent.pid, signal.SIGCONT)
         wait_until(lambda: "can't be copied" in self.agent.log_text(), 60, "the copy fails")
         before = self.stage.settled()
         self.stage.central.start()
