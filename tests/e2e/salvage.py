@@ -112,11 +112,14 @@ class Salvage(unittest.TestCase):
         self.stage.wait_quiet()
         return journal, agent
 
+    def empty_wal(self, journal):
+        """While the agent checkpoints, SQLite refuses another checkpoint at once, and only the result row says so."""
+        wait_until(lambda: sql(journal, "PRAGMA wal_checkpoint(TRUNCATE)")[0][0] == 0, 20, "the -wal is empty")
+
     def test_a_running_agent_finds_a_header_that_is_gone(self):
         journal, _ = self.running()
         self.stage.oracle.expect_quarantine("salvaged")  # the report
-        with contextlib.closing(sqlite3.connect(journal)) as connection:
-            connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        self.empty_wal(journal)
         self.zero(journal, 1)
         wait_until(lambda: self.kept(journal), 20, "the damaged file is kept")
         self.agree()
@@ -200,8 +203,8 @@ class Salvage(unittest.TestCase):
 
     def test_an_index_that_keeps_the_tap_from_pouring_is_found_while_all_is_quiet(self):
         journal, _ = self.running()
+        self.empty_wal(journal)
         with contextlib.closing(sqlite3.connect(journal)) as connection:
-            connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
             root = connection.execute("SELECT rootpage FROM sqlite_schema WHERE type = 'index' AND tbl_name = 'pours'").fetchone()[0]
         with open(journal, "r+b") as file:
             file.seek((root - 1) * 4096 + 3)
