@@ -114,6 +114,8 @@ class KillCampaign(unittest.TestCase):
         stage = self.stage
         for tap in self.killed_taps:
             stage.oracle.add_lines(tap.lines())
+        # One that has only just been started would die of SIGTERM instead of ending with 0.
+        wait_until(lambda: all(tap.lines() for tap in stage.taps), 60, "every tap pours")
         stage.finish_taps()
         kills = collections.Counter(tap.journal for tap in self.killed_taps)
         for journal in stage.journals:
