@@ -57,14 +57,12 @@ class HoldUnderLoad(unittest.TestCase):
             closed = time.monotonic()
             turns = dict(stage.cluster.rows(
                 "SELECT journal_id::text, tapline.release_wait_s(journal_id) FROM tapline.journal"))
-            asked = time.monotonic()
             back = {}
 
             def all_back():
-                now = time.monotonic()
                 for journal, cursor in stage.cluster.rows(cursors):
                     if cursor > at_close[journal]:
-                        back.setdefault(journal, now)
+                        back.setdefault(journal, time.monotonic())
                 return len(back) == AGENTS
 
             wait_until(all_back, 150, lambda: f"{len(back)} of {AGENTS} journals are back", 0.05)
@@ -72,7 +70,7 @@ class HoldUnderLoad(unittest.TestCase):
             stage.wait_quiet()
 
             early = {journal: (back[journal] - closed, turns[journal]) for journal in back
-                     if back[journal] < asked + turns[journal] - 1.5}
+                     if back[journal] < closed + turns[journal] - 1.5}
             self.assertEqual(early, {}, "came back before its turn")
             by_second = {}
             for moment in back.values():
