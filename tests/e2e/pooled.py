@@ -72,7 +72,7 @@ class Pooled(unittest.TestCase):
         wait_until(self.stage.settled, 30, "the first one is settled")
         self.stage.cluster.rows("ALTER SYSTEM SET synchronous_standby_names = 'none'")
         self.stage.cluster.rows("SELECT pg_reload_conf()")
-        self.stage.add_tap(journal, count=20, rate=20).run()
+        self.stage.add_tap(journal, seconds=600, rate=20).start()  # the server reads its settings a little later
         wait_until(lambda: "no standby has confirmed" in self.stage.central.log_text(), 30, "it gives the wait up")
 
     def test_a_backup_is_verified_whether_or_not_the_pooler_offers_other_databases(self):
