@@ -8,7 +8,7 @@ import unittest
 
 import psycopg2
 
-from lab import Stage, report, sql
+from lab import Stage, report, sql, wait_until
 from lab.long_run import LONG, only_long
 
 P99_LIMIT_S = 2.0
@@ -64,6 +64,7 @@ class OneBadController(unittest.TestCase):
             for number, journal in enumerate(stage.journals[1:], 2):
                 stage.add_tap(journal, number, cards=others, rate=25, seconds=600).start()
             stage.add_tap(stage.journals[0], 1, cards=unlucky, rate=10, seconds=600).start()
+            wait_until(lambda: all(tap.lines() for tap in stage.taps), 30, "every tap pours")
             started = time.monotonic()
             while time.monotonic() - started < SECONDS:
                 expect(stage)
