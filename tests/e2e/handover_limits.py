@@ -18,6 +18,7 @@ class HandoverLimits(HandoverCase):
         handover = self.start_watching()
         handover.kill()
         wait_until(lambda: sql(self.journal, TESTS)[0][1] == "held", 10, "whoever watched sees that nobody asks any more")
+        self.wait_for_free_lock()
 
         handover = self.start_watching()
         children = self.text(f"/proc/{handover.pid}/task/{handover.pid}/children").split()
@@ -26,10 +27,15 @@ class HandoverLimits(HandoverCase):
             os.kill(int(child), signal.SIGKILL)
         handover.kill()
         handover.wait(10)
+        self.wait_for_free_lock()
         self.assertEqual(sql(self.journal, TESTS)[1][1], "new", "it had no time for anything")
         self.handover("--check", "--wait", "1", expect=("old_loop_unknown", 1))
         self.nothing_switched_on()
         self.assertEqual([status for _, status in sql(self.journal, TESTS)], ["held"] * 3)
+
+    def wait_for_free_lock(self):
+        """The child that watched has the journal's lock, and may end later than its parent."""
+        subprocess.run(["flock", "--wait", "30", self.journal + ".tapline.lock", "true"], check=True)
 
     def start_watching(self):
         before = len(sql(self.journal, TESTS))
