@@ -527,8 +527,6 @@ void Salvage::bring_back(const fs::path& directory, SalvageReport& report) {
     }
 }
 
-/// Behind frames that don't add up a -wal is lost with the next power cut: out of it at once. A
-/// file without a -wal, taken for empty, came out of WAL mode, which it had before.
 /// A connection reads the schema again only when this number has changed. SQLite's backup leaves 1
 /// in a file that it took for empty, so a tap that outlives two salvages would look for its tables
 /// and indexes on their old pages. A random number needs nothing from the damaged header.
@@ -538,6 +536,8 @@ void renew_schema_version(journal::Database& database) {
     database.exec(fmt::format("PRAGMA schema_version = {}", version));
 }
 
+/// Behind frames that don't add up a -wal is lost with the next power cut: out of it at once. A
+/// file without a -wal, taken for empty, came out of WAL mode, which it had before.
 void Salvage::finish() {
     journal::sync_file(file_.string() + "-wal");
     journal::Database database(file_);
