@@ -323,7 +323,7 @@ std::string lost_files_text(const Record& record) {
         advice =
             "the rollback saved SQL that applies the lost rows again; unless somebody has done so, "
             "read each file, run it once and delete it. Keep a file that ends in -later.sql until "
-            "a later change has added its tables and columns again";
+            "a later change has added its tables and columns again. The files are";
     }
     return fmt::format("{}: {}\n", advice, fmt::join(files, ", "));
 }
