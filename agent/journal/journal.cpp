@@ -5,13 +5,10 @@
 #include <string_view>
 #include <utility>
 
-#include <fcntl.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include <fmt/format.h>
 
-#include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/file/file_key.hpp"
@@ -40,6 +37,7 @@
 #include "agent/journal/schema/ledger.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/step_tables.hpp"
+#include "agent/journal/unsent_keeper.hpp"
 #include "common/clock.hpp"
 #include "common/log.hpp"
 #include "common/shell.hpp"
@@ -76,17 +74,6 @@ constexpr std::int64_t longest_wal_in_little_room = 64;
 
 /// Longer only after somebody kept it from being reset: the writer itself copies back 1000 pages.
 constexpr std::int64_t usual_wal_bytes = std::int64_t{5} << 20U;
-
-/// A removed journal is copied again at most this often, and for at most a fiftieth of the time.
-constexpr std::chrono::seconds between_copies{5};
-constexpr int rest_after_copy = 50;
-
-std::filesystem::perms permissions_of_journal(const std::filesystem::path& file) {
-    using std::filesystem::perms;
-    std::error_code missing;
-    const auto status = std::filesystem::status(file, missing);
-    return missing ? perms::owner_read | perms::owner_write : status.permissions();
-}
 
 void refuse_lost_end(Database& database) {
     if (const auto lost = lost_end(database); !lost.empty()) {
@@ -127,7 +114,6 @@ class SqliteJournal final : public Journal {
         : restored_(is_newer_than_its_lock(file)),
           lock_(access == Access::work ? std::make_unique<FileLock>(file) : nullptr),
           main_(key_of(file)),
-          mode_(permissions_of_journal(file)),
           database_(lock_ ? Database(after_last_stop(file, *lock_)) : open_to_look(file)),
           left_wal_mode_(database_.text(sql_journal_mode_now) != "wal" && !restored_),
           revisions_(check_revision(database_, access)),
@@ -141,7 +127,8 @@ class SqliteJournal final : public Journal {
           backlog_(database_, rows_),
           acked_at_start_(cursor_.read().acked_through),
           salvaged_(salvage_epoch_due(database_)),
-          files_(database_, main_) {
+          files_(database_, main_),
+          unsent_(database_, rows_, files_) {
         if (access == Access::work) {
             checkpointer_.emplace(database_);
             reserve_.keep();
@@ -187,7 +174,7 @@ class SqliteJournal final : public Journal {
             return false;
         }
         if (files_.lost_wal() && key_of(database_.file()) == main_) {
-            static_cast<void>(renew_copy(acked));
+            static_cast<void>(unsent_.renew(acked));
         }
         if (!key_of(database_.file())) {
             // The syncer may be waiting for central, and a kill meanwhile would lose the file.
@@ -201,32 +188,12 @@ class SqliteJournal final : public Journal {
         return false;
     }
 
-    bool is_displaced() const override {
-        return key_of(database_.file()) != main_ || files_.lost_wal();
-    }
+    bool is_displaced() const override { return files_.is_displaced(); }
 
-    std::string keep_unsent(Seq acked) override {
-        if (!is_displaced() || rows_.max_seq() <= acked) {
-            return {};
-        }
-        const Seq newest = rows_.max_seq();
-        if (kept_through_ != newest || !key_of(kept_)) {
-            const std::string superseded = std::exchange(kept_, save_copy());
-            kept_through_ = newest;
-            std::error_code ignored;
-            // A tap that writes through its group must be able to use the copy.
-            std::filesystem::permissions(kept_, mode_, ignored);
-            if (superseded != kept_) {
-                std::filesystem::remove(superseded, ignored);
-            }
-        }
-        // A copy that isn't older than the -wal is known to have all its pours (wal_file.cpp).
-        static_cast<void>(::utimensat(AT_FDCWD, kept_.c_str(), nullptr, 0));
-        return kept_;
-    }
+    std::string keep_unsent(Seq acked) override { return unsent_.keep(acked); }
 
     void set_spare_directory(const std::filesystem::path& directory) override {
-        spare_directory_ = directory;
+        unsent_.set_spare_directory(directory);
     }
 
     std::optional<wire::Batch> next_batch(Seq after, const RowHash& previous, BatchLimits limits)
@@ -271,47 +238,8 @@ class SqliteJournal final : public Journal {
     void note_running(std::chrono::seconds running) override { retention_.note_running(running); }
 
   private:
-    std::string save_copy() {
-        try {
-            return make_backup(database_).string();
-        } catch (const Error&) {
-            if (spare_directory_.empty() || !key_of(spare_directory_)) {
-                throw;
-            }
-        }
-        return make_backup(database_, spare_directory_ / database_.file().filename()).string();
-    }
-
-    /// At once, and again whenever a pour has stayed unsent from one look to the next. A failed
-    /// copy is no reason to leave the file: its pours can still be sent.
-    std::string renew_copy(Seq acked) {
-        const auto began = std::chrono::steady_clock::now();
-        if (began < copy_again_at_) {
-            return {};
-        }
-        std::string copy;
-        try {
-            if (std::exchange(newest_at_last_look_, rows_.max_seq()) > acked) {
-                copy = keep_unsent(acked);
-            }
-        } catch (const Error& failure) {
-            if (!std::exchange(no_copy_told_, true)) {
-                spdlog::error(
-                    "{}: its unsent pours can't be copied, so don't restart the tap's program or "
-                    "this machine: {}",
-                    database_.file().string(),
-                    printable(failure.what())
-                );
-            }
-        }
-        const auto ended = std::chrono::steady_clock::now();
-        copy_again_at_ =
-            std::max(ended + between_copies, ended + (ended - began) * rest_after_copy);
-        return copy;
-    }
-
     void save_removed(Seq acked) {
-        const std::string copy = renew_copy(acked);
+        const std::string copy = unsent_.renew(acked);
         if (!std::exchange(removed_told_, true)) {
             spdlog::error(
                 "{}: it was replaced or removed, and the tap's program still pours into the old "
@@ -373,8 +301,6 @@ class SqliteJournal final : public Journal {
     bool restored_;                   ///< a copy was put here; copies aren't in WAL mode
     std::unique_ptr<FileLock> lock_;  ///< nullptr: for looking only
     std::optional<FileKey> main_;
-    std::filesystem::perms mode_;
-    std::filesystem::path spare_directory_;
     Database database_;
     bool left_wal_mode_;
     std::vector<std::pair<Seq, std::string>> revisions_;
@@ -389,16 +315,12 @@ class SqliteJournal final : public Journal {
     Backlog backlog_;
     Seq acked_at_start_ = 0;
     bool salvaged_;
-    std::string kept_;  ///< the last copy that keep_unsent made
-    Seq kept_through_ = 0;
-    Seq newest_at_last_look_ = std::numeric_limits<Seq>::max();
-    std::chrono::steady_clock::time_point copy_again_at_;
-    bool no_copy_told_ = false;
     bool removed_told_ = false;
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns
     std::int64_t guarded_schema_ = -1;
     OpenedFiles files_;
+    UnsentKeeper unsent_;
 };
 
 std::vector<std::pair<Seq, std::string>> SqliteJournal::check_revision(

@@ -146,6 +146,10 @@ bool OpenedFiles::lost_wal() const {
     return wal_ && companion_of(database_, "-wal") != wal_;
 }
 
+bool OpenedFiles::is_displaced() const {
+    return key_of(database_.file()) != main_ || lost_wal();
+}
+
 bool OpenedFiles::is_still_used() const {
     const auto now = key_of(database_.file());
     if (main_ && now != main_ && others_have(*main_, journal_lock_bytes)) {

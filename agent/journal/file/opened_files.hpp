@@ -23,6 +23,8 @@ class OpenedFiles {
     /// Somebody removed the -wal: what is in ours is read by those who have it open, and nobody
     /// else.
     [[nodiscard]] bool lost_wal() const;
+    /// The name of the journal, or of its -wal, no longer leads to what is open.
+    [[nodiscard]] bool is_displaced() const;
     /// Without the -wal or the -shm: whether to open all anew. Not while somebody else has ours
     /// open: he would write into the same -wal by another -shm, and neither would see the other.
     /// `all_sent`: nothing would be left behind.
