@@ -20,6 +20,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/reserve.hpp"
 #include "agent/journal/file/restored.hpp"
+#include "agent/journal/file/rival.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/pours/backlog.hpp"
 #include "agent/journal/pours/batch_builder.hpp"
@@ -138,7 +139,7 @@ class SqliteJournal final : public Journal {
     }
 
     Identity identity() override {
-        auto identity = cursor_.read();
+        auto identity = database_.rival() == Rival::bars_reads ? witness_.known() : cursor_.read();
         identity.revision = revisions_.back().second;
         identity.salvaged = salvaged_;
         return identity;
@@ -167,14 +168,30 @@ class SqliteJournal final : public Journal {
     bool left_wal_mode() const override { return left_wal_mode_; }
 
     bool swapped() override {
+        const Rival rival = database_.rival();
+        if (rival == Rival::bars_reads) {
+            static_cast<void>(keep_unsent(witness_.known().acked_through));
+            return true;
+        }
+        // The rival may reset the -wal under us, and no error of a read must end our stay.
+        if (rival == Rival::bars_writes && files_.has_its_name()) {
+            return files_.should_leave(true);
+        }
         const Seq acked = cursor_.read().acked_through;
         const Seq newest = rows_.max_seq();
         if (files_.is_still_used()) {
             save_removed(acked);
             return false;
         }
-        if (files_.lost_wal() && key_of(database_.file()) == main_) {
+        if (files_.lost_wal() && files_.has_its_name()) {
             static_cast<void>(unsent_.renew(acked));
+        }
+        if (checkpointer_ && files_.lost_only_wal()) {
+            try {
+                static_cast<void>(copy_back());
+            } catch (const Error&) {  // NOLINT(bugprone-empty-catch): the next checkpoint reports
+                                      // it
+            }
         }
         if (!key_of(database_.file())) {
             // The syncer may be waiting for central, and a kill meanwhile would lose the file.
@@ -249,6 +266,13 @@ class SqliteJournal final : public Journal {
                 copy.empty() ? "" : "; those that central doesn't have yet are also in ",
                 copy
             );
+        }
+    }
+
+    /// Comes after reading what goes to central, because a rival may commit during the read.
+    void refuse_misread() {
+        if (database_.rival() == Rival::bars_reads) {
+            throw rival_error(database_.file(), Rival::bars_reads);
         }
     }
 
@@ -414,6 +438,7 @@ std::optional<wire::Batch> SqliteJournal::next_batch(
         revision = name;
         from = last;
     }
+    refuse_misread();
     if (!batch) {
         return std::nullopt;
     }
@@ -446,6 +471,7 @@ std::optional<RowHash> SqliteJournal::hash_at(Seq seq) {
         point.hash = next_hash(point.hash, pour);
         return true;
     });
+    refuse_misread();
     return point.hash;
 }
 
@@ -574,6 +600,7 @@ std::vector<wire::ChainPoint> SqliteJournal::chain_points(std::int64_t limit) {
         points.push_back(last);
         return static_cast<std::int64_t>(points.size()) < limit;
     });
+    refuse_misread();
     return points;
 }
 

@@ -1,12 +1,14 @@
 #include "agent/journal/unsent_keeper.hpp"
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include <fcntl.h>
 #include <sys/stat.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/rival.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
@@ -26,6 +28,30 @@ std::filesystem::perms permissions_of_journal(const std::filesystem::path& file)
     return missing ? perms::owner_read | perms::owner_write : status.permissions();
 }
 
+constexpr std::string_view sql_newest_pour = "SELECT max(seq) FROM pours";
+
+/// The name of a journal's bytes on their way into a backup. It is fixed, so that what a kill
+/// leaves is overwritten the next time.
+class ScratchCopy {
+  public:
+    explicit ScratchCopy(const std::filesystem::path& journal)
+        : path_(journal.string() + ".tapline-removed") {}
+
+    ~ScratchCopy() {
+        std::error_code ignored;
+        std::filesystem::remove(path_.string() + "-wal", ignored);
+        std::filesystem::remove(path_, ignored);
+    }
+
+    ScratchCopy(const ScratchCopy&) = delete;
+    ScratchCopy& operator=(const ScratchCopy&) = delete;
+
+    [[nodiscard]] const std::filesystem::path& path() const { return path_; }
+
+  private:
+    std::filesystem::path path_;
+};
+
 }  // namespace
 
 UnsentKeeper::UnsentKeeper(Database& database, Rows& rows, const OpenedFiles& files)
@@ -39,34 +65,76 @@ void UnsentKeeper::set_spare_directory(const std::filesystem::path& directory) {
 }
 
 std::string UnsentKeeper::keep(Seq acked) {
+    const auto can_read = [this] { return database_.rival() != Rival::bars_reads; };
+    if (can_read()) {
+        // A rival may commit at any moment, so it is asked again whatever came of the read.
+        try {
+            std::string copy = keep_from_connection(acked);
+            if (can_read()) {
+                return copy;
+            }
+        } catch (const Error&) {
+            if (can_read()) {
+                throw;
+            }
+        }
+    }
+    // A journal that is still in its place has all pours, or the rival couldn't have read it.
+    return files_.has_its_name() ? kept_ : keep_from_bytes(acked);
+}
+
+std::string UnsentKeeper::keep_from_connection(Seq acked) {
     if (!files_.is_displaced() || rows_.max_seq() <= acked) {
         return {};
     }
     const Seq newest = rows_.max_seq();
     if (kept_through_ != newest || !key_of(kept_)) {
-        const std::string superseded = std::exchange(kept_, save());
+        replace_copy([this](const auto& journal) { return make_backup(database_, journal); });
         kept_through_ = newest;
-        std::error_code ignored;
-        // A tap that writes through its group must be able to use the copy.
-        std::filesystem::permissions(kept_, mode_, ignored);
-        if (superseded != kept_) {
-            std::filesystem::remove(superseded, ignored);
-        }
     }
     // A copy that isn't older than the -wal is known to have all its pours (wal_file.cpp).
     static_cast<void>(::utimensat(AT_FDCWD, kept_.c_str(), nullptr, 0));
     return kept_;
 }
 
-std::string UnsentKeeper::save() {
+/// SQLite indexes the copied -wal anew, so the spoilt -shm plays no part.
+std::string UnsentKeeper::keep_from_bytes(Seq acked) {
+    if (bytes_copied_) {
+        return kept_;
+    }
+    replace_copy([&](const std::filesystem::path& journal) {
+        const ScratchCopy bytes(journal);
+        files_.copy_bytes(bytes.path());
+        OpenOptions options;
+        options.alone = true;
+        Database whole(bytes.path(), options);
+        return whole.integer(sql_newest_pour) > acked ? make_backup(whole, journal).string() : "";
+    });
+    bytes_copied_ = true;
+    return kept_;
+}
+
+void UnsentKeeper::replace_copy(const std::function<std::string(const std::filesystem::path&)>& make
+) {
+    std::string copy;
     try {
-        return make_backup(database_).string();
+        copy = make(database_.file());
     } catch (const Error&) {
         if (spare_directory_.empty() || !key_of(spare_directory_)) {
             throw;
         }
+        copy = make(spare_directory_ / database_.file().filename());
     }
-    return make_backup(database_, spare_directory_ / database_.file().filename()).string();
+    if (copy.empty()) {
+        return;
+    }
+    const std::string superseded = std::exchange(kept_, copy);
+    std::error_code ignored;
+    // A tap that writes through its group must be able to use the copy.
+    std::filesystem::permissions(kept_, mode_, ignored);
+    if (superseded != kept_) {
+        std::filesystem::remove(superseded, ignored);
+    }
 }
 
 std::string UnsentKeeper::renew(Seq acked) {

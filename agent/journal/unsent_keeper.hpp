@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <limits>
 #include <string>
 
@@ -29,7 +30,10 @@ class UnsentKeeper {
     std::string renew(Seq acked);
 
   private:
-    [[nodiscard]] std::string save();
+    [[nodiscard]] std::string keep_from_connection(Seq acked);
+    [[nodiscard]] std::string keep_from_bytes(Seq acked);
+    /// `make` gets the path that the copy is named after, and returns the copy's name or "".
+    void replace_copy(const std::function<std::string(const std::filesystem::path&)>& make);
 
     Database& database_;
     Rows& rows_;
@@ -40,6 +44,7 @@ class UnsentKeeper {
     Seq kept_through_ = 0;
     Seq newest_at_last_look_ = std::numeric_limits<Seq>::max();
     std::chrono::steady_clock::time_point copy_again_at_;
+    bool bytes_copied_ = false;
     bool no_copy_told_ = false;
 };
 

@@ -29,7 +29,7 @@ Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions option
       store(
           std::move(wiring.storage),
           [named, spare = wiring.state_dir] {
-              journal::refuse_removed_companions(named);
+              journal::refuse_removed_companions_in_use(named);
               auto opened = journal::Journal::open(named);
               opened->set_spare_directory(spare);
               return opened;

@@ -192,6 +192,8 @@ asio::awaitable<void> Syncer::round() {
             "{}: the journal file was replaced or overwritten; reopening it", options_.file
         );
         forget_file();
+        // While we hold the old -shm, SQLite gives it to a new journal as it is.
+        co_await store_.close();
         co_await pause(swap_pause);
     }
     if (!states_.has_file()) {

@@ -152,7 +152,9 @@ void Watch::read_hints() {
         const bool gone = (event->mask & (IN_IGNORED | IN_DELETE_SELF | IN_MOVE_SELF)) != 0;
         for (auto& entry : entries_) {
             // Its last name went, while we have it open (inotify(7)): what is in it is saved now.
-            if ((event->mask & IN_ATTRIB) != 0 && entry->descriptor == event->wd) {
+            const bool ours =
+                entry->descriptor == event->wd || entry->journal_descriptor == event->wd;
+            if ((event->mask & IN_ATTRIB) != 0 && ours) {
                 ask_swapped(*entry);
             }
             if (gone && entry->descriptor == event->wd) {
@@ -266,14 +268,20 @@ void Watch::watch_wal(Entry& entry) {
             wal.c_str(),
             IN_MODIFY | IN_ATTRIB | IN_DELETE_SELF | IN_MOVE_SELF
         );
+        if (entry.journal_descriptor < 0) {
+            entry.journal_descriptor =
+                ::inotify_add_watch(inotify_.native_handle(), real.c_str(), IN_ATTRIB);
+        }
     }
 }
 
 void Watch::forget_wal(Entry& entry) {
-    if (entry.descriptor >= 0) {
-        ::inotify_rm_watch(inotify_.native_handle(), entry.descriptor);
+    for (int* const descriptor : {&entry.descriptor, &entry.journal_descriptor}) {
+        if (*descriptor >= 0) {
+            ::inotify_rm_watch(inotify_.native_handle(), *descriptor);
+        }
+        *descriptor = -1;
     }
-    entry.descriptor = -1;
 }
 
 void Watch::tell(const Entry& entry, const std::function<void()>& handler) const {

@@ -60,6 +60,7 @@ class Watch {
         boost::asio::any_io_executor home;
         Handlers handlers;
         int descriptor = -1;           ///< inotify's, of the -wal file
+        int journal_descriptor = -1;   ///< the same of the journal, to see its removal at once
         std::uint64_t generation = 0;  ///< of the open file; 0: none
         std::int64_t data_version = 0;
         bool swap_told = false;

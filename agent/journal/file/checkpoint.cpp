@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/rival.hpp"
 #include "common/error.hpp"
 
 namespace tapline::journal {
@@ -41,6 +42,12 @@ class Held {
   private:
     Database& connection_;
 };
+
+void refuse_beside_rival(Database& database) {
+    if (const Rival rival = database.rival(); rival != Rival::none) {
+        throw rival_error(database.file(), rival);
+    }
+}
 
 /// Longer than the tap's own commit takes, shorter than its patience.
 constexpr std::chrono::milliseconds wait_for_the_tap{50};
@@ -76,6 +83,7 @@ std::int64_t Checkpointer::run(std::int64_t longest) {
 void Checkpointer::copy_back_beside_writers() {
     sibling_.set_busy_timeout({});
     std::optional<Held> write_lock(std::in_place, sibling_, "BEGIN IMMEDIATE");
+    refuse_beside_rival(database_);
     const Held read_mark(database_, "BEGIN");
     database_.exec(any_read);
     const auto state = database_.wal_index();
@@ -99,6 +107,7 @@ void Checkpointer::copy_back_alone() {
     sync_file(wal_);
     sibling_.set_busy_timeout(wait_for_the_tap);
     const Held write_lock(sibling_, "BEGIN IMMEDIATE");
+    refuse_beside_rival(database_);
     const auto locked_at = std::chrono::steady_clock::now();
     if (const auto result = database_.checkpoint_passive()) {
         copied_ = wal_position(wal_);

@@ -10,7 +10,7 @@
 
 #include "agent/journal/file/courtesy.hpp"
 #include "agent/journal/file/database.hpp"
-#include "agent/journal/file/file_key.hpp"
+#include "agent/journal/file/rival.hpp"
 
 namespace tapline::journal {
 
@@ -26,7 +26,7 @@ class Connection {
     std::chrono::milliseconds longest_lock{0};
     std::chrono::milliseconds last_lock{0};
     Courtesy courtesy;
-    std::optional<FileKey> shm;  ///< the -shm that this connection has mapped; once known
+    JournalKeys opened;  ///< the files that this connection uses, once it has a -shm
     std::unique_ptr<SQLite::Database> database;
 };
 

@@ -158,6 +158,10 @@ Error busy_error(const std::filesystem::path& file, const std::string& what) {
 }
 
 void Connection::raise(const SQLite::Exception& error) const {
+    // What looks like damage or a failing card is then only the wrong -wal.
+    if (rival_of(file, opened) == Rival::bars_reads) {
+        throw rival_error(file, Rival::bars_reads);
+    }
     // https://sqlite.org/rescode.html#ioerr_shmsize
     const bool no_shm = error.getExtendedErrorCode() == SQLITE_IOERR_SHMSIZE;
     const char* const why = no_shm ? "the disk is full, so SQLite can't create the -shm file that "
@@ -466,16 +470,23 @@ void Database::note_lock(std::chrono::steady_clock::time_point since) noexcept {
     connection_->longest_lock = std::max(connection_->longest_lock, held);
 }
 
+Rival Database::rival() {
+    if (!connection_->opened.shm) {
+        connection_->opened = keys_of(file());
+    }
+    return rival_of(file(), connection_->opened);
+}
+
 void Database::check_wal_index() {
-    auto& known = connection_->shm;
-    const auto now = key_of(connection_->file.string() + "-shm");
-    if (!known) {
-        known = now;
-    } else if (known != now && !others_have(*known)) {
+    const Rival found = rival();
+    const auto& shm = connection_->opened.shm;
+    if (shm && key_of(file().string() + "-shm") != shm && !other_user_of(*shm)) {
         throw replaced_error(
-            connection_->file,
-            "its -shm was removed, so this connection can't see commits of other processes"
+            file(), "its -shm was removed, so this connection can't see commits of other processes"
         );
+    }
+    if (found >= Rival::bars_writes) {
+        throw rival_error(file(), found);
     }
 }
 

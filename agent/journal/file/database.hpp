@@ -39,6 +39,7 @@ inline constexpr std::string_view not_sqlite_hint =
 [[nodiscard]] Error damaged_error(const std::string& what);
 
 class Connection;
+enum class Rival;
 
 /// A prepared statement. Must not outlive its Database.
 class Statement {
@@ -162,6 +163,10 @@ class Database {
     /// What the wal-index says (https://sqlite.org/walformat.html#the_wal_index_file_format).
     /// While a transaction of this connection is open; nullopt when there is no wal-index.
     [[nodiscard]] std::optional<WalState> wal_index();
+
+    /// Whether another program shares only some of this connection's files (rival.hpp). The first
+    /// call in WAL mode notes which files those are.
+    [[nodiscard]] Rival rival();
 
     /// Throws storage_busy/"reader" while another program has a read transaction open, for as long
     /// as courtesy.hpp allows: a commit of ours now would refuse it its own write.

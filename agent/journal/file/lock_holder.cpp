@@ -31,34 +31,6 @@ std::optional<FileKey> key_of_descriptor(int descriptor) {
                                              : std::nullopt;
 }
 
-/// -1: this process hasn't got the file open.
-int own_descriptor(const FileKey& file) {
-    // This is asked before every transaction and four times a second, and listing the descriptors
-    // costs more than the transaction.
-    thread_local std::map<ino_t, int> remembered;
-    if (const auto at = remembered.find(file.inode);
-        at != remembered.end() && key_of_descriptor(at->second) == file) {
-        return at->second;
-    }
-    if (remembered.size() >= most_descriptors) {
-        remembered.clear();
-    }
-    std::error_code unreadable;
-    int seen = 0;
-    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", unreadable)) {
-        const auto name = entry.path().filename().string();
-        int descriptor = -1;
-        std::from_chars(name.data(), name.data() + name.size(), descriptor);
-        if (descriptor >= 0 && key_of_descriptor(descriptor) == file) {
-            return remembered[file.inode] = descriptor;
-        }
-        if (++seen == most_descriptors) {
-            break;
-        }
-    }
-    return -1;
-}
-
 /// The first process whose lock a lock of ours (F_RDLCK or F_WRLCK) would meet there.
 std::optional<Pid> lock_holder(int descriptor, short kind, LockedBytes bytes) {
     struct flock wanted {};
@@ -127,6 +99,33 @@ bool has_open(Pid pid, const FileKey& file) {
 
 }  // namespace
 
+int own_descriptor(const FileKey& file) {
+    // This is asked before every transaction and four times a second, and listing the descriptors
+    // costs more than the transaction.
+    thread_local std::map<ino_t, int> remembered;
+    if (const auto at = remembered.find(file.inode);
+        at != remembered.end() && key_of_descriptor(at->second) == file) {
+        return at->second;
+    }
+    if (remembered.size() >= most_descriptors) {
+        remembered.clear();
+    }
+    std::error_code unreadable;
+    int seen = 0;
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", unreadable)) {
+        const auto name = entry.path().filename().string();
+        int descriptor = -1;
+        std::from_chars(name.data(), name.data() + name.size(), descriptor);
+        if (descriptor >= 0 && key_of_descriptor(descriptor) == file) {
+            return remembered[file.inode] = descriptor;
+        }
+        if (++seen == most_descriptors) {
+            break;
+        }
+    }
+    return -1;
+}
+
 std::optional<Pid> user_with_other_companions(const std::filesystem::path& journal) {
     std::error_code missing;
     const auto key = key_of(journal);
@@ -186,8 +185,8 @@ unsigned read_marks_of(const std::filesystem::path& journal) {
     return marks;
 }
 
-bool others_have(const FileKey& file, LockedBytes bytes) {
-    return lock_holder(own_descriptor(file), F_WRLCK, bytes).has_value();
+std::optional<Pid> other_user_of(const FileKey& file, LockedBytes bytes) {
+    return lock_holder(own_descriptor(file), F_WRLCK, bytes);
 }
 
 std::string describe_process(Pid pid, const std::string& command) {

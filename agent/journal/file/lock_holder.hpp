@@ -58,8 +58,13 @@ using Pid = std::int64_t;
 /// open; no other thread may open it during the call.
 [[nodiscard]] std::optional<Pid> user_with_other_companions(const std::filesystem::path& journal);
 
-/// Whether another process has this -shm open, or with journal_lock_bytes, this journal.
-[[nodiscard]] bool others_have(const FileKey& file, LockedBytes bytes = shm_lock_bytes);
+/// Another process that has this -shm open, or with journal_lock_bytes, this journal.
+[[nodiscard]] std::optional<Pid> other_user_of(
+    const FileKey& file, LockedBytes bytes = shm_lock_bytes
+);
+
+/// A descriptor that this process has of the file, or -1. Never close it.
+[[nodiscard]] int own_descriptor(const FileKey& file);
 
 /// "process 812 (/usr/bin/python3 /opt/tap/main.py)": the program, without its options, for a
 /// password may be among them. `command` is its /proc/PID/cmdline.

@@ -1,13 +1,16 @@
 #include "agent/journal/file/opened_files.hpp"
 
+#include <algorithm>
 #include <cstdlib>
 #include <thread>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "agent/journal/file/lock_holder.hpp"
+#include "agent/journal/file/kept_frames.hpp"
 #include "agent/journal/file/mount.hpp"
+#include "agent/journal/file/rival.hpp"
+#include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
 #include "common/shell.hpp"
 #include "common/spdlog.hpp"
@@ -63,14 +66,47 @@ std::filesystem::path removed_companion(
     return has_journal ? found : std::filesystem::path();
 }
 
-}  // namespace
+bool has_removed_shm(const std::filesystem::path& process, const std::string& journal) {
+    return std::ranges::any_of(proc_entries(process / "fd"), [&](const auto& descriptor) {
+        std::error_code gone;
+        return std::filesystem::read_symlink(descriptor, gone) == journal + "-shm (deleted)";
+    });
+}
 
-void refuse_removed_companions(const std::filesystem::path& journal) {
+/// A program that is the last to close a journal checkpoints what it knows and deletes the -wal.
+std::string how_to_end(Pid pid, bool others_wrote) {
+    if (!others_wrote) {
+        return "restart that program";
+    }
+    return fmt::format(
+        "end that program with `sudo kill -KILL {}` while nobody pours, because a normal exit can "
+        "discard the pours that other programs have written since; start it again if it is the "
+        "tap's",
+        pid
+    );
+}
+
+std::string how_to_save(const std::string& journal, const std::filesystem::path& wal) {
+    return fmt::format(
+        "Save its newest pours while nobody pours: `sudo test ! -e {1} && sudo cp -p {0} {1} && "
+        "sudo cp -p {2} {3} || echo NOT saved: move any earlier .saved files away`. ",
+        in_shell_quotes(journal),
+        in_shell_quotes(journal + ".saved"),
+        wal.string(),
+        in_shell_quotes(journal + ".saved-wal")
+    );
+}
+
+void refuse_users_of_removed(const std::filesystem::path& journal, bool also_superseded) {
     std::error_code gone;
     const std::string real = std::filesystem::weakly_canonical(journal, gone).string();
     for (const auto& process : proc_entries("/proc")) {
         const Pid pid = std::atoll(process.filename().c_str());
         if (pid == 0 || removed_companion(process, real).empty()) {
+            continue;
+        }
+        const bool superseded = has_frames(real) && !has_removed_shm(process, real);
+        if (superseded && !also_superseded) {
             continue;
         }
         std::this_thread::sleep_for(time_to_close);
@@ -79,6 +115,7 @@ void refuse_removed_companions(const std::filesystem::path& journal) {
             continue;
         }
         const bool wal = std::filesystem::read_symlink(descriptor, gone) == real + "-wal (deleted)";
+        const bool others_wrote = wal ? has_frames(real) : key_of(real + "-shm").has_value();
         throw Error(
             ErrorKind::refused,
             "companion_removed",
@@ -88,18 +125,23 @@ void refuse_removed_companions(const std::filesystem::path& journal) {
                 wal ? "-wal" : "-shm",
                 describe_process(pid)
             ),
-            wal ? fmt::format(
-                      "Save its newest pours while nobody pours: `sudo test ! -e {1} && sudo cp -p "
-                      "{0} {1} && sudo cp -p {2} {3} || echo NOT saved: move any earlier .saved "
-                      "files away`. Then restart that program, and run `status` again.",
-                      in_shell_quotes(real),
-                      in_shell_quotes(real + ".saved"),
-                      descriptor.string(),
-                      in_shell_quotes(real + ".saved-wal")
-                  )
-                : "Restart that program."
+            fmt::format(
+                "{} {}. Then run `status` again.",
+                wal && !superseded ? how_to_save(real, descriptor) + "Next," : "First",
+                how_to_end(pid, others_wrote)
+            )
         );
     }
+}
+
+}  // namespace
+
+void refuse_removed_companions(const std::filesystem::path& journal) {
+    refuse_users_of_removed(journal, true);
+}
+
+void refuse_removed_companions_in_use(const std::filesystem::path& journal) {
+    refuse_users_of_removed(journal, false);
 }
 
 std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal) {
@@ -136,10 +178,16 @@ OpenedFiles::OpenedFiles(Database& database, std::optional<FileKey> main)
       main_(main),
       wal_(companion_of(database, "-wal")),
       shm_(companion_of(database, "-shm")),
-      had_header_(database.has_header()) {}
+      had_header_(database.has_header()) {
+    static_cast<void>(database.rival());  // the first call notes the files
+}
+
+bool OpenedFiles::has_its_name() const {
+    return key_of(database_.file()) == main_;
+}
 
 bool OpenedFiles::lost_journal() {
-    return key_of(database_.file()) != main_ || (had_header_ && !database_.has_header());
+    return !has_its_name() || (had_header_ && !database_.has_header());
 }
 
 bool OpenedFiles::lost_wal() const {
@@ -147,27 +195,56 @@ bool OpenedFiles::lost_wal() const {
 }
 
 bool OpenedFiles::is_displaced() const {
-    return key_of(database_.file()) != main_ || lost_wal();
+    return !has_its_name() || lost_wal();
+}
+
+bool OpenedFiles::lost_only_wal() const {
+    return lost_wal() && has_its_name() && companion_of(database_, "-shm") == shm_;
 }
 
 bool OpenedFiles::is_still_used() const {
     const auto now = key_of(database_.file());
-    if (main_ && now != main_ && others_have(*main_, journal_lock_bytes)) {
+    if (main_ && now != main_ && other_user_of(*main_, journal_lock_bytes)) {
         return true;
     }
     // Where the new file got our -shm, those who have that open may be using the new file.
     const bool ours_is_gone = !now || (now != main_ && companion_of(database_, "-shm") != shm_);
-    return ours_is_gone && shm_ && others_have(*shm_);
+    return ours_is_gone && shm_ && other_user_of(*shm_);
 }
 
-void OpenedFiles::tell(const char* what) {
+void OpenedFiles::copy_bytes(const std::filesystem::path& copy) const {
+    for (const auto& [file, suffix] : {std::pair(main_, ""), std::pair(wal_, "-wal")}) {
+        try {
+            std::filesystem::copy_file(
+                fmt::format("/proc/self/fd/{}", file ? own_descriptor(*file) : -1),
+                copy.string() + suffix,
+                std::filesystem::copy_options::overwrite_existing
+            );
+        } catch (const std::filesystem::filesystem_error& failure) {
+            throw disk_error(failure);
+        }
+    }
+}
+
+void OpenedFiles::tell(const char* what, Pid user) {
     if (!std::exchange(told_, true)) {
         spdlog::error(
-            "{}: its {} was removed while the tap's program has it open. Run `sudo tapline-agent "
-            "status`, then restart that program: until then nobody else can open the journal, and "
-            "the agent reads its pours from the old files.",
+            "{}: its {} was removed while {} has it open. Run `sudo tapline-agent status`, then "
+            "restart that program: until then nobody else may open the journal, and the agent "
+            "reads from the old files.",
             database_.file().string(),
-            what
+            what,
+            describe_process(user)
+        );
+    }
+    if (database_.rival() != Rival::none && !std::exchange(rival_told_, true)) {
+        spdlog::error(
+            "{}: another program has made a new {} while {} still uses the old one. New pours "
+            "wait until that process has ended. Don't stop the agent; run `sudo tapline-agent "
+            "status`.",
+            database_.file().string(),
+            what,
+            describe_process(user)
         );
     }
 }
@@ -177,8 +254,9 @@ bool OpenedFiles::should_leave(bool all_sent) {
     if (!lost_wal() && !lost_shm) {
         return false;
     }
-    if (shm_ && others_have(*shm_)) {
-        tell(lost_wal() ? "-wal" : "-shm");
+    // Our lock on the journal also keeps that program from checkpointing when it closes.
+    if (const auto user = shm_ ? other_user_of(*shm_) : std::nullopt) {
+        tell(lost_wal() ? "-wal" : "-shm", *user);
         return false;
     }
     if (!lost_wal()) {

@@ -7,6 +7,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/file/file_key.hpp"
+#include "agent/journal/file/lock_holder.hpp"
 
 namespace tapline::journal {
 
@@ -25,13 +26,19 @@ class OpenedFiles {
     [[nodiscard]] bool lost_wal() const;
     /// The name of the journal, or of its -wal, no longer leads to what is open.
     [[nodiscard]] bool is_displaced() const;
+    /// Only the -wal was removed, so others can't read its pages until they are checkpointed.
+    [[nodiscard]] bool lost_only_wal() const;
+    /// Copies the bytes of the open journal and its -wal to `copy` and `copy`-wal. It drops this
+    /// process's locks on the journal, so it is only for one that was removed. Throws storage*.
+    void copy_bytes(const std::filesystem::path& copy) const;
+    [[nodiscard]] bool has_its_name() const;
     /// Without the -wal or the -shm: whether to open all anew. Not while somebody else has ours
     /// open: he would write into the same -wal by another -shm, and neither would see the other.
     /// `all_sent`: nothing would be left behind.
     [[nodiscard]] bool should_leave(bool all_sent);
 
   private:
-    void tell(const char* what);
+    void tell(const char* what, Pid user);
 
     Database& database_;
     std::optional<FileKey> main_;
@@ -39,6 +46,7 @@ class OpenedFiles {
     std::optional<FileKey> shm_;
     std::optional<std::chrono::steady_clock::time_point> wal_lost_at_;
     bool told_ = false;
+    bool rival_told_ = false;
     bool had_header_;  ///< the page may be in the -wal, and others open the file all the same
 };
 
@@ -46,6 +54,10 @@ class OpenedFiles {
 /// -wal or -shm that somebody removed. A second connection would get new ones and overwrite that
 /// program's pours. It sees the processes of this user (root: all) that use the same path.
 void refuse_removed_companions(const std::filesystem::path& journal);
+
+/// The same, except where the -shm already describes a new -wal. The agent must open such a
+/// journal: the other program would checkpoint from the wrong -wal if it closed the journal last.
+void refuse_removed_companions_in_use(const std::filesystem::path& journal);
 
 /// The same refusal for processes that /proc doesn't show. Every connection opens its file while it
 /// holds the returned lock, because the check would drop the file locks of another thread.

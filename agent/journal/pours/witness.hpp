@@ -23,6 +23,9 @@ class Witness {
     /// Within a transaction the answer holds for what that one writes.
     void check(const ChainPoint& through);
 
+    /// The cursor that we wrote last, without reading the file.
+    [[nodiscard]] const Identity& known() const { return known_; }
+
     /// The cursor as a transaction that is committed has left it.
     void wrote(const Identity& cursor) { known_ = cursor; }
 

@@ -1,0 +1,105 @@
+#include "agent/journal/file/rival.hpp"
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+
+#include <unistd.h>
+
+#include <arpa/inet.h>
+#include <fmt/format.h>
+
+#include "agent/journal/file/lock_holder.hpp"
+
+namespace tapline::journal {
+
+namespace {
+
+/// https://sqlite.org/walformat.html#the_wal_index_header, in the machine's byte order.
+struct IndexHeader {
+    std::array<std::uint32_t, 3> version_and_counter{};
+    std::array<std::uint8_t, 2> flags{};
+    std::uint16_t page_size = 0;  ///< 1 stands for 65536
+    std::uint32_t frames = 0;
+    std::uint32_t pages = 0;
+    std::array<std::uint32_t, 2> last_checksum{};
+    std::array<std::uint32_t, 2> salts{};  ///< as they stand in the -wal
+    std::array<std::uint32_t, 2> checksum{};
+    bool operator==(const IndexHeader&) const = default;
+};
+
+/// https://sqlite.org/fileformat2.html#walformat, big-endian.
+struct FrameHeader {
+    std::array<std::uint32_t, 2> page_and_pages{};
+    std::array<std::uint32_t, 2> salts{};
+    std::array<std::uint32_t, 2> checksum{};
+};
+
+static_assert(sizeof(IndexHeader) == 48 && sizeof(FrameHeader) == 24);
+constexpr off_t first_frame_at = 32;
+
+/// The names can't tell this: a program that closes a new journal removes its -wal and our -shm.
+bool index_describes_another_wal(int shm, int wal) {
+    std::array<IndexHeader, 2> before;
+    if (::pread(shm, before.data(), sizeof before, 0) != sizeof before || before[0] != before[1] ||
+        before[0].frames == 0) {
+        return false;
+    }
+    const IndexHeader& index = before[0];
+    const off_t page_bytes = index.page_size == 1 ? 65536 : index.page_size;
+    const off_t frame_bytes = page_bytes + static_cast<off_t>(sizeof(FrameHeader));
+    FrameHeader last;
+    const auto bytes =
+        ::pread(wal, &last, sizeof last, first_frame_at + (index.frames - 1) * frame_bytes);
+    const std::array checksum{ntohl(last.checksum[0]), ntohl(last.checksum[1])};
+    if (bytes < 0 || (last.salts == index.salts && checksum == index.last_checksum)) {
+        return false;
+    }
+    // A program with the same -wal may have reset it meanwhile; it changes the -shm first.
+    std::array<IndexHeader, 2> after;
+    return ::pread(shm, after.data(), sizeof after, 0) == sizeof after && after == before;
+}
+
+}  // namespace
+
+JournalKeys keys_of(const std::filesystem::path& journal) {
+    return {key_of(journal), key_of(journal.string() + "-wal"), key_of(journal.string() + "-shm")};
+}
+
+Rival rival_of(const std::filesystem::path& journal, const JournalKeys& ours) {
+    if (!ours.wal || !ours.shm) {
+        return Rival::none;
+    }
+    const JournalKeys now = keys_of(journal);
+    const bool new_shm = now.shm && now.shm != ours.shm;
+    if (now.wal == ours.wal) {
+        if (new_shm) {
+            return Rival::bars_writes;
+        }
+        return now.main && now.main != ours.main ? Rival::bars_checkpoints : Rival::none;
+    }
+    if (index_describes_another_wal(own_descriptor(*ours.shm), own_descriptor(*ours.wal))) {
+        return Rival::bars_reads;
+    }
+    return new_shm && now.main == ours.main ? Rival::bars_checkpoints : Rival::none;
+}
+
+Error rival_error(const std::filesystem::path& journal, Rival rival) {
+    if (rival == Rival::bars_reads) {
+        return replaced_error(
+            journal, "its -wal was removed, and another program writes to a new one"
+        );
+    }
+    return {
+        ErrorKind::storage_busy,
+        "companion_removed",
+        fmt::format(
+            "{}: the journal, its -wal or its -shm was removed, and another program has made a "
+            "new one",
+            journal.string()
+        ),
+        "Run `sudo tapline-agent status`, which names the program to end."};
+}
+
+}  // namespace tapline::journal

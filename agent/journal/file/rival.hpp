@@ -1,0 +1,41 @@
+// Detects another program that uses only some of the three files of an open journal.
+//
+// SQLite pairs a journal with its -wal and -shm by name. Once one of them is removed, the next
+// program makes a new one and shares the others with us, without the locks that keep two writers
+// apart (https://sqlite.org/howtocorrupt.html, 2.4 and 2.5).
+#pragma once
+
+#include <filesystem>
+#include <optional>
+
+#include "agent/journal/file/file_key.hpp"
+
+namespace tapline::journal {
+
+/// What the names of a journal and its companions led to at one moment.
+struct JournalKeys {
+    std::optional<FileKey> main;
+    std::optional<FileKey> wal;
+    std::optional<FileKey> shm;
+};
+
+[[nodiscard]] JournalKeys keys_of(const std::filesystem::path& journal);
+
+/// Each value also forbids what the one before it forbids.
+enum class Rival {
+    none,
+    /// It pairs our journal with another -wal, or our -wal with another journal.
+    bars_checkpoints,
+    /// It has a -shm of its own for our -wal, so our next frames would go over its frames.
+    bars_writes,
+    /// It has committed to another -wal through our -shm, which no longer describes ours.
+    bars_reads,
+};
+
+/// This process has the files of `ours` open.
+[[nodiscard]] Rival rival_of(const std::filesystem::path& journal, const JournalKeys& ours);
+
+/// storage_busy for bars_checkpoints and bars_writes, storage/"replaced" for bars_reads.
+[[nodiscard]] Error rival_error(const std::filesystem::path& journal, Rival rival);
+
+}  // namespace tapline::journal
