@@ -111,8 +111,10 @@ class SqliteJournal final : public Journal {
   public:
     enum class Access { look, work };
 
-    SqliteJournal(const std::filesystem::path& file, Access access)
-        : restored_(is_newer_than_its_lock(file)),
+    /// name: the path as it was given, perhaps through symbolic links.
+    SqliteJournal(const std::filesystem::path& file, std::filesystem::path name, Access access)
+        : name_(std::move(name)),
+          restored_(is_newer_than_its_lock(file)),
           lock_(access == Access::work ? std::make_unique<FileLock>(file) : nullptr),
           main_(key_of(file)),
           database_(lock_ ? Database(after_last_stop(file, *lock_)) : open_to_look(file)),
@@ -198,7 +200,7 @@ class SqliteJournal final : public Journal {
             static_cast<void>(keep_unsent(acked));
         }
         if (files_.lost_journal() || !witness_.is_ours() || newest < acked ||
-            files_.should_leave(newest == acked)) {
+            files_.should_leave(newest == acked) || follows_link(newest == acked)) {
             return true;
         }
         unless_busy([this] { keep_guards(); });
@@ -269,6 +271,22 @@ class SqliteJournal final : public Journal {
         }
     }
 
+    /// Nobody would send the pours that stay in the old file, so those go first.
+    bool follows_link(bool all_sent) {
+        if (!files_.is_left_behind_by(name_)) {
+            return false;
+        }
+        if (!all_sent && !std::exchange(link_told_, true)) {
+            spdlog::error(
+                "{} leads to another journal now. The agent opens it once central has the waiting "
+                "pours of {}",
+                name_.string(),
+                database_.file().string()
+            );
+        }
+        return all_sent;
+    }
+
     /// Comes after reading what goes to central, because a rival may commit during the read.
     void refuse_misread() {
         if (database_.rival() == Rival::bars_reads) {
@@ -322,6 +340,7 @@ class SqliteJournal final : public Journal {
     void confirm_in_steps(Seq after, Seq through, Manners manners);
     [[nodiscard]] std::pair<std::string, Seq> revision_of(Seq seq) const;
 
+    std::filesystem::path name_;
     bool restored_;                   ///< a copy was put here; copies aren't in WAL mode
     std::unique_ptr<FileLock> lock_;  ///< nullptr: for looking only
     std::optional<FileKey> main_;
@@ -340,6 +359,7 @@ class SqliteJournal final : public Journal {
     Seq acked_at_start_ = 0;
     bool salvaged_;
     bool removed_told_ = false;
+    bool link_told_ = false;
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns
     std::int64_t guarded_schema_ = -1;
@@ -636,7 +656,7 @@ std::unique_ptr<SqliteJournal> open_as(
         throw missing_journal(real);
     }
     become_owner(real);
-    return std::make_unique<SqliteJournal>(real, access);
+    return std::make_unique<SqliteJournal>(real, file, access);
 }
 
 }  // namespace

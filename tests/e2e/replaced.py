@@ -106,6 +106,22 @@ class Replaced(unittest.TestCase):
         verdict = self.stage.compare()
         self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
 
+    def test_the_agent_follows_a_link_that_is_pointed_at_another_journal(self):
+        for name in ("first", "second"):
+            os.mkdir(self.stage.path(name))
+        second = self.stage.new_journal("second/pours.db")
+        self.stage.new_journal("first/pours.db")
+        os.symlink("first", self.stage.path("current"))
+        self.journal = self.stage.path("current/pours.db")
+        self.stage.add_agent(self.journal).start()
+        self.pour(2)
+        wait_until(lambda: self.stage.settled() == 32, 30, "those of the first journal arrive")
+        os.symlink("second", self.stage.path("next"))
+        os.rename(self.stage.path("next"), self.stage.path("current"))
+        self.journal = second
+        self.pour(3)
+        wait_until(lambda: self.stage.settled() == 35, 30, "those of the second arrive")
+
     def trouble(self, **env):
         done = run_command("tapline-agent", ["status", "--json", "--journal", self.journal,
                                              "--status-file", self.agent.status_file], env=env)

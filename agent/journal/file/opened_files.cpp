@@ -190,6 +190,11 @@ bool OpenedFiles::lost_journal() {
     return !has_its_name() || (had_header_ && !database_.has_header());
 }
 
+bool OpenedFiles::is_left_behind_by(const std::filesystem::path& name) const {
+    const auto named = key_of(name);
+    return named && main_ && named != main_ && !other_user_of(*main_, journal_lock_bytes);
+}
+
 bool OpenedFiles::lost_wal() const {
     return wal_ && companion_of(database_, "-wal") != wal_;
 }

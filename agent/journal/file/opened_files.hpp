@@ -32,6 +32,8 @@ class OpenedFiles {
     /// process's locks on the journal, so it is only for one that was removed. Throws storage*.
     void copy_bytes(const std::filesystem::path& copy) const;
     [[nodiscard]] bool has_its_name() const;
+    /// A symbolic link in `name` leads to another journal now, and nobody else has ours open.
+    [[nodiscard]] bool is_left_behind_by(const std::filesystem::path& name) const;
     /// Without the -wal or the -shm: whether to open all anew. Not while somebody else has ours
     /// open: he would write into the same -wal by another -shm, and neither would see the other.
     /// `all_sent`: nothing would be left behind.
