@@ -25,13 +25,17 @@ constexpr std::string_view attach_sql = "ATTACH ?1 AS live";
 constexpr std::string_view central_has_sql =
     "SELECT max(j.acked_through, coalesce((SELECT l.pruned_through FROM live.tapline_journal AS l "
     "WHERE l.journal_id = j.journal_id), 0)) FROM main.tapline_journal AS j";
+// A tap of release gen3 writes nothing but `data`, with the pour's id inside.
 constexpr std::string_view unsent_sql =
-    "SELECT count(*) FROM main.pours AS c WHERE c.seq > ?1 AND c.client_tx_id IS NOT NULL AND NOT "
-    "EXISTS (SELECT 1 FROM live.pours AS p WHERE p.client_tx_id = c.client_tx_id)";
+    "SELECT count(*) FROM main.pours AS c WHERE c.seq > ?1 AND CASE WHEN c.client_tx_id IS NULL "
+    "THEN c.data IS NOT NULL AND c.data NOT IN (SELECT p.data FROM live.pours AS p WHERE p.data IS "
+    "NOT NULL) ELSE NOT "
+    "EXISTS (SELECT 1 FROM live.pours AS p WHERE p.client_tx_id = c.client_tx_id) END";
 constexpr std::string_view live_is_ours_sql =
     "SELECT count(*) FROM live.sqlite_schema WHERE name = 'tapline_journal'";
 constexpr std::string_view unacked_sql =
-    "SELECT count(*) FROM main.pours WHERE client_tx_id IS NOT NULL AND seq > (SELECT "
+    "SELECT count(*) FROM main.pours WHERE coalesce(client_tx_id, data) IS NOT NULL AND seq > "
+    "(SELECT "
     "acked_through FROM main.tapline_journal)";
 
 /// Whether an ATTACH leaves the journal's files as they are. SQLite deletes the -wal beside an

@@ -52,16 +52,20 @@ constexpr std::string_view sql_common_columns =
 constexpr std::string_view sql_make_new =
     "CREATE TEMP TABLE new_pours AS SELECT s.seq AS place{0} FROM seen.pours AS s WHERE 0";
 constexpr std::string_view sql_find_new =
-    "SELECT s.seq FROM seen.pours AS s WHERE s.client_tx_id IS NOT NULL AND s.seq > (SELECT "
-    "j.pruned_through FROM main.tapline_journal AS j) AND NOT EXISTS (SELECT 1 FROM main.pours AS "
-    "p WHERE p.client_tx_id = s.client_tx_id) ORDER BY s.seq DESC";
+    "SELECT s.seq FROM seen.pours AS s WHERE s.seq > (SELECT j.pruned_through FROM "
+    "main.tapline_journal AS j) AND {0} ORDER BY s.seq DESC";
+// A tap of release gen3 writes nothing but `data`, with the pour's id inside.
+constexpr std::string_view sql_is_missing =
+    "CASE WHEN s.client_tx_id IS NULL THEN s.data IS NOT NULL AND s.data NOT IN (SELECT p.data "
+    "FROM main.pours AS p "
+    "WHERE p.data IS NOT NULL) ELSE NOT EXISTS (SELECT 1 FROM main.pours AS p WHERE "
+    "p.client_tx_id = s.client_tx_id) END";
 constexpr std::string_view sql_read_new =
     "INSERT INTO temp.new_pours SELECT s.seq{0} FROM seen.pours AS s WHERE s.seq = ?1";
 // Up to acked_through central has them.
 constexpr std::string_view sql_read_left =
     "CREATE TEMP TABLE new_pours AS SELECT s.seq AS place{0} FROM seen.pours AS s WHERE "
-    "s.client_tx_id IS NOT NULL AND s.seq > (SELECT j.acked_through FROM seen.tapline_journal AS "
-    "j) AND NOT EXISTS (SELECT 1 FROM main.pours AS p WHERE p.client_tx_id = s.client_tx_id)";
+    "s.seq > (SELECT j.acked_through FROM seen.tapline_journal AS j) AND {1}";
 constexpr std::string_view sql_noted =
     "SELECT n.place, s.evidence FROM (SELECT row_number() OVER (ORDER BY place) AS place, place AS "
     "seq FROM new_pours) AS n JOIN seen.tapline_salvage AS s ON s.seq = n.seq AND s.kind = 'row'";
@@ -402,7 +406,7 @@ std::string common_columns(Database& database) {
 
 /// From the newest on: what was poured last stands behind a damaged page of old pours.
 void read_until_damage(Database& database, const std::string& names) {
-    auto found = database.prepare(sql_find_new);
+    auto found = database.prepare(fmt::format(sql_find_new, sql_is_missing));
     auto read = database.prepare(fmt::format(sql_read_new, names));
     try {
         while (found.step()) {
@@ -445,7 +449,7 @@ std::int64_t add_pours_left(
     attach(database, found);
     const auto names = common_columns(database);
     journal::Transaction transaction(database);
-    database.exec(fmt::format(sql_read_left, names));
+    database.exec(fmt::format(sql_read_left, names, sql_is_missing));
     const std::int64_t added = database.integer("SELECT count(*) FROM new_pours");
     if (added == 0) {
         return 0;
