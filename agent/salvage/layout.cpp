@@ -19,9 +19,11 @@ constexpr std::string_view sql_layout_columns =
     "SELECT lower(name), upper(type) = 'REAL' FROM pragma_table_info('pours') ORDER BY cid";
 
 constexpr std::string_view sql_all_columns =
-    "SELECT name, type || CASE \"notnull\" WHEN 1 THEN ' NOT NULL' ELSE '' END || "
-    "coalesce(' DEFAULT ' || dflt_value, ''), hidden FROM pragma_table_xinfo('pours') "
+    "SELECT name, type || CASE \"notnull\" WHEN 1 THEN ' NOT NULL' ELSE '' END, "
+    "hidden, dflt_value FROM pragma_table_xinfo('pours') "
     "WHERE hidden IN (0, 3) ORDER BY cid";
+constexpr std::string_view sql_has_column =
+    "SELECT 1 FROM pragma_table_xinfo('pours') WHERE lower(name) = ?1";
 constexpr std::string_view sql_no_checks = "PRAGMA ignore_check_constraints=ON";
 constexpr std::string_view sql_usual_row = "INSERT INTO pours DEFAULT VALUES";
 constexpr std::string_view sql_has_pours_table =
@@ -36,6 +38,41 @@ std::vector<PourLayout::Place> columns_at(std::string_view revision) {
         columns.push_back({row.text(0), row.integer(1) != 0});
     }
     return columns;
+}
+
+bool runs(journal::Database& scratch, std::string_view sql) {
+    try {
+        scratch.prepare(sql).run();
+        return true;
+    } catch (const Error&) {
+        return false;
+    }
+}
+
+/// SQLite reports an expression without the parentheses that it needs, and `DEFAULT (pint)` isn't
+/// `DEFAULT pint`.
+std::string default_clause(const std::string& text) {
+    auto scratch = journal::Database::scratch();
+    const bool bare = runs(scratch, fmt::format("CREATE TABLE t (c DEFAULT {}\n)", text));
+    return bare ? " DEFAULT " + text : fmt::format(" DEFAULT ({}\n)", text);
+}
+
+/// False where a bit of a name has flipped. The columns then count by their usual places.
+bool names_first_columns(journal::Database& scratch, const PourLayout& layout) {
+    for (std::size_t i = 0; i < layout.fewest; ++i) {
+        if (!scratch.prepare(sql_has_column)
+                 .bind(1, std::string_view(layout.columns[i].name))
+                 .step()) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/// Where seq stands in a record: first, unless somebody has rebuilt the table.
+std::size_t place_of_seq(const PourLayout& layout) {
+    const auto found = std::find(layout.order.begin(), layout.order.end(), 0);
+    return found == layout.order.end() ? 0 : static_cast<std::size_t>(found - layout.order.begin());
 }
 
 }  // namespace
@@ -56,12 +93,13 @@ PourLayout with_added_columns(PourLayout layout, const std::string& create) {
             scratch.prepare(create).run();
             // Of an empty pour, which rules of somebody's may forbid.
             scratch.exec(sql_no_checks);
-            scratch.exec(sql_usual_row);
+            // It fails for a default that calls a function of the tap's own.
+            runs(scratch, sql_usual_row);
         }
+        const bool by_name = names_first_columns(scratch, layout);
         auto row = scratch.prepare(sql_all_columns);
         while (row.step()) {
-            if (layout.order.size() < layout.fewest) {
-                // Nothing stands between these, and a bit of a name may have flipped.
+            if (!by_name && layout.order.size() < layout.fewest) {
                 layout.order.push_back(layout.order.size());
                 continue;
             }
@@ -83,7 +121,12 @@ PourLayout with_added_columns(PourLayout layout, const std::string& create) {
                 auto usual = scratch.prepare(fmt::format("SELECT {} FROM pours", quoted));
                 layout.added.push_back(
                     {name,
-                     fmt::format("{} {}", quoted, row.text(1)),
+                     fmt::format(
+                         "{} {}{}",
+                         quoted,
+                         row.text(1),
+                         row.is_null(3) ? "" : default_clause(row.text(3))
+                     ),
                      usual.step() ? usual.value(0) : Value()}
                 );
             }
@@ -101,8 +144,9 @@ std::optional<FoundPour> to_pour(const PourLayout& layout, Seq seq, std::vector<
     // seq is the rowid, which stands outside of the record and is NULL within it.
     const auto named = layout.columns.size() + layout.added.size();
     const auto most = std::max(named, layout.order.size()) + layout.unknown;
-    if (values.size() < layout.fewest || values.size() > most ||
-        !std::holds_alternative<std::monostate>(values.front())) {
+    const auto seq_at = place_of_seq(layout);
+    if (values.size() < layout.fewest || values.size() > most || seq_at >= values.size() ||
+        !std::holds_alternative<std::monostate>(values[seq_at])) {
         return std::nullopt;
     }
     FoundPour found;

@@ -65,6 +65,17 @@ sqlite3_file* main_file(sqlite3* handle) {
     return told && file != nullptr && file->pMethods != nullptr ? file : nullptr;
 }
 
+void add_stand_in_collation(void*, sqlite3* handle, int encoding, const char* name) {
+    const auto compare = [](void*, int bytes, const void* text, int other_bytes, const void* other
+                         ) {
+        return std::string_view(static_cast<const char*>(text), static_cast<std::size_t>(bytes))
+            .compare(std::string_view(
+                static_cast<const char*>(other), static_cast<std::size_t>(other_bytes)
+            ));
+    };
+    sqlite3_create_collation(handle, name, encoding, nullptr, compare);
+}
+
 }  // namespace
 
 Connection::Connection(const std::filesystem::path& name, int flags, const OpenOptions& options)
@@ -348,6 +359,8 @@ Database Database::scratch() {
     database.connection_ = std::make_shared<Connection>(
         ":memory:", SQLite::OPEN_READWRITE | SQLite::OPEN_CREATE, OpenOptions{}
     );
+    // A table's text may name a collation that only the tap's program has.
+    sqlite3_collation_needed(database.handle(), nullptr, add_stand_in_collation);
     return database;
 }
 
