@@ -21,6 +21,15 @@ constexpr std::string_view sql_added_columns = "SELECT name FROM pragma_table_in
 constexpr std::string_view sql_is_shadow =
     "SELECT 1 FROM pragma_table_list WHERE name = ?1 AND type = 'shadow'";
 
+constexpr std::string_view sql_has_counters =
+    "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_sequence'";
+constexpr std::string_view sql_counter = "SELECT seq FROM sqlite_sequence WHERE name = ?1";
+constexpr std::string_view sql_drop_lower_counter =
+    "DELETE FROM sqlite_sequence WHERE name = ?1 AND seq < ?2";
+constexpr std::string_view sql_add_counter =
+    "INSERT INTO sqlite_sequence (name, seq) SELECT ?1, ?2 WHERE NOT EXISTS (SELECT 1 FROM "
+    "sqlite_sequence WHERE name = ?1)";
+
 /// Damage in an added object must not stop the salvage of the pours. A failing disk does.
 bool succeeds(const std::function<void()>& work) {
     try {
@@ -54,6 +63,19 @@ void copy_table_rows(journal::Database& into, journal::Database& from, const std
             write.bind(i + 1, read.value(i));
         }
         write.run();
+    }
+}
+
+/// AUTOINCREMENT never gives a key twice, and a tap may build its pours' ids from those keys.
+void copy_counter(journal::Database& into, journal::Database& from, std::string_view table) {
+    if (into.integer(sql_has_counters) == 0) {
+        return;
+    }
+    auto counter = from.prepare(sql_counter);
+    if (counter.bind(1, table).step()) {
+        for (const auto sql : {sql_drop_lower_counter, sql_add_counter}) {
+            into.prepare(sql).bind(1, table).bind(2, counter.integer(0)).run();
+        }
     }
 }
 
@@ -99,8 +121,12 @@ std::vector<std::string> copy_added(
                 continue;
             }
             const auto copy_rows = [&] { copy_table_rows(target, *source, object.name); };
-            const bool whole = create_added(target, object) &&
-                               (type != "table" || (source && succeeds(copy_rows)));
+            const auto copy_key = [&] { copy_counter(target, *source, object.name); };
+            bool whole = create_added(target, object);
+            if (whole && type == "table") {
+                const bool rows = source && succeeds(copy_rows);
+                whole = source && succeeds(copy_key) && rows;
+            }
             if (!whole) {
                 left.push_back(object.title());
             }
