@@ -96,8 +96,7 @@ Rows::Rows(Database& database)
       confirm_(database.prepare(sql_confirm)),
       quarantine_(database.prepare(sql_quarantine)),
       release_(database.prepare(sql_release)),
-      next_seqs_(database.prepare(sql_next_seqs)),
-      remove_(database.prepare(sql_remove)) {}
+      next_seqs_(database.prepare(sql_next_seqs)) {}
 
 Seq Rows::max_seq() {
     const ResetAtExit at_exit(max_seq_);
@@ -193,7 +192,9 @@ Rows::Seqs Rows::next_seqs(Seq after, Seq through, std::int64_t limit) {
 }
 
 std::int64_t Rows::remove(Seq after, Seq through) {
-    return remove_.bind(1, after).bind(2, through).run();
+    // Prepared only now: it fails on an index that calls a function of the tap's own, and that
+    // mustn't keep the pours from being sent.
+    return database_.prepare(sql_remove).bind(1, after).bind(2, through).run();
 }
 
 std::int64_t Rows::hold(Seq seq) {

@@ -84,7 +84,6 @@ class Rows {
     Statement quarantine_;
     Statement release_;
     Statement next_seqs_;
-    Statement remove_;
 };
 
 }  // namespace tapline::journal
