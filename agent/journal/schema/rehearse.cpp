@@ -1,5 +1,6 @@
 #include "agent/journal/schema/rehearse.hpp"
 
+#include <array>
 #include <map>
 #include <optional>
 #include <utility>
@@ -26,6 +27,11 @@ constexpr std::string_view sql_try_insert =
 constexpr std::string_view sql_try_update =
     "UPDATE pours SET status = 'confirmed', attempts = attempts + 1 WHERE client_tx_id = "
     "'tapline-rehearsal'";
+
+constexpr std::string_view sql_try_mark =
+    "UPDATE pours SET status = ?1 WHERE client_tx_id = 'tapline-rehearsal'";
+/// What the agent sets before `confirmed`; no tap has ever written these.
+constexpr std::array<std::string_view, 2> agent_statuses{"held", "quarantined"};
 
 constexpr std::string_view sql_tried =
     "SELECT status FROM pours WHERE client_tx_id = 'tapline-rehearsal'";
@@ -255,6 +261,35 @@ void try_writer(Database& database) {
     }
 }
 
+/// A pour that the agent can't mark stays `new`, and that closes the tap.
+void try_agent(Database& database) {
+    const Trial trial(database);
+    database.exec(sql_try_insert);
+    for (const auto status : agent_statuses) {
+        std::string failure;
+        try {
+            database.prepare(sql_try_mark).bind(1, status).run();
+            failure = database.text(sql_tried) == "new" ? "the pour stays `new`" : "";
+        } catch (const Error& error) {
+            failure = error.what();
+        }
+        if (!failure.empty()) {
+            throw FileError(
+                "unknown_shape",
+                fmt::format(
+                    "{}: the agent couldn't give a pour the status `{}`: {}",
+                    database.file().string(),
+                    status,
+                    failure
+                ),
+                "Nothing was changed. A trigger that somebody added must accept the statuses "
+                "`held` and `quarantined`: change or drop it, then run this again.",
+                {{"table pours", "changed", "the agent's UPDATE works", failure}}
+            );
+        }
+    }
+}
+
 /// What fails here would fail on the live file: somebody's table, view or trigger is in the way.
 void rehearse_upgrade(Database& database, std::string_view target) {
     MigrateOptions options;
@@ -394,6 +429,7 @@ std::vector<Difference> rehearse(
     rehearse_upgrade(copy, target);
     if (copy.integer(sql_rehearsed_has_seq) != 0) {
         try_writer(copy);
+        try_agent(copy);
     }
     const auto after = try_all(copy, statements, positions);
     refuse_broken(copy, statements, before, after);
