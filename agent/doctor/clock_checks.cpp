@@ -53,12 +53,13 @@ void check_ntp(const Look& look, const Tell& tell) {
 }
 
 void check_rtc(const Look& look, const Tell& tell) {
-    const auto clocks = look.each(rtc_class, "name");
+    auto clocks = look.each(rtc_class, "name");
     // A Pi 5 always has one, and seldom a battery for it (rtc-rpi: in microvolts).
-    const auto battery =
-        clocks.empty() ? std::nullopt : look.number(clocks.front() / "battery_voltage");
-    const bool empty = battery && *battery < least_battery_uv;
-    const bool keeps_time = !clocks.empty() && !empty;
+    const bool empty = std::erase_if(clocks, [&](const auto& clock) {
+                           const auto battery = look.number(clock / "battery_voltage");
+                           return battery && *battery < least_battery_uv;
+                       }) > 0;
+    const bool keeps_time = !clocks.empty();
     tell(
         {"rtc_present",
          keeps_time ? Verdict::ok : Verdict::skip,
@@ -72,7 +73,8 @@ void check_rtc(const Look& look, const Tell& tell) {
     );
     const auto rtc_s = clocks.empty() ? std::nullopt : look.number(clocks.front() / "since_epoch");
     if (!rtc_s) {
-        tell({"rtc_time", Verdict::skip, "no clock module reports the time", "", ""});
+        tell({"rtc_time", Verdict::skip, "no clock module with a battery reports the time", "", ""}
+        );
         return;
     }
     const auto now_s = duration_cast<seconds>(system_clock().now_utc().time_since_epoch()).count();

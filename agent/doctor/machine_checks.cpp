@@ -94,7 +94,8 @@ std::optional<int> drops_in_kernel_log(const Look& look) {
         const auto bytes = ::read(log, line.data(), line.size());
         if (bytes > 0) {
             const std::string_view text(line.data(), static_cast<std::size_t>(bytes));
-            drops += text.find("ndervoltage detected") != std::string_view::npos ? 1 : 0;
+            // Older kernels write "Under-voltage", newer ones "Undervoltage".
+            drops += text.find("voltage detected!") != std::string_view::npos ? 1 : 0;
         } else if (bytes == 0 || errno != EPIPE) {  // EPIPE: that line was overwritten meanwhile
             break;
         }

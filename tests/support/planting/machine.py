@@ -52,6 +52,12 @@ def under_voltage_in_the_kernel_log(plan):
 
 
 @fault
+def under_voltage_in_an_older_kernels_log(plan):
+    under_voltage_in_the_kernel_log(plan)
+    write(plan.root, "dev/kmsg", "2,731,16003122,-;Under-voltage detected! (0x00050005)\n")
+
+
+@fault
 def throttled_by_the_firmware(plan):
     write(plan.root, "sys/class/hwmon/hwmon1/name", "rpi_volt\n")
     write(plan.root, "sys/class/hwmon/hwmon1/in0_lcrit_alarm", "0\n")
@@ -84,6 +90,21 @@ def no_ntp(plan):
 def empty_clock_battery(plan):
     write(plan.root, "sys/class/rtc/rtc0/name", "rtc-ds1307\n")
     write(plan.root, "sys/class/rtc/rtc0/since_epoch", "946684800\n")
+
+
+@fault
+def pi_5_clock_without_battery(plan):
+    """It starts at 1970, which is no reason to change a battery."""
+    write(plan.root, "sys/class/rtc/rtc0/name", "rpi-rtc soc:rpi_rtc\n")
+    write(plan.root, "sys/class/rtc/rtc0/battery_voltage", "0\n")
+    write(plan.root, "sys/class/rtc/rtc0/since_epoch", "42\n")
+
+
+@fault
+def empty_clock_battery_beside_that_of_a_pi_5(plan):
+    pi_5_clock_without_battery(plan)
+    write(plan.root, "sys/class/rtc/rtc1/name", "rtc-ds1307\n")
+    write(plan.root, "sys/class/rtc/rtc1/since_epoch", "946684800\n")
 
 
 @fault
