@@ -79,7 +79,22 @@ bool may_write_there(const struct stat& file, const struct stat& directory) {
     return directory.st_uid == file.st_uid ? has(owners) : has(groups) || has(others);
 }
 
-/// What keeps the tap's program from its own file; "" when nothing does.
+/// The service has no capabilities, so as root it can't enter another user's private directory.
+std::optional<std::filesystem::path> directory_closed_to_root(const std::filesystem::path& journal
+) {
+    for (auto place = journal.parent_path(); place.has_relative_path();
+         place = place.parent_path()) {
+        struct stat directory {};
+
+        if (::stat(place.c_str(), &directory) == 0 && directory.st_uid != 0 &&
+            (directory.st_mode & (directory.st_gid == 0 ? S_IXGRP : S_IXOTH)) == 0) {
+            return place;
+        }
+    }
+    return std::nullopt;
+}
+
+/// What keeps the tap's program, or the service, from the journal; "" when nothing does.
 std::string how_to_open(const std::filesystem::path& journal, const struct stat& file) {
     struct stat directory {};
 
@@ -90,6 +105,13 @@ std::string how_to_open(const std::filesystem::path& journal, const struct stat&
     if (file.st_uid == 0 && seen && directory.st_uid != 0) {
         return "The journal belongs to root, and the tap's program can't open it: " +
                journal::give_back_to_directory(journal);
+    }
+    if (const auto closed = file.st_uid == 0 ? directory_closed_to_root(journal) : std::nullopt) {
+        return fmt::format(
+            "The service runs without root's privileges and can't enter a directory above the "
+            "journal: sudo chmod go+x {}",
+            in_shell_quotes(closed->string())
+        );
     }
     if (seen && !may_write_there(file, directory)) {
         const auto place = in_shell_quotes(journal.parent_path().string());

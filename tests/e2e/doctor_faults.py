@@ -51,6 +51,7 @@ NAMED = {
     "missing_journal": {"journal_file"},
     "foreign_companion": {"companion_owner", "journal_adopted"},
     "journal_of_root": {"journal_file"},
+    "journal_of_root_below_a_private_home": {"journal_file"},
     "unwritable_journal": {"journal_file"},
     "unwritable_directory": {"journal_file"},
     "flipped_bit_in_a_trigger": {"journal_integrity"},
@@ -81,7 +82,7 @@ NAMED = {
 HANGS = {"sensor_that_hangs", "clock_that_hangs", "systemctl_that_hangs"}
 ROOTS_BUSINESS = {
     "mounted_alone", "foreign_companion", "journal_of_root", "little_room", "no_room", "no_inodes", "read_only_disk", "journal_in_memory",
-    "overlay_in_memory"}
+    "overlay_in_memory", "journal_of_root_below_a_private_home"}
 
 
 class PlantedFaults(DoctorCase):

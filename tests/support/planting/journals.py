@@ -70,6 +70,20 @@ def journal_of_root(plan):
 
 
 @fault
+def journal_of_root_below_a_private_home(plan):
+    """As a tap makes it that runs with sudo."""
+    home = os.path.join(os.path.dirname(plan.journal), "home")
+    os.makedirs(os.path.join(home, "tap"))
+    journal = os.path.join(home, "tap", os.path.basename(plan.journal))
+    for suffix in ("", "-wal"):
+        if os.path.exists(plan.journal + suffix):
+            os.rename(plan.journal + suffix, journal + suffix)
+    os.chown(home, 65534, 65534)
+    os.chmod(home, 0o700)
+    plan.said["journal"] = journal
+
+
+@fault
 def unwritable_journal(plan):
     os.chmod(plan.journal, 0o444)
 
