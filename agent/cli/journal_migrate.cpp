@@ -62,6 +62,13 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
         if (run.backup) {
             fmt::print("  backup: {}\n", run.backup->string());
         }
+        if (!run.result.current.starts_with('j')) {
+            fmt::print(
+                "The agent sends no pours from this journal any more, not even those that wait. To "
+                "run the tap without it, switch the old sync loop on again and restart the tap's "
+                "program (docs/handover.md).\n"
+            );
+        }
     }
     if (!arguments.json) {
         print_differences(run.findings);
