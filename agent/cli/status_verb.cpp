@@ -232,7 +232,7 @@ void take_lock(Line& line) {
 void take_later_mistakes(Line& line) {
     if (const auto mounted = journal::find_mounted_alone(journal::real_journal_path(line.file))) {
         line.trouble = fmt::format("{}: {}", line.file, journal::describe(*mounted));
-        line.what_to_do = journal::mount_directory_advice;
+        line.what_to_do = journal::mount_directory_advice(line.file, *mounted);
         line.exit_code = attention;
     } else if (!line.facts->trigger_against_pours.empty()) {
         line.trouble = fmt::format(

@@ -19,7 +19,8 @@ void check_errors(const Look& look, const Tell& tell) {
         {"filesystem_errors",
          systems.empty() ? Verdict::skip : seen,
          fmt::format("{} since the last fsck", errors),
-         errors > 0 ? "See dmesg. Copy the journal to a safe place, then run fsck at the next boot."
+         errors > 0 ? "See dmesg. Copy the journal with its -wal to a safe place, then run fsck at "
+                      "the next boot."
                     : "",
          ""}
     );

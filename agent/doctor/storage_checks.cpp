@@ -54,7 +54,8 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
         {"mount_read_only",
          read_only ? Verdict::fail : Verdict::ok,
          read_only ? "read-only" : "writable",
-         read_only ? "If dmesg shows errors of the card, save the journal and replace the card. "
+         read_only ? "If dmesg shows errors of the card, copy the journal with its -wal and "
+                     "replace the card. "
                      "Otherwise somebody mounted it read-only: `findmnt -T` on the journal shows "
                      "where."
                    : "",
@@ -158,7 +159,9 @@ void look_at_storage(const std::string& named, const Tell& tell) {
          linked ? Verdict::fail : Verdict::ok,
          counted(file.st_nlink, "name"),
          linked ? fmt::format(
-                      "Find the hard links (find / -samefile {}) and remove all but one.",
+                      "Find the other names (find / -samefile {}). A -wal beside one of them may "
+                      "hold pours: save those first (docs/forks.md, \"Pours in another -wal\"). "
+                      "Then remove the other names, and give the tap's program this one.",
                       in_shell_quotes(journal.string())
                   )
                 : "",
@@ -169,7 +172,7 @@ void look_at_storage(const std::string& named, const Tell& tell) {
         {"journal_mounted_alone",
          mounted ? Verdict::fail : Verdict::ok,
          mounted ? journal::describe(*mounted) : "with its directory",
-         mounted ? journal::mount_directory_advice : "",
+         mounted ? journal::mount_directory_advice(journal, *mounted) : "",
          ""}
     );
     std::vector<std::string> strangers;
@@ -210,7 +213,7 @@ Group storage_group(const std::string& journal) {
     group.late = Verdict::fail;
     group.late_advice =
         "The card doesn't answer: see dmesg. Don't pull the plug until the card's activity light "
-        "is off; then copy the journal to a safe place.";
+        "is off; then copy the journal with its -wal to a safe place.";
     group.look = [journal](const Tell& tell) { look_at_storage(journal, tell); };
     return group;
 }

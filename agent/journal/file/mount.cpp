@@ -292,13 +292,29 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
         "reboot; if it happens again, change the card."};
 }
 
+std::string mount_directory_advice(const std::filesystem::path& file, const MountedAlone& mounted) {
+    const std::string saved = file.string() + ".saved";
+    return fmt::format(
+        "That -wal goes with the container, so save its pours first, while nobody pours: `sudo "
+        "test ! -e {1} && "
+        "sudo cp -p {0} {1} && sudo cp -p {2} {3} && sudo tapline-agent journal salvage {1}`. Then "
+        "stop that program and mount the "
+        "journal's directory in place of the file (docker: -v /home/tap:/app/data). After that, "
+        "`status` says how to send the saved pours.",
+        in_shell_quotes(file.string()),
+        in_shell_quotes(saved),
+        in_shell_quotes(fmt::format("/proc/{}/root{}-wal", mounted.pid, mounted.place)),
+        in_shell_quotes(saved + "-wal")
+    );
+}
+
 void refuse_mounted_alone(const std::filesystem::path& file) {
     if (const auto mounted = find_mounted_alone(file)) {
         throw Error(
             ErrorKind::refused,
             "mounted_alone",
             fmt::format("{} {}", file.string(), describe(*mounted)),
-            fmt::format("Nothing was changed. {}", mount_directory_advice)
+            fmt::format("Nothing was changed. {}", mount_directory_advice(file, *mounted))
         );
     }
 }

@@ -23,8 +23,12 @@ namespace tapline::journal {
 
 /// What a person does about a journal that is in memory.
 inline constexpr const char* out_of_memory_advice =
-    "A power failure loses every pour that central hasn't acked. Keep the journal on the card: "
-    "`sudo raspi-config`, Performance Options, Overlay File System: no; or move it to another "
+    "A power failure or a reboot loses every pour that central hasn't acked. First stop the tap's "
+    "program, "
+    "and wait until `status` shows no waiting pours, or run `journal export` onto a USB stick. "
+    "Then keep the journal on the card: "
+    "`sudo raspi-config`, Performance Options, Overlay File System: no; or stop the agent and move "
+    "the journal with its -wal to another "
     "partition.";
 
 /// The directory that an overlay writes into (`upperdir=`); "" when that mount is none; pure.
@@ -60,9 +64,10 @@ void refuse_mounted_alone(const std::filesystem::path& file);
 /// What follows the journal's name in a message.
 [[nodiscard]] std::string describe(const MountedAlone& mounted);
 
-inline constexpr const char* mount_directory_advice =
-    "Stop that program and mount the journal's directory in place of the file (docker: -v "
-    "/home/tap:/app/data), because SQLite needs the files beside it, too.";
+/// How to save the pours in the container's -wal, and then to mount the directory.
+[[nodiscard]] std::string mount_directory_advice(
+    const std::filesystem::path& file, const MountedAlone& mounted
+);
 
 /// Why nothing can be written in a directory, and what a technician does: storage/"read_only", or
 /// storage/"shut_out" where it is so for this program alone.
