@@ -170,6 +170,7 @@ class SqliteJournal final : public Journal {
     bool left_wal_mode() const override { return left_wal_mode_; }
 
     bool swapped() override {
+        files_.withdraw_unused_shm();
         const Rival rival = database_.rival();
         if (rival == Rival::bars_reads) {
             static_cast<void>(keep_unsent(witness_.known().acked_through));
@@ -188,7 +189,7 @@ class SqliteJournal final : public Journal {
         if (files_.lost_wal() && files_.has_its_name()) {
             static_cast<void>(unsent_.renew(acked));
         }
-        if (checkpointer_ && files_.lost_only_wal()) {
+        if (checkpointer_ && files_.others_need_checkpoint()) {
             try {
                 static_cast<void>(copy_back());
             } catch (const Error&) {  // NOLINT(bugprone-empty-catch): the next checkpoint reports

@@ -1,5 +1,5 @@
-"""One of a journal's three files is removed, and the tap's next connection makes a new one beside those that the agent and a
-forgotten shell still use. No pour that the tap committed is lost."""
+"""One of a journal's three files is removed, and the tap's next connection makes a new one beside those that the agent
+and a forgotten shell still use. No pour that the tap committed is lost."""
 
 import contextlib
 import glob
@@ -54,19 +54,20 @@ class Rivals(unittest.TestCase):
         return shell
 
     def checkpoint(self):
-        wait_until(lambda: len(set(sql(self.journal, "PRAGMA wal_checkpoint")[0][1:])) == 1, 30, "the -wal is copied back")
+        wait_until(lambda: len(set(sql(self.journal, "PRAGMA wal_checkpoint")[0][1:])) == 1, 30, "all is copied")
 
     def leave_unsent(self, count):
         """Their ack is a write that the agent will want to make later."""
         self.stage.central.sigkill()
         self.pour(count)
-        wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status = 'new'"), 30, "the agent keeps them")
+        wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status = 'new'"), 30, "they are held")
 
     def logs(self, text):
-        wait_until(lambda: text in self.agent.log_text(), 20, lambda: f"the log says {text!r}:\n{self.agent.log_tail()}")
+        wait_until(lambda: text in self.agent.log_text(), 20, lambda: f"{text!r} in:\n{self.agent.log_tail()}")
 
     def advice(self):
-        return run_command("tapline-agent", ["status", "--journal", self.journal, "--status-file", self.agent.status_file]).stdout
+        arguments = ["status", "--journal", self.journal, "--status-file", self.agent.status_file]
+        return run_command("tapline-agent", arguments).stdout
 
     def pour_into_new_files(self, suffixes):
         shell = self.idle_shell()
@@ -122,13 +123,59 @@ class Rivals(unittest.TestCase):
         self.stage.central.start()
         self.all_arrives()
 
+    def test_the_agent_still_writes_nothing_after_the_new_shm_was_removed_too(self):
+        shell = self.pour_into_new_files(["-shm"])
+        self.logs("another program has made a new -shm")
+        os.remove(self.journal + "-shm")
+        time.sleep(1)  # the agent tries its write twenty times a second
+        shell.communicate()
+        self.all_arrives()
+
+    def test_pours_of_a_connected_tap_survive_a_shell_that_has_made_a_new_shm(self):
+        tap = self.stage.add_tap(self.journal, seconds=600, rate=10, connection="persistent").start()
+        wait_until(lambda: self.stage.settled() > 32, 20, "it pours")
+        self.stage.central.sigkill()
+        os.remove(self.journal + "-shm")
+        shell = self.idle_shell()
+        self.logs("another program has made a new -shm")
+        seen_by_the_shell = len(tap.lines())
+        wait_until(lambda: len(tap.lines()) > seen_by_the_shell + 3, 20, "it pours on")
+        self.stage.finish_taps()
+        self.logs("reopening it")
+        self.stage.central.start()
+        wait_until(lambda: self.stage.settled() == self.stage.oracle.written, 30, "all its pours arrive")
+        shell.communicate()
+        self.all_arrives()
+
+    def test_pours_reach_the_journal_when_a_tap_with_a_removed_wal_and_shm_is_restarted(self):
+        tap = self.stage.add_tap(self.journal, seconds=600, rate=10, connection="persistent").start()
+        wait_until(lambda: self.stage.settled() > 32, 20, "it pours")
+        self.stage.central.sigkill()
+        for suffix in ("-wal", "-shm"):
+            os.remove(self.journal + suffix)
+        self.logs("was removed while")
+        before = len(tap.lines())
+        wait_until(lambda: len(tap.lines()) > before + 3, 20, "it pours on")
+        self.stage.finish_taps()
+        self.logs("reopening it")
+        wait_until(lambda: self.agent.log_text().count(", acked through ") == 2, 20, "it is open again")
+        self.assertEqual(sql(self.journal, "SELECT count(*) FROM pours"), [(self.stage.oracle.written,)])
+
+    def test_a_new_journal_does_not_get_the_shm_of_a_removed_one(self):
+        self.leave_unsent(5)
+        with open(self.journal + "-shm", "rb") as old:
+            os.remove(self.journal)
+            self.logs("reopening it")
+            self.assertNotEqual(os.stat(self.journal + "-shm").st_ino, os.fstat(old.fileno()).st_ino)
+
     def recreate(self, keep_connection):
         self.leave_unsent(5)
         self.checkpoint()
         os.kill(self.agent.pid, signal.SIGSTOP)
         os.remove(self.journal)
         tap = self.enterContext(contextlib.closing(sqlite3.connect(self.journal)))
-        tap.executescript("PRAGMA journal_mode=WAL; CREATE TABLE pours (client_tx_id TEXT); INSERT INTO pours VALUES ('a'), ('b');")
+        tap.executescript("PRAGMA journal_mode=WAL; CREATE TABLE pours (client_tx_id TEXT);"
+                          "INSERT INTO pours VALUES ('a'), ('b');")
         if not keep_connection:
             tap.close()
         os.kill(self.agent.pid, signal.SIGCONT)

@@ -26,7 +26,8 @@ class Connection {
     std::chrono::milliseconds longest_lock{0};
     std::chrono::milliseconds last_lock{0};
     Courtesy courtesy;
-    JournalKeys opened;  ///< the files that this connection uses, once it has a -shm
+    JournalKeys opened;                 ///< the files that this connection uses, once it has a -shm
+    Rival lasting_rival = Rival::none;  ///< what removing the rival's files again doesn't undo
     std::unique_ptr<SQLite::Database> database;
 };
 

@@ -487,7 +487,11 @@ Rival Database::rival() {
     if (!connection_->opened.shm) {
         connection_->opened = keys_of(file());
     }
-    return rival_of(file(), connection_->opened);
+    const Rival found = std::max(rival_of(file(), connection_->opened), connection_->lasting_rival);
+    if (found != Rival::none && key_of(file().string() + "-shm") != connection_->opened.shm) {
+        connection_->lasting_rival = found;
+    }
+    return found;
 }
 
 void Database::check_wal_index() {

@@ -80,8 +80,8 @@ std::string how_to_end(Pid pid, bool others_wrote) {
     }
     return fmt::format(
         "end that program with `sudo kill -KILL {}` while nobody pours, because a normal exit can "
-        "discard the pours that other programs have written since; start it again if it is the "
-        "tap's",
+        "discard the pours that other programs have written since. End any other sqlite3 shell on "
+        "this journal in the same way, and start the tap's program if it was among them",
         pid
     );
 }
@@ -203,8 +203,15 @@ bool OpenedFiles::is_displaced() const {
     return !has_its_name() || lost_wal();
 }
 
-bool OpenedFiles::lost_only_wal() const {
-    return lost_wal() && has_its_name() && companion_of(database_, "-shm") == shm_;
+bool OpenedFiles::others_need_checkpoint() const {
+    return lost_wal() && has_its_name() && (told_ || companion_of(database_, "-shm") == shm_);
+}
+
+void OpenedFiles::withdraw_unused_shm() {
+    if (shm_ && !key_of(database_.file()) && companion_of(database_, "-shm") == shm_ &&
+        !other_user_of(*shm_)) {
+        withdraw_shm(database_.file());
+    }
 }
 
 bool OpenedFiles::is_still_used() const {
@@ -265,6 +272,10 @@ bool OpenedFiles::should_leave(bool all_sent) {
         return false;
     }
     if (!lost_wal()) {
+        // The new -shm doesn't count what the old one's user wrote after it was made.
+        if (told_ && database_.rival() == Rival::bars_writes) {
+            invalidate_shm(database_.file());
+        }
         return true;
     }
     const auto now = std::chrono::steady_clock::now();

@@ -26,8 +26,11 @@ class OpenedFiles {
     [[nodiscard]] bool lost_wal() const;
     /// The name of the journal, or of its -wal, no longer leads to what is open.
     [[nodiscard]] bool is_displaced() const;
-    /// Only the -wal was removed, so others can't read its pages until they are checkpointed.
-    [[nodiscard]] bool lost_only_wal() const;
+    /// The -wal was removed, and other programs depend on its pages: they still share our -shm, or
+    /// our lock keeps them from their own checkpoint when they close.
+    [[nodiscard]] bool others_need_checkpoint() const;
+    /// If the journal has no name any more and nobody else uses its -shm, takes that from its name.
+    void withdraw_unused_shm();
     /// Copies the bytes of the open journal and its -wal to `copy` and `copy`-wal. It drops this
     /// process's locks on the journal, so it is only for one that was removed. Throws storage*.
     void copy_bytes(const std::filesystem::path& copy) const;

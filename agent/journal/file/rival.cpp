@@ -1,16 +1,20 @@
 #include "agent/journal/file/rival.hpp"
 
 #include <array>
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
-#include <cstring>
+#include <cstdio>
 
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include "agent/journal/file/lock_holder.hpp"
+#include "common/spdlog.hpp"
 
 namespace tapline::journal {
 
@@ -83,6 +87,48 @@ Rival rival_of(const std::filesystem::path& journal, const JournalKeys& ours) {
         return Rival::bars_reads;
     }
     return new_shm && now.main == ours.main ? Rival::bars_checkpoints : Rival::none;
+}
+
+void withdraw_shm(const std::filesystem::path& journal) {
+    const std::string shm = journal.string() + "-shm";
+    const std::string empty = journal.string() + ".tapline-shm";
+
+    struct stat old {};
+
+    if (::stat(shm.c_str(), &old) != 0) {
+        return;
+    }
+    const int made =
+        ::open(empty.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (made < 0) {
+        return;
+    }
+    const bool like_the_old = ::fchmod(made, old.st_mode & 0777U) == 0;
+    ::close(made);
+    // The name stays, so that a command that is just removing all three files doesn't fail.
+    const bool exchanged =
+        like_the_old &&
+        ::renameat2(AT_FDCWD, empty.c_str(), AT_FDCWD, shm.c_str(), RENAME_EXCHANGE) == 0;
+    if (!exchanged && errno != ENOENT) {
+        ::unlink(shm.c_str());
+    }
+    ::unlink(empty.c_str());
+}
+
+/// SQLite runs its recovery under the write lock when the header's two copies are invalid
+/// (https://sqlite.org/walformat.html#recovery).
+void invalidate_shm(const std::filesystem::path& journal) {
+    const int shm = ::open((journal.string() + "-shm").c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (shm < 0) {
+        return;
+    }
+    const std::array<IndexHeader, 2> invalid{};
+    if (::pwrite(shm, invalid.data(), sizeof invalid, 0) < 0) {
+        spdlog::error(
+            "{}: its -shm couldn't be reset; end every program that has it open", journal.string()
+        );
+    }
+    ::close(shm);
 }
 
 Error rival_error(const std::filesystem::path& journal, Rival rival) {

@@ -35,6 +35,14 @@ enum class Rival {
 /// This process has the files of `ours` open.
 [[nodiscard]] Rival rival_of(const std::filesystem::path& journal, const JournalKeys& ours);
 
+/// Puts an empty file in the place of this -shm. SQLite would give it to a new journal as it is for
+/// as long as we have it open.
+void withdraw_shm(const std::filesystem::path& journal);
+
+/// Makes the next connection that reads rebuild this -shm from the -wal, as after a crash. This
+/// process must have no lock on it.
+void invalidate_shm(const std::filesystem::path& journal);
+
 /// storage_busy for bars_checkpoints and bars_writes, storage/"replaced" for bars_reads.
 [[nodiscard]] Error rival_error(const std::filesystem::path& journal, Rival rival);
 
