@@ -278,7 +278,10 @@ Check verdict_of(const wire::Problem& problem) {
             break;
         case sync::Step::wait:
             check.verdict = Verdict::fail;
-            check.what_to_do = "Central's operator has to act: tapline-central controllers list.";
+            check.what_to_do =
+                problem.code == "not_yours"
+                    ? sync::not_yours_advice
+                    : "Central's operator has to act: tapline-central controllers list.";
             break;
     }
     return check;

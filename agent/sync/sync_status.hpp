@@ -36,6 +36,14 @@ enum class SyncState {
 /// nullopt for a name that this version doesn't know.
 [[nodiscard]] std::optional<SyncState> state_named(std::string_view name) noexcept;
 
+inline constexpr std::string_view not_yours_advice =
+    "If this device was enrolled with another tap's token, get the right one, run `sudo "
+    "tapline-agent enroll URL --again` and restart the agent. If the journal belongs in this "
+    "device, run at "
+    "central: `tapline-central controllers move JOURNAL --to NAME --reason WHY`, with the "
+    "journal's id from the error "
+    "and this device's name.";
+
 inline constexpr std::string_view left_wal_text =
     "the journal wasn't in WAL mode: a program sets PRAGMA journal_mode, and while the agent runs "
     "each of that program's pours fails with \"database is locked\"";

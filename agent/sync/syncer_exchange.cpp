@@ -38,6 +38,8 @@ Error error_of(const wire::Problem& problem) {
     std::string hint;
     if (problem.code == "not_tapline") {
         hint = "check the address of central: the server at that address is not tapline-central";
+    } else if (problem.code == "not_yours") {
+        hint = not_yours_advice;
     } else if (problem.code == "revoked") {
         hint =
             "if this device has been enrolled again, restart the agent so that it uses the new "
