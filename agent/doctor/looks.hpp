@@ -37,6 +37,8 @@ namespace tapline::doctor {
 [[nodiscard]] Group storage_group(const std::string& journal);
 [[nodiscard]] Group wal_group(const Look& look, const std::string& journal);
 [[nodiscard]] Group journal_group(const std::string& journal, std::chrono::seconds quick_check);
+/// What the running agent says of this journal.
+[[nodiscard]] Group sending_group(const service::Settings& settings, const std::string& journal);
 /// Who keeps the tap's program from writing.
 [[nodiscard]] Group lock_group(
     const Look& look, const service::Settings& settings, const std::string& journal

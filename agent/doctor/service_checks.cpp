@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
+#include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/child.hpp"
 #include "common/log.hpp"
@@ -20,6 +21,7 @@ using service::unit;
 constexpr std::chrono::milliseconds systemd_answer_limit = 3s;
 constexpr std::size_t max_answer_bytes = 16 * 1024;
 constexpr std::int64_t many_restarts = 5;
+constexpr int somebody_has_to_act = 5;
 
 using Properties = std::map<std::string, std::string>;
 
@@ -98,7 +100,33 @@ void look_at_service(const Look& look, const Tell& tell) {
     );
 }
 
+/// The agent may be stuck in its sandbox or with an old key, while all works for the doctor.
+Check sending_of(const service::Settings& settings, const std::string& journal) {
+    const auto agents = service::living_agents(settings.status_file, process_environment());
+    const auto served = service::served_by(agents, journal);
+    if (!served) {
+        return {"agent_state", Verdict::skip, "no running agent serves this journal", "", ""};
+    }
+    const auto& status = served->journal;
+    Check check{"agent_state", Verdict::ok, std::string(sync::name_of(status.state)), "", ""};
+    if (sync::exit_code_of(status.state) == somebody_has_to_act) {
+        check.verdict = Verdict::fail;
+        check.measured += ": " + status.last_error;
+        check.what_to_do = status.hint.empty() ? sync::what_to_do(status.state) : status.hint;
+    }
+    return check;
+}
+
 }  // namespace
+
+Group sending_group(const service::Settings& settings, const std::string& journal) {
+    Group group;
+    group.ids = {"agent_state"};
+    group.subject = journal;
+    group.limit = systemd_answer_limit;
+    group.look = [settings, journal](const Tell& tell) { tell(sending_of(settings, journal)); };
+    return group;
+}
 
 Group service_group(const Look& look) {
     Group group;

@@ -88,6 +88,16 @@ class BlockedTap(unittest.TestCase):
                            env={"TAPLINE_STATUS_FILE": agent.status_file})
         return {check["id"]: check for check in json.loads(done.stdout)["checks"]}
 
+    def test_doctor_repeats_the_advice_of_an_agent_that_is_stuck(self):
+        agent = self.stage.add_agent(self.journal).start()
+        wait_until(lambda: self.doctor(agent)["agent_state"]["verdict"] == "ok", 30, "the agent is well")
+        self.assertTrue(self.pour())
+        wait_until(lambda: self.stage.settled() == 1, 20, "it arrives")
+        agent.stop()
+        agent = self.stage.add_agent(self.journal, name="stranger").start()
+        wait_until(lambda: self.doctor(agent)["agent_state"]["verdict"] == "fail", 30, "the doctor names it")
+        self.assertIn("controllers move", self.doctor(agent)["agent_state"]["what_to_do"])
+
     def test_a_program_that_reads_before_it_writes_pours_beside_the_agent(self):
         self.stage.add_agent(self.journal).start()
         written = 0
