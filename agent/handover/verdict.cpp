@@ -79,6 +79,20 @@ Check unknown(const std::string& measured, const std::string& what_to_do) {
     return {"old_loop", Verdict::unknown, measured, what_to_do, ""};
 }
 
+/// For a test that can't prove anything, because the old server isn't known or doesn't answer.
+std::string how_to_go_on(const Evidence& evidence) {
+    const bool set_already = std::ranges::all_of(evidence.programs, [](const TapProgram& program) {
+        const auto interval = doctor::interval_of(program.settings);
+        return interval && *interval >= doctor::long_interval;
+    });
+    if (set_already && evidence.release == WriterRelease::honours_settings) {
+        return "The setting that turns the old sync loop off is in place, so use --unproven to "
+               "enable the agent.";
+    }
+    return how_to_switch_off(evidence.programs, evidence.release) +
+           " Then use --unproven to enable the agent.";
+}
+
 Check found_running(const Evidence& evidence) {
     const auto& mark = *evidence.mark;
     const auto what =
@@ -155,8 +169,7 @@ Check judge(const Evidence& evidence) {
                 quiet +
                     ", but no SERVER_URL setting was found: the old sync loop may still be "
                     "running, unable to reach its server",
-                "To be sure: " + how_to_switch_off(evidence.programs, evidence.release) +
-                    " Then use --unproven to enable the agent."
+                how_to_go_on(evidence)
             );
         case OldServer::silent:
             return unknown(
@@ -166,9 +179,7 @@ Check judge(const Evidence& evidence) {
                     quiet,
                     server
                 ),
-                "Try again when it answers. If it is gone for good: " +
-                    how_to_switch_off(evidence.programs, evidence.release) +
-                    " Then use --unproven to enable the agent."
+                "Try again when it answers. If it is gone for good: " + how_to_go_on(evidence)
             );
         case OldServer::answers:
             break;

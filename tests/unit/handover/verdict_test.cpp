@@ -78,6 +78,15 @@ TEST_CASE("What proves nothing is unknown, and says why") {
     CHECK(has(judge(evidence).measured, "SERVER_URL"));
 }
 
+TEST_CASE("Nobody is told to set an interval that is set already") {
+    auto evidence = quiet();
+    evidence.server = GENERATE(OldServer::silent, OldServer::not_known);
+    CHECK(has(judge(evidence).what_to_do, "systemctl restart"));
+    evidence.programs.front().settings.interval = doctor::Variable{"31536000", "the environment"};
+    CHECK(!has(judge(evidence).what_to_do, "systemctl restart"));
+    CHECK(has(judge(evidence).what_to_do, "--unproven"));
+}
+
 TEST_CASE("A watch shorter than a round and its time-out proves nothing") {
     auto evidence = quiet();
     evidence.watched = 24'999ms;
