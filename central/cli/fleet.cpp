@@ -57,15 +57,21 @@ Json line_json(const fleet::FleetLine& one, std::optional<std::int64_t> buffer_s
         {"revision", known(one.revision)},
         {"oldest_unacked", known(one.oldest_unacked)},
         {"depth", known(one.depth)},
+        {"waiting", known(one.waiting)},
         {"free_bytes", one.free_bytes > 0 ? Json(one.free_bytes) : Json(nullptr)},
         {"buffer_s", buffer_s ? Json(*buffer_s) : Json(nullptr)}};
 }
 
-std::string line_text(const fleet::FleetLine& one, std::optional<std::int64_t> buffer_s) {
+std::string line_text(
+    const fleet::FleetLine& one, std::optional<std::int64_t> buffer_s, bool one_of_several
+) {
     const bool journal = !one.journal_id.empty();
     std::string room = one.free_bytes > 0 ? fmt::format("{} MiB", one.free_bytes / mib) : "-";
     if (buffer_s) {
         room += fmt::format(", {} h", *buffer_s / seconds_per_hour);
+    }
+    if (one_of_several) {
+        room += fmt::format("  (journal {:.8})", one.journal_id);
     }
     return fmt::format(
         "{:<20} {:<9} {:<10} {:<9} {:<9} {:>7}  {:<20}  {}\n",
@@ -73,8 +79,8 @@ std::string line_text(const fleet::FleetLine& one, std::optional<std::int64_t> b
         one.status,
         one.agent_version.empty() ? "-" : one.agent_version,
         journal ? one.revision : "-",
-        journal && one.depth > 0 ? one.oldest_unacked : "-",
-        journal ? fmt::format("{}", one.depth) : "-",
+        journal && one.waiting > 0 ? one.oldest_unacked : "-",
+        journal ? fmt::format("{}", one.waiting) : "-",
         one.last_seen.value_or("never"),
         room
     );
@@ -163,12 +169,23 @@ void list_fleet(const Context& context) {
         "LAST SEEN",
         "ROOM"
     );
-    for (const fleet::FleetLine& one : fleet::overview(session)) {
+    const auto overview = fleet::overview(session);
+    std::map<std::string, int> journals;
+    for (const fleet::FleetLine& one : overview) {
+        ++journals[one.controller];
+    }
+    for (const fleet::FleetLine& one : overview) {
         const auto buffer = buffers.find(one.journal_id);
         const auto seconds =
             buffer == buffers.end() ? std::optional<std::int64_t>() : std::optional(buffer->second);
         lines.push_back(line_json(one, seconds));
-        text += line_text(one, seconds);
+        text += line_text(one, seconds, journals[one.controller] > 1);
+    }
+    if (journals.size() < overview.size()) {
+        text +=
+            "A controller has one row for each journal. A journal that was removed or replaced "
+            "keeps its row and its "
+            "LAST SEEN; nothing is to be done once its WAITING is 0.\n";
     }
     const Json minimum = terms.minimum.empty() ? Json(nullptr) : Json(terms.minimum);
     text += fmt::format(

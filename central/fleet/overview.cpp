@@ -9,7 +9,10 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
     CASE WHEN j.reported_at IS NOT NULL
          THEN to_char(j.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"') END,
     coalesce(j.journal_id::text, ''), coalesce(j.revision, ''),
-    coalesce(j.oldest_unacked_revision, ''), coalesce(j.depth, 0), coalesce(j.free_bytes, 0)
+    coalesce(j.oldest_unacked_revision, ''), coalesce(j.depth, 0), coalesce(j.free_bytes, 0),
+    least(coalesce(j.depth, 0), greatest(coalesce(j.max_seq, 0) - coalesce(
+        (SELECT k.cursor FROM tapline.cursor k WHERE k.journal_id = j.journal_id
+         ORDER BY k.epoch DESC LIMIT 1), 0), 0))
 FROM tapline.controller c LEFT JOIN tapline.journal j ON j.controller = c.name
 ORDER BY c.name, j.journal_id
 )sql";
@@ -36,6 +39,7 @@ std::vector<FleetLine> overview(pg::Session& session) {
         one.oldest_unacked = row.text(6);
         one.depth = row.integer(7);
         one.free_bytes = row.integer(8);
+        one.waiting = row.integer(9);
         lines.push_back(std::move(one));
     }
     return lines;

@@ -67,6 +67,17 @@ class FleetSilence(unittest.TestCase):
         self.assertEqual(self.silent(), dict.fromkeys(("bar-1", "bar-2"), ("0.1.0", None, None)))
         self.assertIn("a new agent didn't start", self.text())
 
+    def test_a_replaced_journal_has_its_id_and_no_waiting_pours_once_they_have_arrived(self):
+        old, new = journal_of("old"), journal_of("new")
+        for journal in (old, new):
+            body = hello(journal, depth=2)
+            body["journal"].update(max_seq=2)
+            self.post("bar-1", HELLO, body)
+        self.post("bar-1", f"/v1/journals/{old}/1/pours", batch())
+        lines = self.stage.verb("fleet")["fleet"]
+        self.assertEqual({one["journal"]: one["waiting"] for one in lines}, {old: 0, new: 2})
+        self.assertRegex(self.text(), rf" 0  .*\(journal {old[:8]}\)")
+
     def test_a_version_that_ran_for_a_day_is_no_longer_blamed(self):
         self.report("0.1.0", "short", "long")
         self.report("0.2.0", "short", "long")
