@@ -1,5 +1,5 @@
-"""Taps with ways of their own: defaults, collations, counters, triggers, pours without an id, a container. After a salvage
-or a printed advice they go on pouring, and no pour is lost."""
+"""Taps with ways of their own: defaults, collations, counters, triggers, pours without an id, a container. After a
+salvage or a printed advice they go on pouring, and no pour is lost."""
 
 import contextlib
 import json
@@ -15,10 +15,10 @@ import uuid
 
 from lab import must, run_command, sql
 
-GEN8 = """CREATE TABLE pours (client_tx_id TEXT PRIMARY KEY, short_id TEXT, card_uid TEXT, tap_id INTEGER, start_ts TEXT,
-    end_ts TEXT, duration_ms INTEGER, volume_ml INTEGER, tail_volume_ml INTEGER DEFAULT 0, price_cents INTEGER,
-    status TEXT DEFAULT 'new', attempts INTEGER DEFAULT 0, price_per_ml_at_pour REAL)"""
-INSERT = "INSERT INTO pours (client_tx_id, card_uid, tap_id, duration_ms, volume_ml) VALUES (?, '8c5efc0c', 1, 6000, 400)"
+GEN8 = """CREATE TABLE pours (client_tx_id TEXT PRIMARY KEY, short_id TEXT, card_uid TEXT, tap_id INTEGER,
+    start_ts TEXT, end_ts TEXT, duration_ms INTEGER, volume_ml INTEGER, tail_volume_ml INTEGER DEFAULT 0,
+    price_cents INTEGER, status TEXT DEFAULT 'new', attempts INTEGER DEFAULT 0, price_per_ml_at_pour REAL)"""
+INSERT = "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml) VALUES (?, '8c5efc0c', 1, 400)"
 GEN3_INSERT = "INSERT INTO pours (data) VALUES (?)"
 PAGE_BYTES = 4096
 
@@ -61,7 +61,8 @@ class OwnWays(unittest.TestCase):
         must("tapline-agent", ["journal", "salvage", self.journal])
 
     def status(self):
-        return run_command("tapline-agent", ["status", "--journal", self.journal, "--status-file", f"{self.directory}/none"]).stdout
+        arguments = ["status", "--journal", self.journal, "--status-file", f"{self.directory}/none"]
+        return run_command("tapline-agent", arguments).stdout
 
     def test_added_columns_keep_each_kind_of_default_through_a_salvage(self):
         self.adopt()
@@ -71,7 +72,8 @@ class OwnWays(unittest.TestCase):
         self.pour(2)
         self.salvage()
         self.pour(1)
-        self.assertEqual(sql(self.journal, "SELECT a, b, c, d, e FROM pours WHERE volume_ml = 400"), [("PINT", "pint", "pint", 3, -1)] * 3)
+        self.assertEqual(sql(self.journal, "SELECT a, b, c, d, e FROM pours WHERE volume_ml = 400"),
+                         [("PINT", "pint", "pint", 3, -1)] * 3)
 
     def test_added_columns_that_use_the_taps_own_collation_or_function_survive_a_salvage(self):
         self.adopt()
@@ -85,7 +87,8 @@ class OwnWays(unittest.TestCase):
     def test_an_added_table_gives_no_autoincrement_key_twice_after_a_salvage(self):
         self.adopt()
         self.run_as_tap("CREATE TABLE emptied (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO emptied VALUES (7);"
-                        "CREATE TABLE trimmed (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO trimmed VALUES (1), (9);"
+                        "CREATE TABLE trimmed (id INTEGER PRIMARY KEY AUTOINCREMENT);"
+                        "INSERT INTO trimmed VALUES (1), (9);"
                         "DELETE FROM emptied; DELETE FROM trimmed WHERE id = 9")
         self.pour(2)
         self.salvage()
@@ -139,11 +142,13 @@ class OwnWays(unittest.TestCase):
         self.adopt()
         self.run_as_tap("CREATE INDEX by_card ON pours (own_text(card_uid))")
         self.pour(3)
-        self.assertIn("3 pours", must("tapline-agent", ["journal", "export", self.journal, "-o", f"{self.directory}/out"]).stdout)
+        done = must("tapline-agent", ["journal", "export", self.journal, "-o", f"{self.directory}/out"])
+        self.assertIn("3 pours", done.stdout)
 
     def test_adoption_refuses_a_trigger_that_rejects_the_agents_statuses(self):
         self.run_as_tap("CREATE TABLE audit (status TEXT CHECK (status IN ('new', 'held', 'confirmed')));"
-                        "CREATE TRIGGER note AFTER UPDATE OF status ON pours BEGIN INSERT INTO audit VALUES (new.status); END")
+                        "CREATE TRIGGER note AFTER UPDATE OF status ON pours "
+                        "BEGIN INSERT INTO audit VALUES (new.status); END")
         done = run_command("tapline-agent", ["journal", "adopt", self.journal])
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("the status `quarantined`", done.stdout + done.stderr)
@@ -161,9 +166,11 @@ class OwnWays(unittest.TestCase):
         inside = os.path.join(container, "journal.db")
         open(inside, "wb").close()
         program = (f"import sqlite3, sys\ntap = sqlite3.connect({inside!r}, isolation_level=None)\n"
-                   f"for number in range(10): tap.execute({INSERT!r}, (str(number),))\nprint(flush=True)\nsys.stdin.read()")
+                   f"for number in range(10): tap.execute({INSERT!r}, (str(number),))\n"
+                   "print(flush=True)\nsys.stdin.read()")
         with subprocess.Popen(["unshare", "--mount", "sh", "-c", 'mount --bind "$0" "$1" && exec "$2" -c "$3"',
-                               self.journal, inside, sys.executable, program], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as tap:
+                               self.journal, inside, sys.executable, program],
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as tap:
             tap.stdout.readline()
             command = re.search(r"`(sudo test .*?)`", self.status())[1].replace("sudo ", "")
             subprocess.run(command, shell=True, check=True, stdout=subprocess.DEVNULL,
