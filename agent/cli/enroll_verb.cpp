@@ -119,6 +119,9 @@ void report_identity(
         identity.central,
         format_utc(identity.not_after)
     );
+    if (!fresh) {
+        fmt::print("To enrol it with a new token, add --again.\n");
+    }
     if (fresh && arguments.again) {
         fmt::print(
             "A running agent still uses the old key. Restart it: sudo systemctl restart "

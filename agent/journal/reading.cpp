@@ -130,8 +130,10 @@ std::optional<UnsentCopy> find_unsent_copy(const std::filesystem::path& real_jou
 
 std::string unsent_copy_advice(const std::filesystem::path& copy) {
     return fmt::format(
-        "`tapline-agent journal export {} -o pours.jsonl.gz`, then `tapline-central import "
-        "pours.jsonl.gz`, which skips duplicates; then move the copy to another directory. If the "
+        "`tapline-agent journal export {} -o pours.jsonl.gz`, then on central's machine "
+        "`tapline-central import "
+        "pours.jsonl.gz`, which skips duplicates; then move the copy to another directory, which "
+        "ends this message. If the "
         "import reports a fork, follow docs/forks.md, \"Sending the pours of a copy\".",
         in_shell_quotes(copy.string())
     );

@@ -289,7 +289,8 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
         "read_only",
         what + ": its file system can't be written",
         "Linux does that when a card fails: see dmesg. Copy the journal with its -wal, then "
-        "reboot; if it happens again, change the card."};
+        "reboot; if it happens again, change the card. If dmesg shows no error, somebody mounted "
+        "it read-only: see findmnt."};
 }
 
 std::string mount_directory_advice(const std::filesystem::path& file, const MountedAlone& mounted) {
