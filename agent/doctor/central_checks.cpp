@@ -232,7 +232,7 @@ Check verdict_of(
         );
         check.what_to_do = fmt::format(
             "Central's operator must register this machine's taps: tapline-central controllers "
-            "taps {} --tap {}",
+            "taps {} --tap {}, and then tapline-central quarantine retry --all",
             controller,
             fmt::join(question.taps, " --tap ")
         );

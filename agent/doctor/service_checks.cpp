@@ -105,7 +105,7 @@ Check sending_of(const service::Settings& settings, const std::string& journal) 
     const auto agents = service::living_agents(settings.status_file, process_environment());
     const auto served = service::served_by(agents, journal);
     if (!served) {
-        return {"agent_state", Verdict::skip, "no running agent serves this journal", "", ""};
+        return {"agent_state", Verdict::skip, "no status of a running agent was found", "", ""};
     }
     const auto& status = served->journal;
     Check check{"agent_state", Verdict::ok, std::string(sync::name_of(status.state)), "", ""};

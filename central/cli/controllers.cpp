@@ -164,7 +164,9 @@ void set_taps(const Context& context, const ControllerFlags& flags) {
         context,
         {{"controller", flags.name}, {"taps", flags.taps}},
         fmt::format(
-            "{} may report for {}\n",
+            "{} may report for {}\n"
+            "Pours that wait as tap_not_yours are settled by `tapline-central quarantine retry "
+            "--all`.\n",
             flags.name,
             flags.taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(flags.taps, ", "))
         )

@@ -356,7 +356,9 @@ class Trust(unittest.TestCase):
             return run_command("tapline-agent", ["status", "--status-file", agent.status_file]).stdout
 
         wait_until(lambda: "next heartbeat" in said(), 20, said)
-        stage.verb("controllers", "taps", "bar-1", "--tap", "1", "--tap", "2")
+        widened = run_command("tapline-central", ["controllers", "taps", "bar-1", "--tap", "1", "--tap", "2"],
+                              env={"DATABASE_URL": stage.database_url})
+        self.assertIn("quarantine retry --all", widened.stdout)
         for (number,) in stage.cluster.rows("SELECT quarantine_id FROM tapline.quarantine"):
             stage.verb("quarantine", "retry", str(number))
         wait_until(lambda: "what to do   nothing" in said(), 60, said)
