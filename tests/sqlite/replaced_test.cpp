@@ -1,9 +1,12 @@
 // A journal that others put something else under while it is open: cp and `.restore` keep the
 // inode.
+#include <fstream>
+
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 #include <sqlite3.h>
 
+#include "agent/journal/file/database.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "common/error.hpp"
@@ -115,4 +118,18 @@ TEST_CASE("a journal that lost its newest pours isn't gone on with: their number
     CHECK(bar.opened->swapped());
     bar.opened.reset();
     CHECK(refusal_text_of([&] { static_cast<void>(Journal::open(bar.file)); }) == "damaged");
+}
+
+TEST_CASE("a copy is written although the -shm of its journal comes and goes") {
+    const TempDir dir;
+    const auto live = dir / "local_journal.db";
+    journal::OpenOptions options;
+    options.create = true;
+    options.shown_as = live;
+    journal::Database copy(dir / "copy.db", options);
+    std::ofstream(live.string() + "-shm").close();
+    journal::Transaction(copy).commit();
+    std::filesystem::remove(live.string() + "-shm");
+
+    CHECK_NOTHROW(journal::Transaction(copy).commit());
 }

@@ -22,6 +22,7 @@ class Connection {
     [[noreturn]] void raise(const SQLite::Exception& error) const;
 
     std::filesystem::path file;
+    bool is_copy;  ///< `file` is the name of the journal that it was copied from
     std::optional<std::chrono::steady_clock::time_point> deadline;
     std::chrono::milliseconds longest_lock{0};
     std::chrono::milliseconds last_lock{0};

@@ -79,7 +79,7 @@ void add_stand_in_collation(void*, sqlite3* handle, int encoding, const char* na
 }  // namespace
 
 Connection::Connection(const std::filesystem::path& name, int flags, const OpenOptions& options)
-    : file(options.shown_as.value_or(name)) {
+    : file(options.shown_as.value_or(name)), is_copy(file != name) {
     const bool memory = name == ":memory:";
     if (!memory) {
         refuse_write_protected(name);
@@ -484,7 +484,8 @@ void Database::note_lock(std::chrono::steady_clock::time_point since) noexcept {
 }
 
 Rival Database::rival() {
-    if (!connection_->opened.shm) {
+    // A copy has nothing to do with the -shm that a tap makes and removes beside the journal.
+    if (!connection_->opened.shm && !connection_->is_copy) {
         connection_->opened = keys_of(file());
     }
     const Rival found = std::max(rival_of(file(), connection_->opened), connection_->lasting_rival);
