@@ -28,7 +28,7 @@ class Connection {
     std::chrono::milliseconds last_lock{0};
     Courtesy courtesy;
     JournalKeys opened;                 ///< the files that this connection uses, once it has a -shm
-    Rival lasting_rival = Rival::none;  ///< what removing the rival's files again doesn't undo
+    Rival lasting_rival = Rival::none;  ///< stays set if the rival's files are removed too
     std::unique_ptr<SQLite::Database> database;
 };
 

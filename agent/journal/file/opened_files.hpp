@@ -29,7 +29,7 @@ class OpenedFiles {
     /// The -wal was removed, and other programs depend on its pages: they still share our -shm, or
     /// our lock keeps them from their own checkpoint when they close.
     [[nodiscard]] bool others_need_checkpoint() const;
-    /// If the journal has no name any more and nobody else uses its -shm, takes that from its name.
+    /// If the journal was removed and nobody else uses its -shm, puts an empty -shm in its place.
     void withdraw_unused_shm();
     /// Copies the bytes of the open journal and its -wal to `copy` and `copy`-wal. It drops this
     /// process's locks on the journal, so it is only for one that was removed. Throws storage*.
@@ -64,7 +64,7 @@ void refuse_removed_companions(const std::filesystem::path& journal);
 /// journal: the other program would checkpoint from the wrong -wal if it closed the journal last.
 void refuse_removed_companions_in_use(const std::filesystem::path& journal);
 
-/// The same refusal for processes that /proc doesn't show. Every connection opens its file while it
+/// Also refuses for processes that /proc doesn't show. Every connection opens its file while it
 /// holds the returned lock, because the check would drop the file locks of another thread.
 [[nodiscard]] std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal);
 
