@@ -103,6 +103,7 @@ def pi_5_clock_without_battery(plan):
 @fault
 def empty_clock_battery_beside_that_of_a_pi_5(plan):
     pi_5_clock_without_battery(plan)
+    os.remove(os.path.join(plan.root, "sys/class/rtc/rtc0/since_epoch"))  # so that only the module can be named
     write(plan.root, "sys/class/rtc/rtc1/name", "rtc-ds1307\n")
     write(plan.root, "sys/class/rtc/rtc1/since_epoch", "946684800\n")
 
