@@ -21,33 +21,39 @@ namespace tapline::change {
 
 namespace {
 
-/// Where the database is on the plan's way; the record of a killed run can't know.
-std::string place_of(const Connect& connect, const Plan& plan) {
+struct PlaceInPlan {
+    std::string words;
+    bool half_changed = false;
+};
+
+/// How far the database has come in the plan. The record of a killed run can't know that.
+PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
     try {
         pg::Session session(connect());
         require_planned_database(session, plan);
         if (const std::string half = half_done_step(session); !half.empty()) {
-            return fmt::format("in the middle of {}", half);
+            return {fmt::format("in the middle of {}", half), true};
         }
         const revision::LineageSet set = planned_files(plan);
         if (!has_planned_steps(plan, set)) {
-            return "unknown, because the files differ from the plan: put them back";
+            return {"unknown, because the files differ from the plan: put them back"};
         }
         const auto heads = heads_now(set, connect());
         if (heads == plan.begins_at) {
-            return "before its first step";
+            return {"before its first step"};
         }
         const auto left = steps_to_do(plan, set, heads, NewerFiles::left_out);
         if (!left) {
-            return "at a revision that isn't in the plan";
+            return {"at a revision that isn't in the plan"};
         }
-        return left->empty()
-                   ? "at its end: every step is done"
-                   : fmt::format(
-                         "between two steps: {} of {} are left", left->size(), plan.steps.size()
-                     );
+        if (left->empty()) {
+            return {"at its end: every step is done"};
+        }
+        return {
+            fmt::format("between two steps: {} of {} are left", left->size(), plan.steps.size()),
+            true};
     } catch (const Error& error) {
-        return "unknown, because it can't be queried: " + without_rows(error.what());
+        return {"unknown, because it can't be queried: " + without_rows(error.what())};
     }
 }
 
@@ -86,9 +92,9 @@ std::string hold_of(const Connect& connect) {
 }
 
 void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& standing) {
-    const std::string place = place_of(connect, plan);
-    standing.json["database_is"] = place;
-    standing.text += fmt::format("the database is {}\n", place);
+    const PlaceInPlan place = place_of(connect, plan);
+    standing.json["database_is"] = place.words;
+    standing.text += fmt::format("the database is {}\n", place.words);
     if (!plan.files.empty()) {
         standing.text += fmt::format("its revision files are in {}\n", printable(plan.files));
     }
@@ -100,7 +106,7 @@ void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& stan
             "half-changed data\n",
             hold
         );
-    } else if (!plan.writes.empty() && (place.starts_with("between") || place.starts_with("in the middle"))) {
+    } else if (!plan.writes.empty() && place.half_changed) {
         standing.text +=
             "taps are not on hold, so pours are charged with the prices and balances as the "
             "finished steps left them; resume or roll back soon\n";
