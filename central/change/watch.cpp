@@ -110,7 +110,7 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
             if (error.kind() != ErrorKind::unreachable) {
                 throw;
             }
-            now = {Advice::warn, {std::string("can't be queried: ") + error.what()}};
+            now = {Advice::warn, {std::string("the database can't be queried: ") + error.what()}};
         }
         if (now.reasons != last.reasons) {
             record_.add("watched", {{"advice", name_of(now.advice)}, {"reasons", now.reasons}});
@@ -124,7 +124,7 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
         }
     }
     if (stop != nullptr && *stop) {
-        // Every step is done and nothing was wrong so far: whoever wants it taken back says so.
+        // Every step is done and nothing was wrong so far: a rollback needs its own command.
         record_.add("watched", {{"advice", name_of(last.advice)}, {"stopped_early", true}});
     }
     return last;
