@@ -177,7 +177,9 @@ Names check_role(pg::Session& session, const std::string& role, std::string_view
         throw Error(
             ErrorKind::refused,
             "is_maintainer",
-            fmt::format("{} is a maintainer: it may stamp, which {} mustn't", role, user),
+            fmt::format(
+                "{} is a maintainer: it may stamp revisions, and {} must not be able to", role, user
+            ),
             fmt::format(
                 "`tapline-central maintainers remove {} --reason '{} uses it'`",
                 role,
@@ -296,8 +298,8 @@ void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke) {
             groups.empty() ? "run this as the owner of the database and its schemas: grants made "
                              "by other roles can't be revoked otherwise"
                            : fmt::format(
-                                 "it inherits that privilege from a role that it is a member of "
-                                 "({}): REVOKE that membership, then run this again",
+                                 "the role inherits that privilege as a member of {}; REVOKE that "
+                                 "membership, then run this again",
                                  some(groups)
                              )
         );

@@ -192,7 +192,7 @@ std::string restore_as(
         throw Error(
             ErrorKind::usage,
             "database_exists",
-            fmt::format("there is a database {} already", printable(name, 63)),
+            fmt::format("the database {} already exists", printable(name, 63)),
             "nothing was changed; choose another name"
         );
     }

@@ -93,7 +93,7 @@ std::vector<std::string> differences(
     for (const auto& [name, sum] : expected) {
         const auto other = found.find(name);
         if (other == found.end()) {
-            lines.push_back(fmt::format("{}: not there", name));
+            lines.push_back(fmt::format("{}: the table is missing", name));
         } else if (other->second.rows != sum.rows) {
             lines.push_back(fmt::format(
                 "{}: {} expected, {} there",
@@ -109,7 +109,7 @@ std::vector<std::string> differences(
     }
     for (const auto& [name, sum] : found) {
         if (!expected.contains(name)) {
-            lines.push_back(fmt::format("{}: not expected", name));
+            lines.push_back(fmt::format("{}: the table wasn't expected", name));
         }
     }
     return lines;

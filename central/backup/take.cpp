@@ -177,8 +177,8 @@ std::string file_digest(const fs::path& file) {
         throw Error(
             ErrorKind::storage,
             "read_file",
-            fmt::format("{} can't be read to its end", file.string()),
-            "look at the disk: dmesg | tail"
+            fmt::format("{} can't be read completely", file.string()),
+            "check the disk: dmesg | tail"
         );
     }
     return to_hex(digest.finish());

@@ -88,8 +88,9 @@ std::string telling_line(const std::string& text) {
 }
 
 std::string_view kept_by(const std::string& program) {
-    return program.find("pg_restore") == std::string::npos ? "nothing of it was kept"
-                                                           : "the dump stays, not verified";
+    return program.find("pg_restore") == std::string::npos
+               ? "nothing of it was kept"
+               : "the dump was kept, but it isn't verified";
 }
 
 std::string_view advice_for(const std::string& line) {
@@ -105,8 +106,8 @@ std::string_view advice_for(const std::string& line) {
         return "create that role on the server first";
     }
     if (says("does not exist")) {
-        return "a function that finds its tables or other functions by search_path has to name "
-               "their schema";
+        return "a function may rely on search_path: add the schema to the table and function names "
+               "in its body";
     }
     return "the message above comes from that program; fix its cause, then take another backup";
 }

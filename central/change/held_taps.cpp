@@ -118,7 +118,7 @@ ChangeHold::~ChangeHold() {
     if (held_ && stays_on_failure_ && std::uncaught_exceptions() > 0) {
         stop_keeper();
         std::cerr << "taps stay on hold, because the change's run didn't finish; `hold status` "
-                     "says until when\n";
+                     "shows when the hold ends\n";
         return;
     }
     try {

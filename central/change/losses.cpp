@@ -255,7 +255,7 @@ void Losses::show(const Loss& loss) {
     if (narrowed_.contains(loss.name)) {
         std::cerr << fmt::format(
             "{}: the change removed a column, and its downgrade may not bring the values back. "
-            "They can't be listed. To get them from the backup, add --restore\n",
+            "These values can't be listed. To get them from the backup, add --restore\n",
             loss.name
         );
         if (lines.empty() && unlisted.empty()) {
@@ -330,7 +330,7 @@ void Losses::refuse(const std::vector<Loss>& lost) {
         fmt::format(
             "{}.{} To accept the loss, repeat the command and add{}",
             steps_down_ == 0
-                ? "nothing was taken back"
+                ? "nothing was rolled back"
                 : fmt::format(
                       "{} reverted; the rollback stopped before the step that would lose this data",
                       counted(steps_down_, "step was", "steps were")

@@ -85,8 +85,8 @@ Subject RowsAtRisk::subject_in(pg::Session& session) const {
     auto subject = subject_of(session, base_, name_);
     if (!subject) {
         leave_unlisted(
-            "the change has dropped or renamed it. A restore brings it back as it is in the "
-            "backup, but tapline can't rule out that somebody edited it since"
+            "the change has dropped or renamed it. A restore returns it to its state in the "
+            "backup, so any later edits would be lost"
         );
     }
     return std::move(*subject);

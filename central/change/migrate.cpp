@@ -320,9 +320,9 @@ class Migration final : private revision::Company {
     }
 
     void take_backup(bool from_the_start) {
-        say(from_the_start
-                ? "taking the backup for a rollback"
-                : "taking a backup of the current state; a rollback uses the first run's");
+        say(from_the_start ? "taking the backup for a rollback"
+                           : "taking a backup of the current state; a rollback uses the backup of "
+                             "the first run");
         const backup::Store store(site_.backups);
         pg::Session session = scanning_session();
         const Columns columns = read_columns(session);

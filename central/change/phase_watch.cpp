@@ -212,8 +212,10 @@ std::optional<Error> PhaseWatch::objection() const {
         ErrorKind::data,
         asks ? "decide" : "taken_back",
         "the watch stopped the conversion: " + rekey::joined(verdict_.reasons, "; "),
-        asks ? "`change run` resumes it, and `change recover --phases current` takes the phase back"
-             : "it is being taken back; `tapline-central rekey status` shows how far"
+        asks ? "`change run` resumes the conversion, and `change recover --phases current` rolls "
+               "the phase back"
+             : "the conversion is being rolled back; `tapline-central rekey status` shows the "
+               "progress"
     );
 }
 

@@ -33,7 +33,7 @@ void require_no_drift(const Site& site, const Plan& plan) {
         throw Error(
             ErrorKind::data,
             "drift",
-            "the phases were taken back, but the schema differs from its revisions: " +
+            "the phases were rolled back, but the schema differs from its revisions: " +
                 drift.front(),
             "`tapline-central check --sql` drafts the repair"
         );
@@ -46,7 +46,9 @@ void refuse_to_lose_keys(pg::Session& session, const rekey::Conversion& conversi
             ErrorKind::refused,
             "would_be_lost",
             fmt::format(
-                "{} uuids that programs chose would be lost with the maps; their rows stay", chosen
+                "dropping the key maps would lose {} uuids that programs chose; their rows would "
+                "stay",
+                chosen
             ),
             fmt::format(
                 "--phases current keeps the maps. To accept the loss, add --lose {}",
@@ -134,7 +136,7 @@ PhasesBack find_phases(pg::Session& session, const Record& record, std::size_t c
             ErrorKind::refused,
             "no_such_phase",
             fmt::format("--phases doesn't apply to {}: {}", record.id(), why),
-            "nothing was changed; without --phases the whole change is taken back"
+            "nothing was changed; leave out --phases to roll back the whole change"
         );
     };
     const auto position = plan.conversion.empty() ? std::nullopt : rekey::find_position(session);
@@ -146,11 +148,11 @@ PhasesBack find_phases(pg::Session& session, const Record& record, std::size_t c
         }
     }
     if (!position || (begun.empty() && !has_step(plan, rekey::step_before(*position, 0)))) {
-        throw refuse("it has applied no generated phase of a key conversion");
+        throw refuse("the change hasn't applied any generated phase of a key conversion");
     }
     const std::string target = begun.empty() ? rekey::step_before(*position, count) : begun;
     if (begun.empty() && target == rekey::step_before(*position, 0)) {
-        throw refuse("only its maps are left");
+        throw refuse("only the conversion's key maps are left");
     }
     if (has_step(plan, target) || target == start_of(plan)) {
         return {target, ""};
@@ -164,7 +166,7 @@ PhasesBack find_phases(pg::Session& session, const Record& record, std::size_t c
             return {target, id};
         }
     }
-    throw refuse("the change before it isn't made of this conversion's phases");
+    throw refuse("the previous change doesn't consist of phases of this conversion");
 }
 
 }  // namespace tapline::change

@@ -73,7 +73,10 @@ std::string read_time(pg::Session& session, const std::string& text) {
         "((UTC|GMT)|:[0-9]{2} *[a-z]{3,})[+-][0-9]", std::regex::icase
     );
     if (std::regex_search(text, posix_zone)) {
-        refuse_time(text, "has a zone that PostgreSQL reads with the opposite sign: UTC+1 is west");
+        refuse_time(
+            text,
+            "has a zone that PostgreSQL reads with the opposite sign: UTC+1 is west of Greenwich"
+        );
     }
     try {
         const pg::Result time = session.query(

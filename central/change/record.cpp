@@ -52,7 +52,8 @@ std::string digest_of(std::string_view text) {
         errno == ENOSPC ? ErrorKind::storage_full : ErrorKind::storage,
         "write_file",
         fmt::format("can't {} {}: {}", what, path.string(), std::strerror(errno)),
-        "no unrecorded action was started; check the free space and permissions there"
+        "nothing was started without being recorded; check the free space and permissions of that "
+        "directory"
     );
 }
 
@@ -117,7 +118,7 @@ Reading read_events(const fs::path& directory, const std::string& id) {
         at = reading.whole_bytes = end + 1;
         ++number;
         if (!line.starts_with(line_start) || line.size() <= body_at) {
-            wrong("isn't a line of a record");
+            wrong("isn't a valid line of a change record");
             continue;
         }
         const std::string hash = line.substr(line_start.size(), hash_digits);
@@ -131,14 +132,14 @@ Reading read_events(const fs::path& directory, const std::string& id) {
                 reading.follows = linked;
                 reading.ends = json.value("ends", reading.ends);
             } else if (linked != prev) {
-                wrong("doesn't follow the line before it: something was taken out, or changed");
+                wrong("doesn't follow the line before it: a line was removed or edited");
             }
             reading.events.push_back(parse_event(json));
             if (reading.events.back().n != number) {
                 wrong("has a number that doesn't match its position");
             }
         } catch (const Json::exception&) {
-            wrong("isn't a line of a record");
+            wrong("isn't a valid line of a change record");
         }
         prev = reading.last_hash = hash;
         reading.hashes.insert(hash);
@@ -177,7 +178,7 @@ void check_files(const fs::path& directory, const std::string& id, Reading& read
         // One that a kill left before its line was written.
         const bool unfinished = name.ends_with(".new");
         if (name != events_name && !named.contains(name) && !unfinished) {
-            reading.broken.push_back({id, name, 0, "is no part of the record"});
+            reading.broken.push_back({id, name, 0, "isn't part of the record"});
         }
     }
 }
@@ -424,7 +425,7 @@ std::vector<Broken> verify(const fs::path& directory) {
                                                     : before->second.contains(reading.follows);
         if (!follows) {
             reading.broken.push_back(
-                {id, events_name, 1, "doesn't follow the change before it: that one was changed"}
+                {id, events_name, 1, "doesn't follow the change before it, whose record was edited"}
             );
         }
         for (const auto& [earlier, end] : reading.ends) {

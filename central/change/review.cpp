@@ -181,8 +181,8 @@ std::string way_back_text(const Change& found) {
         return "rollback: known once a rehearsal has passed\n";
     }
     if (found.rehearsal->way_back_proven) {
-        return "rollback: a downgrade, proven on restored rows\n"
-               "  it drops what others write into the tables and columns that this change adds\n";
+        return "rollback: a downgrade, proven on restored rows\n  it drops any data that others "
+               "write into the tables and columns that this change adds\n";
     }
     return fmt::format(
         "rollback: a restore, {} s in the rehearsal ({})\n"

@@ -122,7 +122,7 @@ void require_recoverable(const std::string& directory, const Change& found) {
             ),
             fmt::format(
                 "changes are rolled back newest first: begin with `change recover {}`. To keep "
-                "that one, fix forward instead: docs/runbooks/hotfix.md",
+                "that change, fix forward instead: docs/runbooks/hotfix.md",
                 newest
             )
         );
@@ -163,7 +163,7 @@ void require_own_heads(pg::Session& session, const Change& found) {
                 ErrorKind::refused,
                 "not_the_newest",
                 fmt::format("the database is at {}, which came after {}", head, found.id),
-                "a rollback would also revert that one; fix forward instead: "
+                "a rollback would also revert that revision; fix forward instead: "
                 "docs/runbooks/hotfix.md"
             );
         }

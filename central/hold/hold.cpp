@@ -176,7 +176,7 @@ Error no_hold(const Tidied& tidied) {
         tidied.thawed.empty()
             ? "nothing to do"
             : fmt::format(
-                  "the roles that it had frozen can write again: {}", fmt::join(tidied.thawed, ", ")
+                  "these frozen roles can write again: {}", fmt::join(tidied.thawed, ", ")
               )};
 }
 
@@ -207,7 +207,7 @@ Hold await_quiet(pg::Session& session, const std::string& frozen_role) {
             "not_drained",
             fmt::format("settling didn't finish within {} s", drain_limit.count()),
             "the hold stays open and no new pours are accepted; `tapline-central hold status` "
-            "shows when it is drained, `hold close` ends it"
+            "shows when settling has finished, and `hold close` ends the hold"
         );
     }
     return *made;
@@ -350,7 +350,7 @@ Hold open(pg::Session& session, const OpenOptions& options) {
                 ErrorKind::refused,
                 "hold_open",
                 fmt::format(
-                    "there is a hold already, by {} since {}: {}",
+                    "a hold is already open, by {} since {}: {}",
                     there->opened_by,
                     there->opened_at,
                     there->reason

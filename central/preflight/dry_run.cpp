@@ -217,7 +217,7 @@ std::string dry_run_text(const ordered_json& json) {
             }
             if (one.contains("grows_with")) {
                 text += fmt::format(
-                    "      takes longer the larger {} is\n", one.at("grows_with").get<std::string>()
+                    "      takes longer with a larger {}\n", one.at("grows_with").get<std::string>()
                 );
             }
         }

@@ -167,9 +167,10 @@ nlohmann::ordered_json repair_json(const std::vector<draft::Item>& items) {
 
 std::string repair_text(const std::vector<draft::Item>& items) {
     const std::string script = draft::script_of(items);
-    return script.empty()
-               ? ""
-               : "SQL that would make the schema match the revisions; look at it first:\n" + script;
+    return script.empty() ? ""
+                          : "SQL that would make the schema match the revisions (review it before "
+                            "you run it):\n" +
+                                script;
 }
 
 }  // namespace tapline::preflight

@@ -86,7 +86,9 @@ void refuse_without_rules(
         for (const std::string& column : target.columns) {
             const std::string name = target.table + "." + column;
             if (before.contains(name) && !after.contains(name)) {
-                fit = fmt::format("the settling rules write to {}, which would be gone", name);
+                fit = fmt::format(
+                    "the settling rules write to {}, which would no longer exist", name
+                );
             }
         }
     }

@@ -242,8 +242,9 @@ void require_ready(pg::Session& session, const Position& position, const Contrac
             ErrorKind::refused,
             "old_key_in_use",
             "the old columns are still needed: " + printable(joined(blockers, "; "), 4'000),
-            "nothing was written; move these to the new columns and see `rekey repair`. Pass "
-            "--ignore NAME for a program or function that only seems to use an old column"
+            "nothing was written; switch everything listed to the new columns, and see `rekey "
+            "repair`. Pass --ignore NAME for a program or function that only seems to use an old "
+            "column"
         );
     }
 }

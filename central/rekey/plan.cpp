@@ -104,8 +104,8 @@ class Planner {
         if (columns.size() > 1 || std::ranges::count(links_, own, &Link::child) > 0) {
             return refuse(
                 "borrowed_key",
-                "its primary key is composite or refers to another table; only references in it "
-                "are converted, together with their parent"
+                "its primary key is composite or refers to another table. Only the key's foreign "
+                "key columns are converted, together with their parent table"
             );
         }
         const std::vector<Place> places = holders_of(own);
@@ -165,10 +165,10 @@ class Planner {
             return "has the type " + column.type;
         }
         if (is_uuid() && column.has_default && place != all.front()) {
-            return "has a default, which would contradict the uuid that a program writes";
+            return "has a default, which would conflict with the uuid that a program writes";
         }
         if (new_column_name(table, column.name, is_uuid()).empty()) {
-            return "needs a new column whose name is taken or too long";
+            return "needs a new column, but that column's name is taken or too long";
         }
         for (const Link& link : links_) {
             if (link.child == place && std::ranges::count(all, link.parent) == 0) {

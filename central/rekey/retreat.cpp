@@ -46,7 +46,7 @@ void turn_around(
             fmt::format(
                 "{} is half done and was edited, so its downgrade may not work from here", file.file
             ),
-            "nothing was changed; restore the file, or finish the upgrade and downgrade it then"
+            "nothing was changed; restore the file, or finish the upgrade first and then downgrade"
         );
     }
     revision::IdSet applied = lineage.with_ancestors(heads);

@@ -91,7 +91,9 @@ class TableCheck {
         }
         for (const pg::Row key : session_.query(orphan_tests_sql, table_, keys)) {
             rows(
-                "orphans", key.text(1), fmt::format("lack the parent that {} requires", key.text(0))
+                "orphans",
+                key.text(1),
+                fmt::format("lack the parent row that {} requires", key.text(0))
             );
         }
     }
