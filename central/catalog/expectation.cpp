@@ -117,8 +117,8 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
             ErrorKind::refused,
             "no_revision",
             "the database is at no revision, so there is no schema to compare it with",
-            "run `tapline-central upgrade`, or `tapline-central stamp` with the revision that it "
-            "matches"
+            "run `tapline-central upgrade`, or `tapline-central stamp` with the revision that the "
+            "schema matches"
         );
     }
     revision::AppliedHeads compared = heads;

@@ -100,7 +100,10 @@ ScratchDatabase::~ScratchDatabase() {
         drop(session, name_);
     } catch (const Error& error) {
         fmt::print(
-            stderr, "database {} stays behind ({}); a later run drops it\n", name_, error.what()
+            stderr,
+            "database {} couldn't be dropped ({}); a later run drops it\n",
+            name_,
+            error.what()
         );
     }
 }

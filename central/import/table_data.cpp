@@ -89,7 +89,9 @@ DataDifferences compare_data(const DatabaseData& alembic, const DatabaseData& ou
                 mine->second.rows
             ));
         } else if (theirs.steady != mine->second.steady) {
-            differences.found.push_back(fmt::format("table {}: its rows hold other values", name));
+            differences.found.push_back(
+                fmt::format("table {}: the rows' values differ between Alembic and tapline", name)
+            );
         }
         for (const auto& [column, sum] : theirs.fleeting) {
             const auto own = mine->second.fleeting.find(column);

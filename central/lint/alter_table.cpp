@@ -44,7 +44,7 @@ void rewrite(Statement& s, const std::string& table, Node command) {
          command["subtype"].text() == "AT_SetTableSpace"
              ? "every row is copied to the other tablespace while nobody can use the table"
              : "every row is written again while nobody can use the table",
-         "fill a new table in batches and let clients move over",
+         "fill a new table in batches, then switch the clients to it",
          std::nullopt}
     );
     s.grows_with("table " + table);
@@ -69,7 +69,7 @@ void silence_trigger(Statement& s, const std::string& table, Node command) {
         s.find(
             Hazard::relaxes_integrity,
             name.empty() ? "table " + table : fmt::format("trigger {} on {}", name, table),
-            "the trigger doesn't fire for clients from now on, foreign keys' own ones included"
+            "the trigger doesn't fire for clients from now on, even if it enforces a foreign key"
         );
     }
 }
@@ -79,7 +79,7 @@ void disable_rule(Statement& s, const std::string& table, Node command) {
         s.find(
             Hazard::breaks_clients,
             fmt::format("rule {} on {}", command["name"].text(), table),
-            "SQL that the rule rewrites means something else from now on"
+            "SQL that the rule rewrites behaves differently from now on"
         );
     }
 }
@@ -91,7 +91,7 @@ void row_security(Statement& s, const std::string& table, Node) {
 }
 
 void change_table_owner(Statement& s, const std::string& table, Node) {
-    s.find(Hazard::access_change, "table " + table, "the new owner may do everything with it");
+    s.find(Hazard::access_change, "table " + table, "the new owner gets all privileges on it");
 }
 
 struct Subcommand {
@@ -165,12 +165,12 @@ void alter_type(Statement& s, const std::string& type, Node command) {
         return;
     }
     if (kind == "AT_DropColumn") {
-        s.find(Hazard::data_loss, object, "what the attribute holds is gone");
+        s.find(Hazard::data_loss, object, "the attribute's data is lost");
     }
     if (kind == "AT_DropColumn" || kind == "AT_AlterColumnType") {
         s.find(Hazard::breaks_clients, object, "SQL that uses the attribute fails or changes");
     } else if (kind == "AT_ChangeOwner") {
-        s.find(Hazard::access_change, object, "the new owner may do everything with it");
+        s.find(Hazard::access_change, object, "the new owner gets all privileges on it");
     }
 }
 
@@ -189,7 +189,7 @@ void alter_index(Statement& s, const std::string& index, Node command) {
             "the index is copied to the other tablespace, and every query plan has to lock it"
         );
     } else if (kind == "AT_ChangeOwner") {
-        s.find(Hazard::access_change, "index " + index, "the new owner may do everything with it");
+        s.find(Hazard::access_change, "index " + index, "the new owner gets all privileges on it");
     }
 }
 

@@ -82,7 +82,7 @@ void judge_dependents(
         s.find(
             Hazard::index_build_under_lock,
             object,
-            "indexes with the column are built again while nobody can read or write the table"
+            "the column's indexes are rebuilt while nobody can read or write the table"
         );
         s.grows_with("table " + table);
     }
@@ -90,7 +90,7 @@ void judge_dependents(
         s.find(
             {Hazard::full_scan_under_lock,
              object,
-             "a CHECK with the column is checked again for every row",
+             "a CHECK on the column is checked again for every row",
              "drop the CHECK, change the type, add it back NOT VALID and VALIDATE it in a later "
              "revision",
              std::nullopt}

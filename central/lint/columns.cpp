@@ -67,7 +67,7 @@ void judge_new_check(
         s.find(
             Hazard::full_scan_under_lock,
             object,
-            "a CHECK that comes with its column is checked for every row, even when all are NULL"
+            "the new column's CHECK is checked for every row, even if all values are NULL"
         );
     }
     const auto columns = columns_in(condition);
@@ -77,7 +77,9 @@ void judge_new_check(
     const bool null_refused = never_null_in(condition).contains(added.column.name);
     if (others || (null_refused && !added.filled())) {
         s.find(
-            Hazard::fails_on_existing_rows, object, "rows that don't meet the CHECK make it fail"
+            Hazard::fails_on_existing_rows,
+            object,
+            "the statement fails if an existing row violates the CHECK"
         );
     }
 }
@@ -98,7 +100,8 @@ void judge_new_constraint(
             s.find(
                 Hazard::fails_on_existing_rows,
                 object,
-                "every row gets the same default, so more than one row can't be unique"
+                "every row gets the same default, so the values aren't unique if the table has "
+                "more than one row"
             );
         }
     } else if (kind == "CONSTR_CHECK") {
@@ -113,7 +116,7 @@ void judge_new_constraint(
         s.find(
             Hazard::full_scan_under_lock,
             object,
-            "with a default every row is looked up in the other table"
+            "the column has a default, so every row is looked up in the referenced table"
         );
         if (added.filled()) {
             s.find(
@@ -175,13 +178,17 @@ void set_not_null(Statement& s, const std::string& table, const std::string& nam
          object,
          "every row is read for NULLs while nobody can read or write the table",
          fmt::format(
-             "ADD CONSTRAINT … CHECK ({} IS NOT NULL) NOT VALID, VALIDATE it in a later revision, "
-             "then SET NOT NULL reads nothing",
+             "ADD CONSTRAINT … CHECK ({} IS NOT NULL) NOT VALID, and VALIDATE it in a later "
+             "revision; SET NOT NULL then needs no table scan",
              name
          ),
          std::nullopt}
     );
-    s.find(Hazard::fails_on_existing_rows, object, "a NULL that is already there makes it fail");
+    s.find(
+        Hazard::fails_on_existing_rows,
+        object,
+        "the statement fails if the column already holds a NULL"
+    );
     s.grows_with("table " + table);
 }
 
@@ -216,7 +223,7 @@ void drop_column(Statement& s, const std::string& table, const std::string& name
     }
     const std::string object = column_object(table, name);
     if (seen) {
-        s.find(Hazard::data_loss, object, "what the column holds is gone");
+        s.find(Hazard::data_loss, object, "the column's data is lost");
         s.find(Hazard::breaks_clients, object, "SQL that names the column fails from now on");
     } else if (s.undo && s.catalog.existing(table)) {
         s.find(
@@ -283,7 +290,7 @@ void judge_column_change(Statement& s, const std::string& table, Node command) {
         }
     } else if (kind == "AT_DropNotNull") {
         if (seen && (column == nullptr || column->not_null)) {
-            s.find(Hazard::relaxes_integrity, object, "NULL is let in from now on");
+            s.find(Hazard::relaxes_integrity, object, "the column accepts NULL from now on");
         }
         if (column != nullptr) {
             column->not_null = false;

@@ -84,7 +84,11 @@ void judge_using_index(
             object,
             "a column of the key is nullable, so every row is read for NULLs"
         );
-        s.find(Hazard::fails_on_existing_rows, object, "a NULL in the key makes it fail");
+        s.find(
+            Hazard::fails_on_existing_rows,
+            object,
+            "the statement fails if a column of the key holds a NULL"
+        );
         s.grows_with("table " + table);
     }
 }
@@ -97,7 +101,11 @@ void judge_built_constraint(Statement& s, const std::string& table, const Constr
         "its index is built while nobody can read or write the table"
     );
     if (!s.catalog.all_blank(table, added.columns) || added.kind == ConstraintKind::primary_key) {
-        s.find(Hazard::fails_on_existing_rows, object, "rows that collide make it fail");
+        s.find(
+            Hazard::fails_on_existing_rows,
+            object,
+            "the statement fails if existing rows conflict with each other"
+        );
     }
     s.grows_with("table " + table);
 }
@@ -111,7 +119,9 @@ void judge_check(Statement& s, const std::string& table, const Constraint& added
     );
     if (!s.catalog.all_blank(table, added.columns) || !added.never_null.empty()) {
         s.find(
-            Hazard::fails_on_existing_rows, object, "rows that don't meet the CHECK make it fail"
+            Hazard::fails_on_existing_rows,
+            object,
+            "the statement fails if an existing row violates the CHECK"
         );
     }
     s.grows_with("table " + table);
@@ -198,7 +208,9 @@ void judge_foreign_key(
     );
     if (!s.catalog.all_blank(table, key.columns)) {
         s.find(
-            Hazard::fails_on_existing_rows, object, "a row without a referenced row makes it fail"
+            Hazard::fails_on_existing_rows,
+            object,
+            "the statement fails if an existing row refers to a missing row"
         );
     }
     s.grows_with("table " + table);

@@ -48,8 +48,8 @@ void judge_links(Statement& s, const std::string& name, bool cascade) {
             {Hazard::blocks_reads_and_writes,
              "table " + linked,
              fmt::format(
-                 "its foreign key with {} goes too, so nobody can use it until the transaction "
-                 "ends",
+                 "its foreign key with {} is dropped too, so nobody can use this table until the "
+                 "transaction ends",
                  name
              ),
              "drop the foreign key in a revision of its own first",
@@ -130,7 +130,8 @@ void drop_index(Statement& s, const std::string& name, bool concurrent) {
         s.find(
             {Hazard::blocks_reads_and_writes,
              object,
-             "nobody can use its table from the moment it waits until the transaction ends",
+             "nobody can use the index's table from when DROP INDEX requests its lock until the "
+             "transaction ends",
              "DROP INDEX CONCURRENTLY in a revision with transaction=off",
              std::nullopt}
         );
@@ -151,12 +152,16 @@ void drop_on_table(Statement& s, const Target& target, const std::string& word) 
     if (word == "trigger") {
         s.find(Hazard::relaxes_integrity, object, "the trigger's work is no longer done");
     } else if (word == "policy") {
-        s.find(Hazard::access_change, object, "other rows can be seen or written from now on");
+        s.find(
+            Hazard::access_change,
+            object,
+            "the policy no longer decides which rows clients can see or write"
+        );
     } else {
         s.find(
             Hazard::breaks_clients,
             object,
-            "SQL that the rule rewrites means something else from now on"
+            "SQL that the rule rewrites behaves differently from now on"
         );
     }
 }

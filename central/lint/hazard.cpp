@@ -15,7 +15,7 @@ constexpr std::array policies = {
         "table_rewrite",
         block,
         "pours can't be settled meanwhile, and the delay grows with the table's size",
-        "add a new column, fill it in batches, let clients move over, then drop the old one"},
+        "add a new column, fill it in batches, switch the clients to it, then drop the old column"},
     HazardPolicy{
         Hazard::full_scan_under_lock,
         "full_scan_under_lock",
@@ -33,7 +33,7 @@ constexpr std::array policies = {
         Hazard::blocks_writes,
         "blocks_writes",
         block,
-        "reading goes on, settling doesn't",
+        "reads continue, but pours can't be settled meanwhile",
         "CREATE INDEX CONCURRENTLY with transaction=off; foreign keys: NOT VALID, then VALIDATE "
         "CONSTRAINT in a later revision"},
     HazardPolicy{
@@ -65,7 +65,8 @@ constexpr std::array policies = {
         Hazard::fails_on_existing_rows,
         "fails_on_existing_rows",
         warn,
-        "a failing revision is rolled back whole; rehearsal on a copy shows it beforehand",
+        "a revision that fails is rolled back completely; a rehearsal on a copy shows the failure "
+        "beforehand",
         "look for offending rows and correct them in an earlier revision"},
     HazardPolicy{
         Hazard::whole_table_write,
@@ -86,7 +87,8 @@ constexpr std::array policies = {
         "breaks_clients",
         block,
         "the bar's running programs fail immediately",
-        "expand, let every client move over, contract in a later revision"},
+        "add the new object first, switch every client to it, and remove the old object in a later "
+        "revision"},
     HazardPolicy{
         Hazard::relaxes_integrity,
         "relaxes_integrity",
@@ -115,7 +117,7 @@ constexpr std::array policies = {
         Hazard::transaction_control,
         "transaction_control",
         block,
-        "half of the revision would be durable without its version row",
+        "part of the revision would be committed without its version row",
         "remove it; the runner opens and ends the transaction"},
     HazardPolicy{
         Hazard::session_setting_left,
@@ -127,7 +129,8 @@ constexpr std::array policies = {
         Hazard::guard_disabled,
         "guard_disabled",
         block,
-        "without the limit one long query of a client stops the bar behind this revision",
+        "without the limit, this revision can wait for a client's long query and block the whole "
+        "bar meanwhile",
         "set a longer limit as the section's option: lock_timeout=5s, statement_timeout=10min"},
     HazardPolicy{
         Hazard::may_keep_invalid_index,
@@ -139,14 +142,15 @@ constexpr std::array policies = {
         Hazard::name_truncated,
         "name_truncated",
         warn,
-        "it runs, but a later use of the full name may refer to another object",
+        "the statement runs, but a later use of the full name may refer to another object",
         "at most 63 bytes"},
     HazardPolicy{
         Hazard::settling_rules_broken,
         "settling_rules_broken",
         block,
         "no pour is settled, or the next upgrade fails",
-        "correct them; `tapline-central rules show bar_0001` has an example of each section"},
+        "correct the settling rules; `tapline-central rules show bar_0001` has an example of each "
+        "section"},
     HazardPolicy{
         Hazard::cannot_be_checked,
         "cannot_be_checked",

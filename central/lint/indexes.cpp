@@ -94,8 +94,8 @@ void judge_build(Statement& s, Node node, const std::string& table, const std::s
             Hazard::fails_on_existing_rows,
             object,
             node["concurrent"].flag()
-                ? "duplicate rows make it fail, and leave an invalid index behind"
-                : "rows that collide make it fail"
+                ? "the build fails if there are duplicate rows, and leaves an invalid index behind"
+                : "the statement fails if existing rows conflict with each other"
         );
     }
 }
@@ -162,7 +162,7 @@ void judge_reindex(Statement& s, Node node) {
     s.find(
         {Hazard::index_build_under_lock,
          object,
-         "the index is built anew while nobody can read or write it",
+         "the index is rebuilt while nobody can read or write it",
          safe,
          std::nullopt}
     );

@@ -57,14 +57,14 @@ void judge_scan(Statement& s, const std::string& table, const std::string& messa
         {Hazard::full_scan_under_lock,
          "table " + table,
          message,
-         "first a CHECK of the bounds, NOT VALID, on it; VALIDATE it in a later revision; then "
-         "nothing is read",
+         "first add a NOT VALID CHECK of the bounds to this table, and VALIDATE it in a later "
+         "revision; the statement then needs no table scan",
          std::nullopt}
     );
     s.find(
         Hazard::fails_on_existing_rows,
         "table " + table,
-        "a row on the wrong side of the bounds makes it fail"
+        "the statement fails if an existing row is on the wrong side of the bounds"
     );
     s.grows_with("table " + table);
 }
@@ -163,7 +163,7 @@ void judge_new_partition(
             {Hazard::blocks_reads_and_writes,
              "table " + parent_name,
              "PARTITION OF takes ACCESS EXCLUSIVE on the whole table until the transaction ends",
-             "CREATE TABLE … (LIKE …), then ATTACH PARTITION, which lets reads and writes go on",
+             "CREATE TABLE … (LIKE …), then ATTACH PARTITION, which doesn't block reads or writes",
              Severity::warn}
         );
     }

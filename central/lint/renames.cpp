@@ -62,7 +62,8 @@ void rename_column(Statement& s, Node node) {
             {Hazard::breaks_clients,
              fmt::format("{} {} column {}", object_word(node["relationType"].text()), table, from),
              "SQL that uses the old name fails from now on",
-             "add a column, keep both filled, let clients move over, drop the old one",
+             "add a new column, keep both filled, switch the clients to the new column, then drop "
+             "the old one",
              std::nullopt}
         );
     }
@@ -161,7 +162,11 @@ void judge_set_schema(Statement& s, Node node) {
         s.catalog.fresh_objects.contains(word + " " + name)) {
         return;
     }
-    s.find(Hazard::breaks_clients, word + " " + name, "SQL looks for it in the old schema");
+    s.find(
+        Hazard::breaks_clients,
+        word + " " + name,
+        "existing SQL still looks for it in the old schema"
+    );
     if (is_relation(type)) {
         const std::string bare = name.substr(name.rfind('.') + 1);
         s.catalog.rename_relation(name, dotted({node["newschema"].text(), bare}));

@@ -27,7 +27,7 @@ void grant(Statement& s, Node node) {
     s.find(
         Hazard::access_change,
         objects.empty() ? object_word(node["objtype"].text()) : objects,
-        node["is_grant"].flag() ? "privileges are given" : "privileges are taken away"
+        node["is_grant"].flag() ? "privileges are granted" : "privileges are revoked"
     );
 }
 
@@ -52,7 +52,7 @@ void change_owner(Statement& s, Node node) {
     s.find(
         Hazard::access_change,
         object_word(node["objectType"].text()),
-        "the new owner may do everything with it"
+        "the new owner gets all privileges on it"
     );
 }
 

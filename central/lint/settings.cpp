@@ -73,7 +73,7 @@ void judge_reset(Statement& s, const std::string& name, bool left) {
 }
 
 void reset_all(Statement& s, const std::string& what) {
-    s.find(Hazard::guard_disabled, "session", what + " takes the runner's limits away too");
+    s.find(Hazard::guard_disabled, "session", what + " also removes the runner's timeouts");
     s.find(Hazard::session_setting_left, "session", "every setting of the connection is changed");
 }
 

@@ -106,7 +106,7 @@ void check_needs(
         const Relation* table = known_table(catalog, need.substr(0, dot));
         if (table != nullptr && dot < need.size() && !table->column(need.substr(dot + 1))) {
             problems.push_back(
-                fmt::format("they need {}, which doesn't exist after this revision", need)
+                fmt::format("the rules need {}, which doesn't exist after this revision", need)
             );
         }
     }
@@ -180,7 +180,7 @@ bool is_settling_rules(const std::string& table) noexcept {
 void judge_settling_rules(Statement& s, Node node) {
     const bool insert = node.is("InsertStmt");
     if (node.is("DoStmt")) {
-        s.find(Hazard::cannot_be_checked, "settling rules", "a DO block may write them");
+        s.find(Hazard::cannot_be_checked, "settling rules", "a DO block may change the rules");
         return;
     }
     if ((!insert && !node.is("UpdateStmt")) ||
@@ -196,7 +196,7 @@ void judge_settling_rules(Statement& s, Node node) {
         s.find(
             {Hazard::cannot_be_checked,
              "settling rules",
-             "their text isn't written out as the column `body`",
+             "the rules' text isn't given as a literal for the column `body`",
              "INSERT INTO tapline.settling_rules (name, body) VALUES ('…', $rules$…$rules$)",
              {}}
         );
@@ -242,10 +242,11 @@ void judge_left_settling_rules(Statement& s) {
         s.find(
             {Hazard::settling_rules_broken,
              *each,
-             "the upgrade brings or changes them, and this downgrade doesn't take that back: they "
-             "may fit no table then, and the next upgrade fails on their name",
+             "the upgrade adds or changes these rules, but this downgrade doesn't undo that; the "
+             "rules may then not fit the tables, and the next upgrade fails because their name is "
+             "taken",
              fmt::format(
-                 "DELETE FROM {} WHERE name = '{}', or UPDATE to the body of before",
+                 "DELETE FROM {} WHERE name = '{}', or restore the previous body with UPDATE",
                  table_name,
                  each->substr(brought.size())
              ),

@@ -51,7 +51,7 @@ void judge_domain_scan(Statement& s, const std::string& name, bool new_rule) {
         s.find(
             Hazard::fails_on_existing_rows,
             "domain " + name,
-            "a value that is already there may break the rule"
+            "an existing value may violate the domain's constraint"
         );
     }
 }

@@ -162,8 +162,8 @@ AloneStatement read_alone(const Revision& revision, const Statement& statement) 
             ErrorKind::usage,
             "not_alone",
             fmt::format(
-                "{} line {}: transaction=off doesn't take this statement: after a crash tapline "
-                "couldn't tell whether it ran",
+                "{} line {}: transaction=off doesn't allow this statement, because after a crash "
+                "tapline couldn't tell whether it ran",
                 revision.file,
                 statement.line
             ),

@@ -100,7 +100,8 @@ void AloneProbe::drop_index(
     std::string_view name, const std::function<void(const std::string&)>& say
 ) {
     if (say) {
-        say(fmt::format("  {} is invalid, left by an attempt that failed: dropping it", name));
+        say(fmt::format("  dropping the invalid index {}, which a failed attempt left behind", name)
+        );
     }
     // regclass::text quotes what needs it, and names the schema where the search_path doesn't.
     session_.run(fmt::format("DROP INDEX CONCURRENTLY IF EXISTS {}", name));

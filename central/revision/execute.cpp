@@ -63,7 +63,7 @@ Error half_done_error(const HalfDone& one, const std::string& directory) {
         ),
         fmt::format(
             "finish it first: `tapline-central {} --lineage {} {}{}`; if that is impossible, fix "
-            "the schema by hand and `stamp --purge` the revision that it matches",
+            "the schema by hand and run `stamp --purge` with the revision that the schema matches",
             word,
             to_string(one.lineage),
             one.direction == Direction::upgrade ? one.id : std::string("-1"),
@@ -162,9 +162,9 @@ void Runner::take_runner_lock() {
             throw Error(
                 ErrorKind::refused,
                 "runner_busy",
-                fmt::format("another upgrade of this database runs: {}", holder),
-                "wait for that upgrade to finish, then run this again; this one resumes where the "
-                "other stopped"
+                fmt::format("another upgrade of this database is running: {}", holder),
+                "wait for that upgrade to finish, then run this command again; it resumes where "
+                "the other upgrade stopped"
             );
         }
         stop_if_asked(options_, "waiting for another upgrade");

@@ -34,7 +34,7 @@ bool has_folder(const fs::path& path) {
         throw Error(
             ErrorKind::usage,
             "revision_directory",
-            fmt::format("{} can't be looked at: {}", path.string(), error.message()),
+            fmt::format("{} can't be accessed: {}", path.string(), error.message()),
             "check the path and its permissions"
         );
     }

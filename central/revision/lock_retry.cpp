@@ -32,8 +32,8 @@ void stop_if_asked(const RunOptions& options, const std::string& what) {
             ErrorKind::refused,
             "stopped",
             fmt::format("{} was stopped as asked", what),
-            "what was committed stays, the rest was rolled back; the same command resumes from "
-            "there"
+            "committed work is kept and the rest was rolled back; run the same command again to "
+            "resume"
         );
     }
 }
@@ -77,7 +77,7 @@ std::optional<std::string> LockRetry::blocked(const std::function<void()>& attem
         if (error.code() != "lock_timeout" && error.code() != "deadlock") {
             throw;
         }
-        return seen.empty() ? "a session that has released it since" : seen;
+        return seen.empty() ? "a session that has since released the lock" : seen;
     }
 }
 

@@ -48,7 +48,7 @@ RowGuard::RowGuard(
             ErrorKind::refused,
             "rows_would_go",
             fmt::format(
-                "taking down {} would drop tables that hold rows: {}",
+                "downgrading {} would drop tables that hold rows: {}",
                 revision,
                 fmt::join(filled, ", ")
             ),

@@ -27,9 +27,8 @@ bool raised_on_purpose(std::string_view sqlstate) {
 std::string hint_for(const Error& error) {
     // duplicate_table, duplicate_object
     if (error.sqlstate() == "42P07" || error.sqlstate() == "42710") {
-        return "the object is there already: was the schema made by another tool? "
-               "`tapline-central recognise` compares it and prints the command that records its "
-               "revision";
+        return "the object already exists; if another tool made the schema, `tapline-central "
+               "recognise` identifies its revision and prints the command that records it";
     }
     return error.hint().empty() ? "the database is as it was before this revision" : error.hint();
 }

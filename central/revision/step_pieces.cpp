@@ -226,7 +226,8 @@ HalfDone StepRunner::begin_or_resume() {
             if (known->digest != at.digest) {
                 known->last_key.clear();
                 say(fmt::format(
-                    "  the file was corrected; {} rows keep what the batch step wrote before",
+                    "  the file was corrected; {} rows keep the values that the batch step wrote "
+                    "earlier",
                     known->rows
                 ));
             }
@@ -315,7 +316,8 @@ void StepRunner::run_alone(const Piece& piece, HalfDone& at) {
         tell(piece.first, true);
     } else {
         say(fmt::format(
-            "  line {}: done before the last run ended", section_.statements[piece.first].line
+            "  line {}: the previous run already completed this statement",
+            section_.statements[piece.first].line
         ));
         // A REINDEX that was cut off at its end leaves the old index, which every write pays for.
         probe.clear_leftovers(options_.say);

@@ -103,8 +103,8 @@ class Interleaver {
             ErrorKind::refused,
             "dependency_missing",
             reason,
-            "nothing was changed; run the command on all lineages together, or on the other one "
-            "first"
+            "nothing was changed; run the command on all lineages together, or on the other "
+            "lineage first"
         );
     }
 

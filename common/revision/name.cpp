@@ -94,7 +94,7 @@ std::string find_start(
             fmt::format(
                 "'{}' fits {} names: {}", symbol, found.size(), list_with_files(lineage, found)
             ),
-            "give more characters of the one that you mean"
+            "give more characters of the id or label that you mean"
         );
     }
     return id_named(lineage, found.front());

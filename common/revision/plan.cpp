@@ -60,7 +60,7 @@ void check_reversible(const Revision& revision) {
         throw Error(
             ErrorKind::refused,
             "irreversible",
-            fmt::format("{} has no way back: {}", revision.file, *revision.irreversible),
+            fmt::format("{} can't be downgraded: {}", revision.file, *revision.irreversible),
             "nothing was changed; restore a backup, or continue with a new revision"
         );
     }
@@ -115,8 +115,8 @@ IdSet applied_set(const Lineage& lineage, const std::vector<std::string>& heads)
                 ErrorKind::usage,
                 "not_found",
                 fmt::format("the database is at {}, and no file has that id", id),
-                "use the version that migrated it, or downgrade it with that version first; 'stamp "
-                "--purge' clears the version table"
+                "use the tapline version that migrated the database, or downgrade the database "
+                "with that version first; 'stamp --purge' clears the version table"
             );
         }
     }

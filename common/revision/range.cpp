@@ -18,9 +18,11 @@ Ids walk_clamped(const Lineage& lineage, const Name& name, Ids start) {
         refuse_name(
             "ambiguous",
             fmt::format(
-                "'{}' counts from several revisions: {}", name.text, list_with_files(lineage, start)
+                "'{}' could count from several revisions: {}",
+                name.text,
+                list_with_files(lineage, start)
             ),
-            "name the one to count from, as in <id>+1"
+            "name the revision to count from, as in <id>+1"
         );
     }
     const auto place = walk(
@@ -155,7 +157,9 @@ OfflinePlan plan_offline(const Lineage& lineage, Direction direction, std::strin
         refuse_name(
             "ambiguous",
             fmt::format(
-                "'{}' leaves an end open, and the database isn't queried to fill it in", text
+                "'{}' leaves out one end of the range, and the database isn't queried to fill it "
+                "in",
+                text
             ),
             "write both ends, as in base:heads"
         );

@@ -110,7 +110,7 @@ Place applied_start(const Lineage& lineage, const Ids& applied, const Name& name
     const bool up = *name.steps > 0;
     const Ids start = name.label ? applied_on_branch(lineage, applied, *name.label, up) : applied;
     if (start.size() > 1) {
-        fail_fork(lineage, name, start, "counts from several revisions that are applied");
+        fail_fork(lineage, name, start, "could count from several applied revisions");
     }
     if (start.empty() && !up && name.label) {
         refuse_name(
@@ -135,7 +135,7 @@ Place walk(const Lineage& lineage, Place start, const Name& name, AtEnd at_end) 
         if (!next) {
             refuse_name(
                 "too_many_steps",
-                fmt::format("'{}' asks for {} steps, but can go only {}", name.text, wanted, done),
+                fmt::format("'{}' requires {} steps, but can go only {}", name.text, wanted, done),
                 up ? "write 'head' to go to the end" : "write 'base' to go to the beginning"
             );
         }
