@@ -35,8 +35,8 @@ void take_broken_triggers(CheckReport& report) {
     for (const auto& extra : report.extras) {
         const bool breaks = !extra.against_pours.empty();
         if (extra.type == "trigger" && (!extra.works || breaks)) {
-            const auto* expected =
-                breaks ? "a trigger that doesn't change or delete pours" : "one that compiles";
+            const auto* expected = breaks ? "a trigger that doesn't change or delete pours"
+                                          : "a trigger that compiles";
             report.problem = "broken_trigger";
             report.differences.push_back({"trigger " + extra.name, "broken", expected, extra.sql});
         }
@@ -55,8 +55,8 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
                "refers to.";
     }
     if (report.problem == "positional_insert") {
-        return "Name the columns in the tap's own INSERT: without them it breaks when a revision "
-               "adds one.";
+        return "Name the columns in the tap's own INSERT. Otherwise the INSERT fails when a "
+               "revision adds a column.";
     }
     if (report.problem == "positional_select") {
         return "Name the columns in the tap's own SELECT: otherwise the order of its values "
@@ -73,9 +73,8 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
     }
     if (report.unfinished) {
         return fmt::format(
-            "A migration in steps was interrupted or is under way; no pour is missing, and the tap "
-            "works. Stop the agent and run `tapline-agent journal {} {}`: it resumes the "
-            "migration.",
+            "A migration in steps was interrupted or is under way. No pour is missing, and the tap "
+            "works. To resume the migration, stop the agent and run `tapline-agent journal {} {}`.",
             report.adopted ? "upgrade" : "adopt",
             file.string()
         );
@@ -145,7 +144,10 @@ CheckReport check(
         }
         report.problem = error.code();
         report.differences = {
-            {"table pours", "changed", "every statement of the tap works after it", error.what()}};
+            {"table pours",
+             "changed",
+             "every statement of the tap works after the upgrade",
+             error.what()}};
         report.advice = error.hint();
     }
     return report;

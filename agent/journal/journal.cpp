@@ -263,10 +263,10 @@ class SqliteJournal final : public Journal {
         if (!std::exchange(removed_told_, true)) {
             spdlog::error(
                 "{}: it was replaced or removed, and the tap's program still pours into the old "
-                "file. Its pours are sent from there until that program is restarted; run `sudo "
-                "tapline-agent status` before you restart it{}{}",
+                "file. The agent sends pours from the old file until that program is restarted. "
+                "Run `sudo tapline-agent status` before you restart it{}{}",
                 database_.file().string(),
-                copy.empty() ? "" : "; those that central doesn't have yet are also in ",
+                copy.empty() ? "" : ". The pours that central doesn't have yet are also in ",
                 copy
             );
         }
@@ -299,8 +299,9 @@ class SqliteJournal final : public Journal {
     void tell_left_out(const LeftOut& cell) {
         if (!std::exchange(left_out_told_, true)) {
             spdlog::warn(
-                "{}: pour {} goes to central without its {}, a column that somebody added: with {} "
-                "bytes in it the row is too large. The same applies to every such pour",
+                "{}: pour {} goes to central without its {}, a column that somebody added, because "
+                "that column's {} bytes make the row too large. The same applies to every such "
+                "pour",
                 database_.file().string(),
                 cell.seq,
                 printable(quote_name(cell.column)),

@@ -77,8 +77,8 @@ std::int64_t unsent_in(
 std::string put_back_advice(const std::filesystem::path& copy, const std::filesystem::path& file) {
     return fmt::format(
         "stop the tap's program, put the newest copy back with `sudo test ! -e {1} -a ! -s {2} && "
-        "sudo cp -pn {0} {1}`, and start the program again. Then run `status`: the command does "
-        "nothing if a new journal is there.",
+        "sudo cp -pn {0} {1}`, and start the program again. Check the result with `status`, "
+        "because nothing is copied if a new journal is already there.",
         in_shell_quotes(copy.string()),
         in_shell_quotes(file.string()),
         in_shell_quotes(file.string() + "-wal")
@@ -131,10 +131,9 @@ std::optional<UnsentCopy> find_unsent_copy(const std::filesystem::path& real_jou
 std::string unsent_copy_advice(const std::filesystem::path& copy) {
     return fmt::format(
         "`tapline-agent journal export {} -o pours.jsonl.gz`, then on central's machine "
-        "`tapline-central import "
-        "pours.jsonl.gz`, which skips duplicates; then move the copy to another directory, which "
-        "ends this message. If the "
-        "import reports a fork, follow docs/forks.md, \"Sending the pours of a copy\".",
+        "`tapline-central import pours.jsonl.gz`, which skips duplicates. Then move the copy to "
+        "another directory to clear this message. If the import reports a fork, follow "
+        "docs/forks.md, \"Sending the pours of a copy\".",
         in_shell_quotes(copy.string())
     );
 }
@@ -189,8 +188,8 @@ Error missing_journal(const std::filesystem::path& file) {
         "not_adopted",
         fmt::format("{}: there is no such journal", file.string()),
         fmt::format(
-            "Check the path, and that its card or USB stick is mounted (findmnt). Only if there "
-            "never was a journal, `tapline-agent journal adopt --new {}` creates one.",
+            "Check the path, and that its card or USB stick is mounted (findmnt). If this tap has "
+            "never had a journal, create one with `tapline-agent journal adopt --new {}`.",
             in_shell_quotes(file.string())
         )};
 }

@@ -348,8 +348,8 @@ std::string revision_of(const Found& found, const PourLayout& layout) {
             ErrorKind::refused,
             "newer_revision",
             fmt::format("the journal is at {}, which this program doesn't know", current),
-            "Nothing was changed. Run the newer tapline-agent; if the journal was downgraded to "
-            "the tap's own releases, adopt it first."
+            "Nothing was changed. Use a newer tapline-agent. If the journal was downgraded to a "
+            "schema of the tap's own program, adopt it first."
         );
     }
     static_cast<void>(layout);

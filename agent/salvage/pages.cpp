@@ -65,7 +65,7 @@ void Pages::choose_page_size(const fs::path& main, const fs::path& wal) {
     if (wal_.broken_frames > 0) {
         findings_.push_back(fmt::format(
             "{} frames of the -wal have wrong checksums; SQLite would drop every commit from the "
-            "first on",
+            "first bad frame on",
             wal_.broken_frames
         ));
     }
@@ -82,14 +82,14 @@ void Pages::look_at_header() {
     if (!std::equal(magic.begin(), magic.end(), page.begin(), [](char a, std::uint8_t b) {
             return static_cast<std::uint8_t>(a) == b;
         })) {
-        findings_.emplace_back("the header isn't an SQLite database's");
+        findings_.emplace_back("the file doesn't start with an SQLite header");
     }
     // File format versions, reserved bytes, payload fractions, text encoding (UTF-8).
     const bool usual = page[18] >= 1 && page[18] <= 2 && page[19] >= 1 && page[19] <= 2 &&
                        page[20] == 0 && page[21] == 64 && page[22] == 32 && page[23] == 32 &&
                        big_endian_32(page, 56) == 1;
     if (!usual) {
-        findings_.emplace_back("the header says what no journal's header says");
+        findings_.emplace_back("the header has values that are invalid for a journal");
     }
     const auto said = big_endian_32(page, 28);
     if (wal_.database_pages == 0 && said > last_real_ &&

@@ -74,9 +74,11 @@ Error no_handshake(
         "another server answers at that address, or central's certificate authority has changed: "
         "ask the operator before enrolling again";
     if (check.code == "wrong_host") {
-        hint = "use a name that central's certificate has: `tapline-central tls show`";
+        hint = "use a host name from central's certificate; `tapline-central tls show` lists them";
     } else if (check.code == "server_certificate_dates") {
-        hint = "compare the date of this device with central's; then `tapline-central tls renew`";
+        hint =
+            "compare the date of this device with central's; if both are right, run "
+            "`tapline-central tls renew`";
     }
     return Error(
         ErrorKind::unreachable,
@@ -106,7 +108,7 @@ CentralAddress parse_central_url(const std::string& url) {
     if (rest.starts_with('[')) {
         const std::size_t bracket = rest.find(']');
         if (bracket == std::string::npos) {
-            refuse_url(url, "the ']' of the address is missing");
+            refuse_url(url, "the address has no closing ']'");
         }
         address.host = rest.substr(1, bracket - 1);
         colon = rest.find(':', bracket);

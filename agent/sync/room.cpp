@@ -75,8 +75,8 @@ std::string_view what_to_do(Room room) noexcept {
         case Room::ample:
             return "";
         case Room::low:
-            return "plan ahead: see what fills the journal's file system (df, du -xh), or change "
-                   "it for a larger one; pours are never dropped";
+            return "plan ahead: see what fills the journal's file system (df, du -xh), or use a "
+                   "larger card; pours are never dropped";
         case Room::scarce:
             return "make room soon on the journal's file system (df, du -xh); never delete a "
                    "journal or its -wal";

@@ -37,9 +37,12 @@ constexpr std::array<StateText, 13> texts{{
     {SyncState::fork,
      "fork",
      5,
-     "the journal and central disagree about old pours; keep the file: the operator sees it in "
+     "the journal and central disagree about old pours; keep the file and ask the operator to run "
      "`tapline-central controllers forks`"},
-    {SyncState::upgrade, "upgrade", 5, "upgrade the older of tapline-agent and tapline-central"},
+    {SyncState::upgrade,
+     "upgrade",
+     5,
+     "upgrade tapline-agent or tapline-central, whichever is older"},
     {SyncState::waiting, "waiting", 5, "an operator has to act at central; see the last error"},
 }};
 

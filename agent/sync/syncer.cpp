@@ -250,7 +250,7 @@ asio::awaitable<bool> Syncer::keep_unsent() {
     if (!copy.empty()) {
         spdlog::error(
             "{}: it was replaced or removed with pours that central doesn't have; they are in {} "
-            "(tapline-agent journal export, then tapline-central import)",
+            "(send them with tapline-agent journal export, then tapline-central import)",
             options_.file,
             copy
         );

@@ -65,7 +65,7 @@ asio::awaitable<void> Syncer::greet() {
     if (states_.is(LinkState::epoch_due)) {
         // Its rows may differ from what central got, and numbers may be missing: docs/salvage.md.
         Error finding =
-            fork_finding("salvaged", "this journal was salvaged and goes on in a new epoch");
+            fork_finding("salvaged", "this journal was salvaged and continues in a new epoch");
         co_await resolve_fork("salvage", std::move(finding));
         co_return;
     }
@@ -81,7 +81,7 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
     const std::optional<RowHash> ours = co_await store_.with(work);
     if (!ours || *ours != reply.hash_at_cursor) {
         const std::string reason =
-            ours ? "the row hashes there differ"
+            ours ? "the row hashes at that pour differ"
                  : fmt::format(
                        "this journal ends at {} or has pruned the rows before it", status_.max_seq
                    );

@@ -61,7 +61,9 @@ asio::awaitable<std::string> Syncer::look_for_damage() {
         found = co_await run_on(options_.mending.thread, job);
     } catch (const Error& failure) {
         // The rounds meet the same trouble and report it.
-        spdlog::debug("{}: no check: {}", options_.file, printable(failure.what()));
+        spdlog::debug(
+            "{}: the damage check could not run: {}", options_.file, printable(failure.what())
+        );
     }
     co_return found;
 }
@@ -163,7 +165,9 @@ asio::awaitable<void> Syncer::heed(std::string central, std::string minimum) {
 /// Whatever comes of it, the journal is opened again and says hello as what it is then.
 asio::awaitable<void> Syncer::raise(std::string target) {
     co_await write_down();
-    spdlog::info("{}: {} -> {}, central is ready", options_.file, status_.revision, target);
+    spdlog::info(
+        "{}: upgrading {} -> {}, central is ready", options_.file, status_.revision, target
+    );
     forget_file();
     co_await store_.close();
     progress_.step("raise the journal", options_.raising.limit);

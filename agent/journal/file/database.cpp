@@ -142,7 +142,8 @@ Error damaged_error(const std::string& what) {
         ErrorKind::storage_corrupt,
         "damaged",
         what,
-        "The running agent salvages it by itself, or: `tapline-agent journal salvage`."};
+        "The running agent salvages it by itself. If no agent is running, run `tapline-agent "
+        "journal salvage`."};
 }
 
 /// Names who is in the way, while he still is.
@@ -213,7 +214,7 @@ void Connection::raise(const SQLite::Exception& error) const {
                 ErrorKind::data,
                 "constraint",
                 what,
-                "A constraint of the table forbids it; nothing has changed."
+                "A constraint of the table forbids this change; nothing has changed."
             );
         case SQLITE_IOERR:
             // One that the kernel has stopped isn't always marked so that access() tells it.
@@ -224,7 +225,7 @@ void Connection::raise(const SQLite::Exception& error) const {
                 ErrorKind::storage,
                 "io_error",
                 what,
-                "The disk failed to answer: see dmesg; an SD card may be dying."
+                "The disk failed to answer. See dmesg; an SD card may be dying."
             );
         default:
             throw Error(
@@ -531,7 +532,7 @@ void Database::let_readers_end() {
                 ErrorKind::storage_busy,
                 "reader",
                 fmt::format("{}: {} is reading it", file().string(), describe_process(reader)),
-                "The operation is tried again by itself."
+                "The operation is retried automatically."
             );
     }
 }

@@ -279,7 +279,7 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
             fmt::format(
                 "If `findmnt -T {}` shows `ro`, run `sudo mount -o remount,bind,rw` on that mount "
                 "point. In any case run `sudo systemctl restart tapline-agent`, because the "
-                "sandbox is set up when the service starts. If that doesn't help: `sudo "
+                "sandbox is set up when the service starts. If that doesn't help, run `sudo "
                 "tapline-agent journal handover FILE`.",
                 in_shell_quotes(directory.string())
             )};
@@ -288,20 +288,19 @@ Error read_only_error(const std::filesystem::path& directory, const std::string&
         ErrorKind::storage,
         "read_only",
         what + ": its file system can't be written",
-        "Linux does that when a card fails: see dmesg. Copy the journal with its -wal, then "
-        "reboot; if it happens again, change the card. If dmesg shows no error, somebody mounted "
-        "it read-only: see findmnt."};
+        "Linux makes a file system read-only when a card fails: see dmesg. Copy the journal with "
+        "its -wal, then reboot. If it happens again, change the card. If dmesg shows no error, "
+        "somebody mounted it read-only: see findmnt."};
 }
 
 std::string mount_directory_advice(const std::filesystem::path& file, const MountedAlone& mounted) {
     const std::string saved = file.string() + ".saved";
     return fmt::format(
-        "That -wal goes with the container, so save its pours first, while nobody pours: `sudo "
-        "test ! -e {1} && "
-        "sudo cp -p {0} {1} && sudo cp -p {2} {3} && sudo tapline-agent journal salvage {1}`. Then "
-        "stop that program and mount the "
-        "journal's directory in place of the file (docker: -v /home/tap:/app/data). After that, "
-        "`status` says how to send the saved pours.",
+        "That -wal is deleted with the container, so save its pours first, while nobody pours: "
+        "`sudo test ! -e {1} && sudo cp -p {0} {1} && sudo cp -p {2} {3} && sudo tapline-agent "
+        "journal salvage {1}`. Then stop that program and mount the journal's directory in place "
+        "of the file (docker: -v /home/tap:/app/data). After that, `status` says how to send the "
+        "saved pours.",
         in_shell_quotes(file.string()),
         in_shell_quotes(saved),
         in_shell_quotes(fmt::format("/proc/{}/root{}-wal", mounted.pid, mounted.place)),

@@ -168,8 +168,8 @@ std::unique_lock<std::mutex> clear_to_open(const std::filesystem::path& journal)
             describe_process(*user)
         ),
         "Run `sudo tapline-agent status`, which says whether pours must be saved first. Then "
-        "restart that program. A program that copies its open journal as a file looks the same; it "
-        "must use VACUUM INTO instead."
+        "restart that program. This error also appears when a program copies its open journal as a "
+        "file. Such a program must use VACUUM INTO instead."
     );
 }
 
@@ -242,7 +242,7 @@ void OpenedFiles::tell(const char* what, Pid user) {
     if (!std::exchange(told_, true)) {
         spdlog::error(
             "{}: its {} was removed while {} has it open. Run `sudo tapline-agent status`, then "
-            "restart that program: until then nobody else may open the journal, and the agent "
+            "restart that program. Until then no other program may open the journal, and the agent "
             "reads from the old files.",
             database_.file().string(),
             what,

@@ -371,9 +371,9 @@ std::string orphaned_wal_advice(const std::filesystem::path& database) {
         if (fs::last_write_time(copy, gone) >= fs::last_write_time(wal, gone) && !gone) {
             return fmt::format(
                 "The agent saved a copy. Stop the tap's program and run `status` again, because a "
-                "newer copy may follow. Then put it back with `sudo test ! -e {3} && sudo mv {0} "
-                "{1} && sudo cp -pn {2} {3}`, and start the program again. Then run `status`: the "
-                "command does nothing if a new journal is there.",
+                "newer copy may follow. Then put the copy back with `sudo test ! -e {3} && sudo mv "
+                "{0} {1} && sudo cp -pn {2} {3}`, and start the program again. Check the result "
+                "with `status`, because nothing is copied if a new journal is already there.",
                 in_shell_quotes(wal),
                 in_shell_quotes(wal + ".old"),
                 in_shell_quotes(copy.string()),

@@ -143,8 +143,8 @@ std::vector<std::string> columns_to_send(Database& database, const std::string& 
     if (!others.empty()) {
         spdlog::warn(
             "{}: {} of the columns that somebody added to the table pours stay on this device, "
-            "starting with {}: central accepts up to {} columns with names of at most {} bytes. "
-            "Pours are sent without them",
+            "starting with {}. Pours are sent without them, because central accepts at most {} "
+            "columns with names of at most {} bytes",
             database.file().string(),
             others.size(),
             printable(quote_name(others.front())),

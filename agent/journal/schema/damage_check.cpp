@@ -70,7 +70,8 @@ std::string lost_end(Database& database) {
     if (database.integer(sql_lost_end) != 0) {
         return "its newest pours are gone";
     }
-    return has_reused_numbers(database) ? "pours that central has were deleted or replaced" : "";
+    return has_reused_numbers(database) ? "pours that central already has were deleted or replaced"
+                                        : "";
 }
 
 std::string silent_damage(Database& database) {

@@ -102,11 +102,13 @@ std::string flipped_rows(Database& database) {
                           right.digest == entry.digest &&
                           right.current_after == entry.current_after;
         if (!same) {
-            return fmt::format("the log's line of {} contradicts itself", right.revision);
+            return fmt::format(
+                "the migration log's entry for {} contradicts itself", right.revision
+            );
         }
     }
     if (database.integer(sql_has_identity_table) != 0 && database.integer(sql_bad_identity) != 0) {
-        return "tapline_journal holds no journal's identity";
+        return "tapline_journal holds no valid journal identity";
     }
     return {};
 }

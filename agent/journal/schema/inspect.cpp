@@ -37,8 +37,7 @@ constexpr std::array<std::string_view, 7> fixed_columns{
     "card_uid", "tap_id", "start_ts", "end_ts", "volume_ml", "price_cents", "data"};
 
 constexpr std::string_view leave_alone =
-    "Nothing was changed. Copy the file with its -wal and -journal before anything else is tried "
-    "on it.";
+    "Nothing was changed. Copy the file with its -wal and -journal before you try anything else.";
 
 std::uintmax_t bytes_of_file(const fs::path& file) {
     std::error_code error;

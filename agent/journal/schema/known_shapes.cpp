@@ -129,7 +129,7 @@ void check_digests(const std::vector<LogEntry>& ledger, const std::string& curre
                     entry->applied_at
                 ),
                 fmt::format(
-                    "Install the agent version {} that applied it, or a newer release.",
+                    "Install agent version {}, which applied that revision, or a newer release.",
                     entry->agent_version
                 )
             );

@@ -188,8 +188,8 @@ void check_lost(
                 rebuild.table,
                 fmt::join(lost, ", ")
             ),
-            "List the columns that may be deleted in drop=\"column, column\" of the rebuild; "
-            "nothing has changed."
+            "To delete columns, list them in the rebuild's drop=\"column, column\". Nothing has "
+            "changed."
         );
     }
     if (!may_go.empty()) {
@@ -276,8 +276,8 @@ void restore_sequence(Database& database, const std::string& table, std::int64_t
             table,
             why
         ),
-        "Nothing has changed. Drop it before the rebuild, in the same section, and create a "
-        "matching one after it."
+        "Nothing has changed. Drop that object before the rebuild, in the same section, and create "
+        "a replacement after the rebuild."
     );
 }
 
@@ -346,7 +346,7 @@ void rebuild_table(
                 database.file().string(),
                 name
             ),
-            "Nothing has changed. `PRAGMA foreign_key_check` on a copy names them."
+            "Nothing has changed. To list those rows, run `PRAGMA foreign_key_check` on a copy."
         );
     }
 }

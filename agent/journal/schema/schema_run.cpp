@@ -40,7 +40,7 @@ void run_section(
             ErrorKind::refused,
             "unsupported_section",
             fmt::format(
-                "revision {} asks for transaction=off or batches, which journal migrations don't "
+                "revision {} requires transaction=off or batches, which journal migrations don't "
                 "support",
                 revision.id
             ),
@@ -230,7 +230,7 @@ Lineage lineage_with_log(Database& database) {
         revision.dialect = revision::Dialect::sqlite;
         revision.file = "the log of " + database.file().string();
         if (entry.downgrade_sql.empty()) {
-            revision.irreversible = "the program that applied it left no way back";
+            revision.irreversible = "the program that applied it stored no downgrade SQL";
         } else {
             revision.downgrade = revision::parse_section(
                 entry.downgrade_sql, revision::Dialect::sqlite, Direction::downgrade, revision.file
