@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/schema/inspect.hpp"
 #include "agent/journal/schema/own_objects.hpp"
@@ -87,14 +88,7 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
 
 std::filesystem::path existing_as_owner(const std::filesystem::path& file) {
     auto real = real_journal_path(file);
-    if (!std::filesystem::exists(real)) {
-        throw Error(
-            ErrorKind::usage,
-            "no_such_file",
-            fmt::format("{}: there is no such file", real.string()),
-            "Check the path."
-        );
-    }
+    require_file(real);
     become_owner(real);
     return real;
 }

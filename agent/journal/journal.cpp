@@ -5,12 +5,11 @@
 #include <string_view>
 #include <utility>
 
-#include <sys/statvfs.h>
-
 #include <fmt/format.h>
 
 #include "agent/journal/file/checkpoint.hpp"
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_key.hpp"
 #include "agent/journal/file/file_lock.hpp"
 #include "agent/journal/file/kept_frames.hpp"
@@ -423,14 +422,7 @@ Counts SqliteJournal::counts() {
     counts.file_bytes = database_.integer(sql_page_count) * page_bytes;
     counts.reusable_bytes = database_.integer(sql_free_pages) * page_bytes;
     counts.rows_kept = counts.max_seq - identity.pruned_through;
-
-    struct statvfs system {};
-
-    if (::statvfs(database_.file().parent_path().c_str(), &system) == 0) {
-        counts.free_bytes = static_cast<std::int64_t>(
-            static_cast<std::uint64_t>(system.f_bavail) * system.f_frsize
-        );
-    }
+    counts.free_bytes = free_bytes_beside(database_.file()).value_or(counts.free_bytes);
     return counts;
 }
 

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <limits>
-#include <system_error>
 
-#include <sys/statvfs.h>
-
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/pours/clock_notes.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
@@ -58,23 +56,10 @@ Sum sum_after(Database& database, Seq seq) {
     return row.step() ? read_sum(row, 0) : Sum{};
 }
 
-std::int64_t size_of(const fs::path& file) {
-    std::error_code missing;
-    const auto bytes = fs::file_size(file, missing);
-    return missing ? 0 : static_cast<std::int64_t>(bytes);
-}
-
 void read_sizes(const fs::path& file, Stats& stats) {
-    stats.file_bytes = size_of(file);
-    stats.wal_bytes = size_of(file.string() + "-wal");
-
-    struct statvfs system {};
-
-    if (::statvfs(file.parent_path().c_str(), &system) == 0) {
-        stats.free_bytes = static_cast<std::int64_t>(
-            static_cast<std::uint64_t>(system.f_bavail) * system.f_frsize
-        );
-    }
+    stats.file_bytes = size_or_zero(file);
+    stats.wal_bytes = size_or_zero(file.string() + "-wal");
+    stats.free_bytes = free_bytes_beside(file).value_or(0);
 }
 
 }  // namespace

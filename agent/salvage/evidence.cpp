@@ -1,6 +1,5 @@
 #include "agent/salvage/evidence.hpp"
 
-#include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "common/hex.hpp"

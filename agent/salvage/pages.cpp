@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <string_view>
-#include <system_error>
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/file_facts.hpp"
 #include "common/error.hpp"
 
 namespace tapline::salvage {
@@ -25,12 +25,6 @@ bool is_page_size(std::int64_t size) noexcept {
     return size >= 512 && size <= 65536 && (size & (size - 1)) == 0;
 }
 
-std::int64_t bytes_of(const fs::path& file) {
-    std::error_code missing;
-    const auto size = fs::file_size(file, missing);
-    return missing ? 0 : static_cast<std::int64_t>(size);
-}
-
 }  // namespace
 
 std::uint32_t big_endian_16(Bytes bytes, std::size_t at) noexcept {
@@ -44,7 +38,7 @@ std::uint32_t big_endian_32(Bytes bytes, std::size_t at) noexcept {
 Pages::Pages(const fs::path& main)
     : main_(main, std::ios::binary),
       wal_file_(main.string() + "-wal", std::ios::binary),
-      main_bytes_(bytes_of(main)) {
+      main_bytes_(journal::size_or_zero(main)) {
     const fs::path wal = main.string() + "-wal";
     choose_page_size(main, wal);
     const auto size = static_cast<std::int64_t>(page_size_);

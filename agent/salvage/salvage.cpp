@@ -12,12 +12,12 @@
 #include <utility>
 
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/checkpoint.hpp"
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
 #include "agent/journal/file/kept_frames.hpp"
 #include "agent/journal/file/owner.hpp"
@@ -43,8 +43,8 @@ namespace fs = std::filesystem;
 constexpr int attempts = 5;
 constexpr std::chrono::milliseconds pause_between_attempts{300};
 /// Copy, new journal, its way through the -wal.
-constexpr std::uintmax_t copies_needed = 4;
-constexpr std::uintmax_t spare_bytes = 1U << 20U;
+constexpr std::int64_t copies_needed = 4;
+constexpr std::int64_t spare_bytes = std::int64_t{1} << 20U;
 constexpr int checkpoint_attempts = 20;
 
 void tell(const SalvageOptions& options, std::string_view stage) {
@@ -53,34 +53,9 @@ void tell(const SalvageOptions& options, std::string_view stage) {
     }
 }
 
-std::uintmax_t size_of(const fs::path& file) {
-    std::error_code missing;
-    const auto size = fs::file_size(file, missing);
-    return missing ? 0 : size;
-}
-
 void check_room(const fs::path& file) {
-    struct statvfs system {};
-
-    if (::statvfs(file.parent_path().c_str(), &system) != 0) {
-        return;  // the copy itself will say what is wrong
-    }
-    const auto free_bytes = static_cast<std::uintmax_t>(system.f_bavail) * system.f_frsize;
-    const auto needed =
-        copies_needed * (size_of(file) + size_of(file.string() + "-wal")) + spare_bytes;
-    if (free_bytes < needed) {
-        throw Error(
-            ErrorKind::storage_full,
-            "disk_full",
-            fmt::format(
-                "{}: {} bytes are free, {} are needed",
-                file.parent_path().string(),
-                free_bytes,
-                needed
-            ),
-            "Nothing was changed. Make room, then run this again."
-        );
-    }
+    const auto bytes = journal::size_or_zero(file) + journal::size_or_zero(file.string() + "-wal");
+    journal::require_room(file, copies_needed * bytes + spare_bytes);
 }
 
 /// So many killed ones fill a card all the same.
@@ -272,7 +247,7 @@ std::optional<journal::Database> hold_wal(const fs::path& file) {
     try {
         journal::Database reader(file);
         const auto wal = file.string() + "-wal";
-        if (reader.text("PRAGMA journal_mode") == "wal" && size_of(wal) == 0) {
+        if (reader.text("PRAGMA journal_mode") == "wal" && journal::size_or_zero(wal) == 0) {
             // Appended, so that a tap's first frames, should they come now, stay whole.
             std::ofstream(wal, std::ios::binary | std::ios::app).put('\0');
         }
@@ -581,14 +556,7 @@ namespace {
 
 SalvageReport salvage_file(const fs::path& file, const SalvageOptions& options) {
     const auto real = journal::real_journal_path(file);
-    if (!fs::exists(real)) {
-        throw Error(
-            ErrorKind::usage,
-            "no_such_file",
-            fmt::format("{}: there is no such file", real.string()),
-            "Check the path."
-        );
-    }
+    journal::require_file(real);
     journal::become_owner(real);
     if (options.dry_run) {
         return Salvage(real, options, std::nullopt).run();

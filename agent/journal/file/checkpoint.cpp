@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/backup.hpp"
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/rival.hpp"
 #include "common/error.hpp"
 
@@ -118,9 +119,7 @@ void Checkpointer::copy_back_alone() {
 }
 
 std::int64_t Checkpointer::wal_bytes() const {
-    std::error_code missing;
-    const auto bytes = std::filesystem::file_size(wal_, missing);
-    return missing ? 0 : static_cast<std::int64_t>(bytes);
+    return size_or_zero(wal_);
 }
 
 void Checkpointer::shorten(std::int64_t bytes) {

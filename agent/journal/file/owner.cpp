@@ -37,6 +37,15 @@ std::optional<Owner> owner_of(const std::filesystem::path& path) {
     return Owner{status.st_uid, status.st_gid};
 }
 
+/// Right after a failed owner_of, whose errno it reports.
+Error owner_unknown(const std::filesystem::path& file) {
+    return {
+        ErrorKind::usage,
+        "no_such_directory",
+        fmt::format("{}: {}", file.string(), std::strerror(errno)),
+        "Check the path."};
+}
+
 std::string user_name(uid_t user) {
     const auto* entry =
         ::getpwuid(user);  // NOLINT(concurrency-mt-unsafe): programs start with one thread
@@ -194,12 +203,7 @@ void become_owner(const std::filesystem::path& file) {
         owner = owner_of(file.parent_path());
     }
     if (!owner) {
-        throw Error(
-            ErrorKind::usage,
-            "no_such_directory",
-            fmt::format("{}: {}", file.string(), std::strerror(errno)),
-            "Check the path."
-        );
+        throw owner_unknown(file);
     }
     check_companions(file, owner->user);
     if (::geteuid() == owner->user) {
@@ -237,12 +241,7 @@ AsOwner::~AsOwner() {
 OwnerNames owner_names(const std::filesystem::path& file) {
     const auto owner = owner_of(file);
     if (!owner) {
-        throw Error(
-            ErrorKind::usage,
-            "no_such_directory",
-            fmt::format("{}: {}", file.string(), std::strerror(errno)),
-            "Check the path."
-        );
+        throw owner_unknown(file);
     }
     const auto* user = ::getpwuid(owner->user);  // NOLINT(concurrency-mt-unsafe): see user_name
     OwnerNames names;

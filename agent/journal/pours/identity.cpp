@@ -12,8 +12,6 @@
 
 #include <sys/random.h>
 
-#include <fmt/format.h>
-
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/row_hash.hpp"

@@ -2,12 +2,9 @@
 
 #include <system_error>
 
-#include <sys/statvfs.h>
-
-#include <fmt/format.h>
-
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/checkpoint.hpp"
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
@@ -29,32 +26,14 @@ constexpr std::string_view sql_adopted_through = "SELECT adopted_through FROM ta
 /// 32 MiB while a table is rebuilt: ids are random, so the new index is written all over.
 constexpr std::string_view sql_migration_cache = "PRAGMA cache_size=-32768";
 /// Copy, rehearsal, backup and the migration's own pages.
-constexpr std::uintmax_t copies_needed = 5;
-constexpr std::uintmax_t spare_bytes = 1U << 20U;
+constexpr std::int64_t copies_needed = 5;
+constexpr std::int64_t spare_bytes = std::int64_t{1} << 20U;
 
 void check_room(const fs::path& file) {
     std::error_code error;
     const auto size = fs::exists(file, error) ? fs::file_size(file, error) : 0;
-
-    struct statvfs system {};
-
-    if (error || ::statvfs(file.parent_path().c_str(), &system) != 0) {
-        return;  // the copy itself will say what is wrong
-    }
-    const auto free_bytes = static_cast<std::uintmax_t>(system.f_bavail) * system.f_frsize;
-    const auto needed = copies_needed * size + spare_bytes;
-    if (free_bytes < needed) {
-        throw Error(
-            ErrorKind::storage_full,
-            "disk_full",
-            fmt::format(
-                "{}: {} bytes are free, {} are needed",
-                file.parent_path().string(),
-                free_bytes,
-                needed
-            ),
-            "Nothing was changed. Make room, then run this again."
-        );
+    if (!error) {  // otherwise the copy itself will say what is wrong
+        require_room(file, copies_needed * static_cast<std::int64_t>(size) + spare_bytes);
     }
 }
 
@@ -67,14 +46,7 @@ fs::path prepare(const fs::path& file) {
 
 fs::path prepare_existing(const fs::path& file) {
     const auto real = prepare(file);
-    if (!fs::exists(real)) {
-        throw Error(
-            ErrorKind::usage,
-            "no_such_file",
-            fmt::format("{}: there is no such file", real.string()),
-            "Check the path."
-        );
-    }
+    require_file(real);
     return real;
 }
 

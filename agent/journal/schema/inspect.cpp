@@ -5,10 +5,10 @@
 #include <fstream>
 #include <optional>
 #include <set>
-#include <system_error>
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/schema/damage_check.hpp"
@@ -38,12 +38,6 @@ constexpr std::array<std::string_view, 7> fixed_columns{
 
 constexpr std::string_view leave_alone =
     "Nothing was changed. Copy the file with its -wal and -journal before you try anything else.";
-
-std::uintmax_t bytes_of_file(const fs::path& file) {
-    std::error_code error;
-    const auto size = fs::file_size(file, error);
-    return error ? 0 : size;
-}
 
 std::string first_bytes(const fs::path& file) {
     std::ifstream stream(file, std::ios::binary);
@@ -154,8 +148,8 @@ std::int64_t lost_with_wal(Database& whole, const fs::path& alone) {
 }
 
 void check_wal(const fs::path& file, const StableCopy& copy) {
-    const auto hot = bytes_of_file(copy.main().string() + "-journal");
-    if (bytes_of_file(copy.main()) == 0 && hot != 0) {
+    const auto hot = size_or_zero(copy.main().string() + "-journal");
+    if (size_or_zero(copy.main()) == 0 && hot != 0) {
         refuse_wal(
             file,
             {fmt::format("file {}-journal", file.filename().string()),
@@ -164,17 +158,17 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
              fmt::format("{} bytes", hot)}
         );
     }
-    if (bytes_of_file(copy.wal()) == 0) {
+    if (size_or_zero(copy.wal()) == 0) {
         return;
     }
     const auto name = fmt::format("file {}-wal", file.filename().string());
-    if (bytes_of_file(copy.main()) == 0) {
+    if (size_or_zero(copy.main()) == 0) {
         refuse_wal(
             file,
             {name,
              "added",
              "no -wal beside an empty file",
-             fmt::format("{} bytes", bytes_of_file(copy.wal()))}
+             fmt::format("{} bytes", size_or_zero(copy.wal()))}
         );
     }
     auto report = read_wal(copy.wal(), page_size_of(copy.main()));
@@ -293,7 +287,7 @@ Inspection inspect(const fs::path& file, const Rehearse& wanted) {
     }
     const StableCopy copy(file);
     // Before the -wal is judged by what the header says.
-    if (bytes_of_file(copy.main()) != 0 && !first_bytes(copy.main()).starts_with(magic)) {
+    if (size_or_zero(copy.main()) != 0 && !first_bytes(copy.main()).starts_with(magic)) {
         throw FileError(
             "not_a_database",
             fmt::format("{} is not an SQLite database", file.string()),

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/create_parts.hpp"
@@ -137,14 +138,7 @@ void read_tables(Database& database, Schema& schema) {
 
 fs::path existing(const fs::path& file) {
     fs::path real = real_journal_path(file);
-    if (!fs::exists(real)) {
-        throw Error(
-            ErrorKind::usage,
-            "no_such_file",
-            fmt::format("{}: there is no such file", real.string()),
-            "Check the path."
-        );
-    }
+    require_file(real);
     return real;
 }
 
