@@ -94,6 +94,16 @@ Grants grants_between(
         const std::string who = owner              ? "CURRENT_USER"
                                 : role == "public" ? "PUBLIC"
                                                    : identifier(role);
+        const auto revoke_sql = [&](const Right& right, bool option_only) {
+            return fmt::format(
+                "REVOKE {}{}{} ON {} FROM {};",
+                option_only ? "GRANT OPTION FOR " : "",
+                right.word,
+                column,
+                target,
+                who
+            );
+        };
         for (const std::string& text : gets[role]) {
             if (had[role].contains(text)) {
                 continue;
@@ -115,28 +125,14 @@ Grants grants_between(
                 continue;
             }
             grants.give.push_back(grant);
-            grants.back.push_back(fmt::format(
-                "REVOKE {}{}{} ON {} FROM {};",
-                had_plain ? "GRANT OPTION FOR " : "",
-                right.word,
-                column,
-                target,
-                who
-            ));
+            grants.back.push_back(revoke_sql(right, had_plain));
         }
         for (const std::string& text : had[role]) {
             if (!gets[role].contains(text)) {
                 const Right right = right_of(text);
                 const bool keeps =
                     right.may_grant && gets[role].contains(text.substr(0, text.find(" with")));
-                grants.proposed.push_back(fmt::format(
-                    "REVOKE {}{}{} ON {} FROM {};",
-                    keeps ? "GRANT OPTION FOR " : "",
-                    right.word,
-                    column,
-                    target,
-                    who
-                ));
+                grants.proposed.push_back(revoke_sql(right, keeps));
             }
         }
     }

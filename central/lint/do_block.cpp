@@ -17,14 +17,6 @@ namespace {
 
 using Names = std::set<std::string>;
 
-std::string lower(std::string_view text) {
-    std::string result(text);
-    std::transform(result.begin(), result.end(), result.begin(), [](char c) {
-        return static_cast<char>(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
-    });
-    return result;
-}
-
 /// Variables become parameters, so that `WHERE id = r.id` names one row: `r.id` -> `$1`.
 std::string with_parameters(const std::string& query, const Names& variables) {
     std::string result;
@@ -32,7 +24,7 @@ std::string with_parameters(const std::string& query, const Names& variables) {
     for (std::size_t i = 0; i < tokens.size(); ++i) {
         const bool qualified = i > 0 && tokens[i - 1].text == ".";
         const bool variable = tokens[i].kind == revision::TokenKind::word && !qualified &&
-                              variables.contains(lower(tokens[i].text));
+                              variables.contains(lower_case(tokens[i].text));
         if (!variable) {
             result += tokens[i].text;
             continue;
@@ -153,7 +145,6 @@ void Block::judge_tree(const Tree& tree, const std::string& sql, bool looped) {
         Statement inner(whole_.catalog, whole_.transaction);
         inner.undo = whole_.undo;
         inner.looped = looped;
-        inner.in_block = true;
         inner.made_later = whole_.made_later;
         judge(inner, node);
         for (Draft& each : inner.drafts) {
@@ -194,7 +185,7 @@ Names variables_of(Node function) {
     for (const Node each : function["datums"].items()) {
         const std::string name = each["refname"].text();
         if (!name.empty() && name.front() != '(') {
-            names.insert(lower(name));
+            names.insert(lower_case(name));
         }
     }
     return names;

@@ -205,10 +205,8 @@ std::string object_word(std::string_view object_type) {
     if (object_type == "OBJECT_PROCEDURE" || object_type == "OBJECT_ROUTINE") {
         return "function";
     }
-    std::string word(object_type.substr(object_type.find('_') + 1));
-    for (char& c : word) {
-        c = c == '_' ? ' ' : static_cast<char>(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
-    }
+    std::string word = lower_case(object_type.substr(object_type.find('_') + 1));
+    std::replace(word.begin(), word.end(), '_', ' ');
     return word;
 }
 

@@ -1,6 +1,4 @@
 // SET, RESET, set_config() and DISCARD; BEGIN and its kin.
-#include <algorithm>
-#include <array>
 #include <charconv>
 
 #include <fmt/format.h>
@@ -22,13 +20,6 @@ bool is_zero(const std::string& value) {
     const char* const end = value.data() + value.size();
     const auto [stop, error] = std::from_chars(value.data(), end, number);
     return error == std::errc{} && number == 0;
-}
-
-std::string lower_case(std::string text) {
-    std::transform(text.begin(), text.end(), text.begin(), [](char c) {
-        return static_cast<char>(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
-    });
-    return text;
 }
 
 /// One setting gets a value; value empty: not known from the text.

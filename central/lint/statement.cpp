@@ -36,4 +36,12 @@ Lock Statement::strongest() const noexcept {
     return result;
 }
 
+std::string lower_case(std::string_view text) {
+    std::string result(text);
+    for (char& c : result) {
+        c = static_cast<char>(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
+    }
+    return result;
+}
+
 }  // namespace tapline::lint

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "central/lint/catalog.hpp"
@@ -69,10 +70,9 @@ class Statement {
 
     Catalog& catalog;
     TransactionState& transaction;
-    bool undo = false;      ///< it belongs to a downgrade of what the file itself made
-    bool looped = false;    ///< it runs once per row of something
-    bool batched = false;   ///< a batch step: it runs over keys, page by page
-    bool in_block = false;  ///< inside a DO block
+    bool undo = false;     ///< it belongs to a downgrade of what the file itself made
+    bool looped = false;   ///< it runs once per row of something
+    bool batched = false;  ///< a batch step: it runs over keys, page by page
     /// Objects that the statements after it in its transaction make; may be nullptr.
     const std::multiset<std::string>* made_later = nullptr;
 
@@ -80,6 +80,9 @@ class Statement {
     std::vector<TableLock> locks;
     std::string slow;  ///< empty: short
 };
+
+/// Folds ASCII letters only, as PostgreSQL does with names.
+[[nodiscard]] std::string lower_case(std::string_view text);
 
 /// Judges a statement by its kind and brings the catalog up to date.
 void judge(Statement& statement, Node node);

@@ -9,6 +9,24 @@
 #include "common/error.hpp"
 
 namespace tapline::revision {
+namespace {
+
+/// The given ids, and all ids that repeated steps of `neighbours` lead to.
+template <typename Neighbours>
+IdSet reachable_from(std::vector<std::string> todo, Neighbours neighbours) {
+    IdSet seen;
+    while (!todo.empty()) {
+        const std::string id = std::move(todo.back());
+        todo.pop_back();
+        if (seen.insert(id).second) {
+            const std::vector<std::string>& next = neighbours(id);
+            todo.insert(todo.end(), next.begin(), next.end());
+        }
+    }
+    return seen;
+}
+
+}  // namespace
 
 const Lineage::Node& Lineage::node(std::string_view id) const {
     const auto found = nodes_.find(id);
@@ -66,33 +84,15 @@ const std::vector<std::string>& Lineage::below(const Node& at, Edges edges) cons
 }
 
 IdSet Lineage::with_ancestors(const std::vector<std::string>& ids, Edges edges) const {
-    IdSet seen;
-    std::vector<std::string> todo = ids;
-    while (!todo.empty()) {
-        const std::string id = std::move(todo.back());
-        todo.pop_back();
-        const Node& here = node(id);
-        if (seen.insert(id).second) {
-            const std::vector<std::string>& next = below(here, edges);
-            todo.insert(todo.end(), next.begin(), next.end());
-        }
-    }
-    return seen;
+    return reachable_from(ids, [&](const std::string& id) -> const std::vector<std::string>& {
+        return below(node(id), edges);
+    });
 }
 
 IdSet Lineage::with_descendants(const std::vector<std::string>& ids, Edges edges) const {
-    IdSet seen;
-    std::vector<std::string> todo = ids;
-    while (!todo.empty()) {
-        const std::string id = std::move(todo.back());
-        todo.pop_back();
-        const Node& here = node(id);
-        if (seen.insert(id).second) {
-            const auto& next = edges == Edges::all ? here.dependents : here.children;
-            todo.insert(todo.end(), next.begin(), next.end());
-        }
-    }
-    return seen;
+    return reachable_from(ids, [&](const std::string& id) -> const std::vector<std::string>& {
+        return edges == Edges::all ? node(id).dependents : node(id).children;
+    });
 }
 
 std::vector<std::string> Lineage::in_order(const IdSet& ids) const {

@@ -31,13 +31,8 @@ Ids walk_clamped(const Lineage& lineage, const Name& name, Ids start) {
     return place ? Ids{*place} : Ids{};
 }
 
-Ids symbol_ids(const Lineage& lineage, const Name& name) {
-    Name symbol = name;
-    symbol.steps.reset();
-    return lookup(lineage, symbol);
-}
-
-Ids lower_end(const Lineage& lineage, const Ids& applied, const std::string& text) {
+/// An end that doesn't depend on the other end; nullopt: it is steps without a symbol.
+std::optional<Ids> named_end(const Lineage& lineage, const Ids& applied, const std::string& text) {
     if (text == "current") {
         return applied;
     }
@@ -45,9 +40,19 @@ Ids lower_end(const Lineage& lineage, const Ids& applied, const std::string& tex
     if (!name.steps) {
         return lookup(lineage, name);
     }
-    if (!name.symbol.empty()) {
-        return walk_clamped(lineage, name, symbol_ids(lineage, name));
+    if (name.symbol.empty()) {
+        return std::nullopt;
     }
+    Name symbol = name;
+    symbol.steps.reset();
+    return walk_clamped(lineage, name, lookup(lineage, symbol));
+}
+
+Ids lower_end(const Lineage& lineage, const Ids& applied, const std::string& text) {
+    if (const auto named = named_end(lineage, applied, text)) {
+        return *named;
+    }
+    const Name name = parse_name(text);
     if (*name.steps > 0) {
         return resolve(lineage, text);
     }
@@ -64,16 +69,10 @@ Ids lower_end(const Lineage& lineage, const Ids& applied, const std::string& tex
 Ids upper_end(
     const Lineage& lineage, const Ids& applied, const std::string& from, const std::string& text
 ) {
-    if (text == "current") {
-        return applied;
+    if (const auto named = named_end(lineage, applied, text)) {
+        return *named;
     }
     const Name name = parse_name(text);
-    if (!name.steps) {
-        return lookup(lineage, name);
-    }
-    if (!name.symbol.empty()) {
-        return walk_clamped(lineage, name, symbol_ids(lineage, name));
-    }
     if (*name.steps <= 0) {
         refuse_name(
             "wrong_direction",
