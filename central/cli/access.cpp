@@ -68,9 +68,10 @@ std::string list_text(const access::MaintainerList& list) {
         text += "there is a list of maintainers, which your role may not read\n";
     } else if (list.listed.empty()) {
         text += fmt::format(
-            "nobody is listed{}; until somebody is, {} (owner of the database) and superusers may "
-            "stamp. The first role that stamps or adds somebody becomes a maintainer\n",
-            list.kept ? "" : ", `upgrade --lineage tapline` creates the list",
+            "nobody is listed{}. While the list is empty, {} (owner of the database) and "
+            "superusers may stamp. The first role that stamps or adds somebody becomes a "
+            "maintainer\n",
+            list.kept ? "" : " (`upgrade --lineage tapline` creates the list)",
             list.owner
         );
     }
@@ -97,7 +98,7 @@ void add_to_maintainers(const Context& context, const AccessOptions& options) {
         text += fmt::format("{} created the list and is also a maintainer\n", person);
     }
     for (const std::string& statement : added.left_to_do) {
-        text += fmt::format("the owner of that table still has to run: {};\n", statement);
+        text += fmt::format("the table's owner must still run: {};\n", statement);
     }
     print(
         context,

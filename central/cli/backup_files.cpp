@@ -171,7 +171,8 @@ void restore(const Context& context, const BackupFileOptions& options) {
         context,
         {{"backup", manifest.id}, {"database", name}},
         fmt::format(
-            "{} is in the database {} now and matches the original; nobody uses it yet\n",
+            "{} was restored into the database {} and matches the original; nobody uses that "
+            "database yet\n",
             manifest.id,
             name
         )

@@ -128,8 +128,9 @@ void tell_about_tables(const std::vector<catalog::Finding>& findings) {
     }
     if (!tables.empty()) {
         std::cerr << fmt::format(
-            "no revision made {}: was it the application's create_all? Revoke CREATE from its role "
-            "(`tapline-central grants --app-role ROLE`), and create them in a revision\n",
+            "no revision made {}: was it the application's create_all? Revoke CREATE from the "
+            "application's role (`tapline-central grants --app-role ROLE`), and create the tables "
+            "in a revision\n",
             tables
         );
     }
@@ -151,7 +152,8 @@ void tell_about_owners(
         const bool ours = finding.object.find(" tapline.") != std::string::npos;
         const std::string& owner = ours ? owners.tapline : owners.app;
         std::cerr << fmt::format(
-            "@owner is {0}, who owns the others. As {0} or a superuser: ALTER {1} OWNER TO {0}\n",
+            "@owner is {0}, who owns the other objects. As {0} or a superuser, run: ALTER {1} "
+            "OWNER TO {0}\n",
             catalog::quoted(owner),
             finding.object
         );

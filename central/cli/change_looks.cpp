@@ -136,7 +136,7 @@ void print_changes(const Context& context, const LookOptions& options) {
         const change::Change found = change::fold(id, record.events());
         if (!found.plan) {
             json.push_back({{"change", id}, {"state", "damaged"}});
-            text += fmt::format("{}  damaged: `tapline-central audit verify`\n", id);
+            text += fmt::format("{}  damaged: run `tapline-central audit verify`\n", id);
             continue;
         }
         const bool at_work = change::Lock::is_at_work(directory, id);
@@ -276,7 +276,7 @@ void add_change_looks(CLI::App& family, Context& context) {
     verb->callback([&context, asked] { status(context, *asked); });
 
     const auto listed = std::make_shared<LookOptions>();
-    verb = family.add_subcommand("list", "all changes");
+    verb = family.add_subcommand("list", "list all changes");
     add_common_options(*verb, context);
     listed->common.add_to(*verb, false);
     verb->callback([&context, listed] { print_changes(context, *listed); });

@@ -30,7 +30,8 @@ std::string plan_text(
     }
     if (!plan.blockers.empty()) {
         text += fmt::format(
-            "it is blocked by {}: see `fleet compat`\n", counted(plan.blockers.size(), "journal")
+            "the change is blocked by {}: see `fleet compat`\n",
+            counted(plan.blockers.size(), "journal")
         );
     }
     std::string next = "tapline-central change rehearse " + id;
@@ -89,7 +90,7 @@ void add_change_plan(CLI::App& family, Context& context) {
     add_common_options(*verb, context);
     options->common.add_to(*verb, false);
     verb->add_option("--title", options->title, "a short description of the change")->required();
-    verb->add_option("--to", options->target, "id, branch label, heads");
+    verb->add_option("--to", options->target, "the target: an id, a branch label or heads");
     verb->add_option("--dir", options->files, "directory of the revision files")->type_name("DIR");
     verb->add_option("--stamp", options->stamp, "first stamp the database with this revision");
     verb->add_option("--accept", options->accept, "a schema difference to accept, with the reason")

@@ -53,8 +53,8 @@ std::string outcome_text(
     }
     const change::CarriedSince& carried = restored.carried;
     std::string pours = fmt::format(
-        "{} since then came along, charged as before ({})",
-        counted(carried.pours, "pour"),
+        "{} carried over and charged as before ({})",
+        counted(carried.pours, "later pour was", "later pours were"),
         settle::money_text(carried.charged_cents)
     );
     if (carried.pours == 0) {
@@ -68,7 +68,7 @@ std::string outcome_text(
         restored.kept
     );
     for (const auto& [table, rows] : carried.added) {
-        text += fmt::format("  {}: {} came along\n", table, counted(rows, "new row"));
+        text += fmt::format("  {}: {} carried over\n", table, counted(rows, "new row"));
     }
     for (const auto& [table, rows] : carried.set) {
         text += fmt::format(
@@ -168,7 +168,9 @@ void recover_phases(
 ) {
     const auto back = change::find_phases(session, record, options.phases == "current" ? 1 : 2);
     const std::string database = change::identify(session).name;
-    require_word(database, options.common.confirm, database + " goes back to " + back.target);
+    require_word(
+        database, options.common.confirm, database + " will be rolled back to " + back.target
+    );
     const change::Site site = options.common.site(context);
     const std::string why = "asked for by --phases " + options.phases;
     lock.work_on(record.id());
@@ -219,8 +221,8 @@ void recover(const Context& context, const RecoverOptions& options) {
             plan.database,
             options.common.confirm,
             fmt::format(
-                "{} goes back by {}. If that would lose data that you haven't accepted, it stops "
-                "first and lists the data.",
+                "{} will be rolled back by {}. The rollback stops first and lists the data if it "
+                "would lose any that you haven't named with --lose.",
                 plan.database,
                 way
             )
@@ -258,10 +260,10 @@ void recover(const Context& context, const RecoverOptions& options) {
          {"settled_from_quarantine", settled}},
         outcome_text(plan.database, found.id, restored) +
             (restored.kept.empty() && !(plan.settings.app_role + plan.settings.gateway_role).empty()
-                 ? "rights that it granted to app_role or gateway_role remain\n"
+                 ? "app_role and gateway_role keep any rights that the change granted\n"
                  : "") +
             (restored.kept.empty() && !plan.settings.page_role.empty()
-                 ? "rights that it granted to page_role remain\n"
+                 ? "page_role keeps any rights that the change granted\n"
                  : "") +
             change::lost_files_text(record) +
             (settled == 0

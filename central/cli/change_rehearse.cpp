@@ -51,7 +51,7 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
         );
     }
     text += result.way_back_proven
-                ? "  the rollback is a downgrade: proven on these rows\n"
+                ? "  the rollback is a downgrade, which worked on this copy\n"
                 : fmt::format("  the rollback is a restore ({})\n", result.why_no_way_back);
     return text + (result.passed ? fmt::format("{}: the rehearsal passed, {} ms\n", id, all)
                                  : fmt::format("{}: the rehearsal FAILED\n", id));
@@ -124,7 +124,7 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     } else if (!result.passed) {
         // A change that has started can't be abandoned.
         advice = fmt::format(
-            "it used the backup of {}\nnext: {}\n",
+            "the rehearsal used the backup of {}\nnext: {}\n",
             manifest.taken_at,
             found.state < change::State::running ? change::after_failed_rehearsal(found.id)
                                                  : "tapline-central change status " + found.id

@@ -70,7 +70,9 @@ void check_options(const change::Change& found, const RunOptions& options) {
                 ErrorKind::usage,
                 "unknown_check",
                 fmt::format("{} has no smoke check '{}'", found.id, printable(statement, 200)),
-                smoke.empty() ? "it has none" : fmt::format("it has: {}", fmt::join(smoke, " | "))
+                smoke.empty()
+                    ? "the plan has no smoke checks"
+                    : fmt::format("the plan has these smoke checks: {}", fmt::join(smoke, " | "))
             );
         }
     }
@@ -162,10 +164,10 @@ void run_change(Context& context, const RunOptions& options) {
                    "{}\n",
                    found.id,
                    *site.run.stop ? "was interrupted" : "FAILED",
-                   found.state == change::State::recovered ? "the watch took it back"
+                   found.state == change::State::recovered ? "the watch rolled it back"
                                                            : found.failure,
-                   *site.run.stop ? "you stopped it: the open transaction was rolled back, and "
-                                    "what was committed before stays; `change run` resumes there\n"
+                   *site.run.stop ? "you stopped the run. The open transaction was rolled back, "
+                                    "and earlier commits stay. `change run` resumes there\n"
                                   : "",
                    change::contacts_text(site.settings),
                    found.id

@@ -66,8 +66,8 @@ void enroll(const Context& context, const ControllerFlags& flags) {
          {"taps", made.taps}},
         fmt::format(
             "{}\n"
-            "For {} ({}), valid for one use until {}. It isn't shown again.\n"
-            "On the device: tapline-agent enroll https://HOST:PORT, and paste it there.\n",
+            "This token is for {} ({}) and is valid for one use until {}. It isn't shown again.\n"
+            "On the device, run `tapline-agent enroll https://HOST:PORT` and paste the token.\n",
             token,
             flags.name,
             made.taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(made.taps, ", ")),
@@ -101,7 +101,7 @@ void print_controllers(const Context& context) {
             one.last_seen.value_or("never"),
             one.certificate_until ? "  certificate until " + *one.certificate_until : "",
             one.code_until ? "  code until " + *one.code_until : "",
-            one.pending_certificates > 0 ? "  a device waits: controllers approve" : ""
+            one.pending_certificates > 0 ? "  a device waits: run `controllers approve`" : ""
         );
     }
     print(context, {{"controllers", json}}, text.empty() ? "no controllers\n" : text);
@@ -125,7 +125,7 @@ void retire_journal(const Context& context, const ControllerFlags& flags) {
         context,
         {{"controller", flags.name}, {"retired_journal", flags.journal}},
         fmt::format(
-            "journal {} of {} is written off: no contract waits for it unless it says hello "
+            "journal {} of {} is retired: no contract waits for it unless the device reports it "
             "again\n",
             flags.journal,
             flags.name
@@ -144,7 +144,7 @@ void retire(const Context& context, const ControllerFlags& flags) {
         context,
         {{"retired", flags.name}},
         fmt::format(
-            "{} is written off: no contract waits for it, and what it still sends is kept in "
+            "{} is retired: no contract waits for it. Any pours that it still sends are kept in "
             "quarantine (`tapline-central quarantine list`)\n",
             flags.name
         )
@@ -165,8 +165,8 @@ void set_taps(const Context& context, const ControllerFlags& flags) {
         {{"controller", flags.name}, {"taps", flags.taps}},
         fmt::format(
             "{} may report for {}\n"
-            "Pours that wait as tap_not_yours are settled by `tapline-central quarantine retry "
-            "--all`.\n",
+            "To settle pours that are in quarantine as tap_not_yours, run `tapline-central "
+            "quarantine retry --all`.\n",
             flags.name,
             flags.taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(flags.taps, ", "))
         )

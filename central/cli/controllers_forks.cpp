@@ -34,24 +34,24 @@ std::string shortened(const std::string& text) {
 std::string what_now(const fleet::ListedFork& fork) {
     if (fork.state == "two_alive") {
         return fmt::format(
-            "two devices report it at once; both keep their pours. Switch one off, or: "
-            "tapline-central controllers forks grant {} --side N --reason WHY (--side twice: both "
-            "continue)",
+            "two devices report it at once; both keep their pours. Switch one off, or run: "
+            "tapline-central controllers forks grant {} --side N --reason WHY (give --side twice "
+            "to let both continue)",
             fork.journal_id
         );
     }
     if (fork.state == "shown_elsewhere") {
         return fmt::format(
-            "another controller has the card. If that is right: tapline-central controllers move "
-            "{} "
-            "--to NAME --reason WHY",
+            "another controller has the SD card. If that is intended, run: tapline-central "
+            "controllers move {} --to NAME --reason WHY",
             fork.journal_id
         );
     }
     if (fork.state == "refused") {
         return fmt::format(
-            "a device that wasn't chosen is still connecting; its pours are in its file. To admit "
-            "it too: tapline-central controllers forks grant {} --side N --reason WHY",
+            "a device that wasn't chosen is still connecting; its pours stay in its journal. To "
+            "admit that device too, run: tapline-central controllers forks grant {} --side N "
+            "--reason WHY",
             fork.journal_id
         );
     }
@@ -164,7 +164,8 @@ void grant_epoch(const Context& context, const ForkFlags& flags) {
          {"refused", decided.refused},
          {"closed_epochs", decided.closed_epochs}},
         fmt::format(
-            "journal {}: {} go on, each in an epoch of its own, within a minute; {} refused\n",
+            "journal {}: {} chosen, {} refused. Each chosen side continues in its own epoch within "
+            "a minute\n",
             journal,
             decided.chosen,
             decided.refused

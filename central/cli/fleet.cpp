@@ -119,7 +119,7 @@ std::string silent_line(const fleet::SilentController& one) {
     if (one.change) {
         line += fmt::format(
             "; {} went from {} to {} at {}",
-            one.evidence == fleet::UpgradeEvidence::reported ? "it" : "another",
+            one.evidence == fleet::UpgradeEvidence::reported ? "it" : "another controller",
             one.change->from,
             one.change->to,
             one.change->at
@@ -184,8 +184,7 @@ void list_fleet(const Context& context) {
     if (journals.size() < overview.size()) {
         text +=
             "A controller has one row for each journal. A journal that was removed or replaced "
-            "keeps its row and its "
-            "LAST SEEN; nothing is to be done once its WAITING is 0.\n";
+            "keeps its row and its LAST SEEN. You can ignore that row once its WAITING is 0.\n";
     }
     const Json minimum = terms.minimum.empty() ? Json(nullptr) : Json(terms.minimum);
     text += fmt::format(

@@ -115,8 +115,8 @@ void GatewayRun::reload_on_signal() {
         }
         if (options_.tls->by_systemd) {
             spdlog::warn(
-                "SIGHUP: systemd passes certificates only at startup: run systemctl restart "
-                "tapline-central"
+                "SIGHUP: systemd passes certificates only at startup. To reload them, run "
+                "systemctl restart tapline-central"
             );
             reload_on_signal();
             return;

@@ -75,8 +75,8 @@ std::string keepers_text(const std::vector<hold::Keeper>& keepers) {
             "  {}  {}, {} there, room {}\n",
             one.controller,
             one.is_away() ? "away"
-            : one.told    ? "knows it"
-                          : "not told yet",
+            : one.told    ? "notified"
+                          : "not notified yet",
             counted(one.depth, "pour waits", "pours wait"),
             one.buffer_seconds ? fmt::format("for {} h", *one.buffer_seconds / 3'600) : "unknown"
         );
@@ -172,7 +172,7 @@ void run_close(Context& context, bool despite_change) {
     print(
         context,
         {{"closed", hold_json(closed)}},
-        fmt::format("the hold of {} is over\n", closed.opened_at)
+        fmt::format("the hold that began at {} is over\n", closed.opened_at)
     );
 }
 

@@ -92,7 +92,7 @@ class NewDirectory {
             throw Error(
                 ErrorKind::usage,
                 "file_exists",
-                fmt::format("{} is there already and wasn't changed", target_.string()),
+                fmt::format("{} already exists and wasn't changed", target_.string()),
                 "give --to a directory that doesn't exist yet"
             );
         }
@@ -102,7 +102,7 @@ class NewDirectory {
         throw Error(
             ErrorKind::storage,
             "file_write",
-            fmt::format("{} can't be made: {}", target_.string(), error.message()),
+            fmt::format("{} can't be created: {}", target_.string(), error.message()),
             "check the directory, its permissions and the space left; nothing was left behind"
         );
     }

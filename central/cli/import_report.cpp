@@ -147,7 +147,8 @@ std::string revisions_text(const std::vector<ImportedFiles>& all) {
         }
         if (!each.allowed.empty()) {
             text += fmt::format(
-                "{}: lint would stop {}; allowed, because Alembic would run it\n",
+                "{}: lint would block {}; the import allows this, because Alembic would run the "
+                "revision\n",
                 facts.id,
                 fmt::join(each.allowed, ", ")
             );

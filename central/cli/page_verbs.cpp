@@ -96,7 +96,7 @@ void remove_person(const Context& context, pg::Session& session, const PeopleFla
     const char* open =
         page::has_accounts(session)
             ? ""
-            : "; no account is left, so a page on the loopback shows without a login";
+            : "; no account is left, so a page on the loopback address needs no login";
     print(context, {{"removed", flags.name}}, fmt::format("{} is removed{}\n", flags.name, open));
 }
 
@@ -115,8 +115,8 @@ void list_people(const Context& context, pg::Session& session, const PeopleFlags
             "{:<30} {}{}{}\n",
             one.name,
             to_string(one.role),
-            one.server_user.empty() ? "" : ", on the server " + one.server_user,
-            by_proxy ? ", only by the proxy" : ""
+            one.server_user.empty() ? "" : ", server login " + one.server_user,
+            by_proxy ? ", logs in only through the proxy" : ""
         );
     }
     print(context, {{"people", json}}, text.empty() ? "no accounts\n" : text);

@@ -34,8 +34,8 @@ std::string instead_of_stamp(
     const Context& context, const std::string& directory, const Error& error
 ) {
     if (error.code() == "half_done") {
-        return "`tapline-central change run` finishes its change, and `tapline-central change "
-               "recover` rolls it back";
+        return "`tapline-central change run` finishes the interrupted change, and `tapline-central "
+               "change recover` rolls it back";
     }
     if (error.code() == "digest_changed") {
         return "restore the file as it was applied (version control has it) and put the change "
@@ -95,7 +95,7 @@ std::string stamp_by_change(const revision::LineageSet& set, const RevisionOptio
         arguments += " --accept " + in_shell_quotes(difference);
     }
     arguments += revision::directory_option(options.directory);
-    return fmt::format("`{}` starts one", plan_stamp_command(arguments));
+    return fmt::format("`{}` starts a change", plan_stamp_command(arguments));
 }
 
 std::string plan_grants_words(pg::Session& session, const std::string& directory) {

@@ -111,7 +111,7 @@ pg::Session connect(const Context& context) {
         throw Error(
             ErrorKind::refused,
             "behind_head",
-            "this database has no quarantine: schema tapline isn't in it",
+            "this database has no quarantine, because the schema tapline is missing",
             "check which database DATABASE_URL names; if it is the right one, run "
             "`tapline-central upgrade`"
         );
@@ -137,7 +137,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         return;
     }
     if (items.empty()) {
-        std::cout << "No pour waits.\n";
+        std::cout << "No pours are waiting.\n";
         return;
     }
     std::cout << fmt::format(
@@ -191,7 +191,7 @@ void print_results(Context& context, const std::vector<settle::MoveResult>& resu
     if (context.json) {
         std::cout << Json{{"results", json}, {"waiting", waiting}}.dump() << '\n';
     } else if (results.empty()) {
-        std::cout << "No pour waits.\n";
+        std::cout << "No pours are waiting.\n";
     }
     if (waiting > 0) {
         context.exit_code = exit_code(ErrorKind::data);
@@ -308,7 +308,7 @@ void add_retry_verb(CLI::App& family, Context& context) {
     verb->add_flag("--all", options->all, "retry all waiting pours");
     verb->add_option("--code", options->code, "retry all waiting pours with this code");
     options->reason = "retried";
-    verb->add_option("--reason", options->reason, "the reason to log");
+    verb->add_option("--reason", options->reason, "the reason to record");
     verb->callback([&context, options] { retry(context, *options); });
 }
 
@@ -317,11 +317,11 @@ void add_reason(CLI::App& verb, std::string& reason) {
     const CLI::Validator not_blank(
         [](const std::string& text) {
             const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("give a reason for the log") : std::string{};
+            return blank ? std::string("give a reason for the record") : std::string{};
         },
         ""
     );
-    verb.add_option("--reason", reason, "the reason to log")->required()->check(not_blank);
+    verb.add_option("--reason", reason, "the reason to record")->required()->check(not_blank);
 }
 
 void add_deciding_verbs(CLI::App& family, Context& context) {
@@ -354,7 +354,7 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         family,
         context,
         "dismiss",
-        "keep the pour but charge nobody (in production, only for a salvage's report)",
+        "keep the pour but charge nobody (in production, only salvage reports can be dismissed)",
         "Example:\n  tapline-central quarantine dismiss 17 --reason 'cleaning water'"
     );
     verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();

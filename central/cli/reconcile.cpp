@@ -183,8 +183,8 @@ void refuse_without_accounts(const reconcile::Books& books, const std::string& w
             ErrorKind::refused,
             "own_tables",
             fmt::format(
-                "{}: other balance changes aren't recorded in this database, which has tables of "
-                "its own",
+                "{}, because this database has tables of its own and doesn't record other balance "
+                "changes",
                 what
             ),
             "`reconcile --journal all` and `--day` compare your pours with their receipts"
@@ -275,10 +275,10 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     if (context.json) {
         std::cout << wrong_json(pours, book).dump() << '\n';
     } else if (pours.empty()) {
-        std::cout << "Every pour cost what its beer did when it was poured.\n";
+        std::cout << "Every pour cost the price that was in effect when it was poured.\n";
     } else {
         std::cout << wrong_text(pours, options.limit)
-                  << (book ? "booked: each guest has a row `correction` in transactions\n"
+                  << (book ? "booked: each guest has a `correction` row in the table transactions\n"
                            : "nothing was booked; add --reason 'WHY' to book these corrections\n");
     }
     context.exit_code = pours.empty() || book ? 0 : 1;
@@ -304,7 +304,8 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
         refuse_without_accounts(books, "guests and kegs can't be compared");
     }
     if (everything && !books.has_accounts()) {
-        findings.text += "Guests and kegs: not compared, in a database with tables of its own\n";
+        findings.text +=
+            "Guests and kegs: not compared, because this database has tables of its own\n";
     }
     if ((everything && books.has_accounts()) || !options.guest.empty()) {
         look_at_accounts(books, Subject::guest, options, findings);

@@ -76,17 +76,17 @@ std::string cause_text(Subject subject, const Cause& cause) {
         case Cause::Kind::overwrote:
             return fmt::format(
                 "    {:>10}  update {}\n"
-                "    it undid exactly these receipts, because it read the value before them:\n{}",
+                "    this update undid exactly these receipts, because it had read the value "
+                "before they were settled:\n{}",
                 amount,
                 update_text(subject, *cause.update),
                 receipts_text(subject, cause.receipts)
             );
         case Cause::Kind::unexplained:
             return fmt::format(
-                "    {:>10}  update {}\n    that no top-up, pour or flow of the bar's own "
-                "explains; "
-                "receipts "
-                "since the update before: {}\n{}",
+                "    {:>10}  update {}\n"
+                "    no top-up, pour or flow in the bar's own records explains this update. "
+                "Receipts since the previous update: {}\n{}",
                 amount,
                 update_text(subject, *cause.update),
                 cause.receipts.size(),
@@ -104,8 +104,9 @@ std::string cause_text(Subject subject, const Cause& cause) {
             break;
     }
     return fmt::format(
-        "    {:>10}  changed without a record. A rollback by restore does this when it undoes an "
-        "edit:\n    that edit stays listed, and is listed again once the saved SQL has been run.\n"
+        "    {:>10}  changed without a record. This happens when a rollback by restore undoes an "
+        "edit.\n"
+        "    The edit stays listed, and is listed again once the saved SQL has been run.\n"
         "    If there was no such rollback, triggers were off or single tables were restored\n",
         amount
     );
@@ -234,7 +235,7 @@ std::string journal_text(const reconcile::JournalState& state) {
     );
     if (state.max_seq && *state.max_seq > state.complete_through) {
         text += fmt::format(
-            "  not here yet: up to {}, according to its agent's last report\n", *state.max_seq
+            "  not here yet: pours up to {}, according to its agent's last report\n", *state.max_seq
         );
     }
     if (state.waiting + state.dismissed > 0) {
@@ -244,8 +245,8 @@ std::string journal_text(const reconcile::JournalState& state) {
     }
     for (const auto& hole : state.holes) {
         text += fmt::format(
-            "  no receipt for {}-{}: absent in the journal, or already in the table pours on "
-            "arrival\n",
+            "  no receipt for {}-{}: these pours are absent in the journal, or were already in the "
+            "table pours when they arrived\n",
             hole.first,
             hole.last
         );

@@ -37,7 +37,7 @@ void RekeyOutput::add_plan(
     json["to"] = conversion.type;
     json["tables"] = ordered_json::array();
     text += conversion.members.empty() ? "no key can be converted\n"
-                                       : "tables, in the order of the fill:\n";
+                                       : "tables, in the order in which they are filled:\n";
     for (const rekey::Member& member : conversion.members) {
         const rekey::Table& table = schema.tables.at(member.name);
         ordered_json one{

@@ -139,7 +139,7 @@ class Rekey {
             if (is_production()) {
                 const std::string database(session_.run("SELECT current_database()")[0].text(0));
                 require_word(
-                    database, options_.confirm, "new keys, maps and receipts will be mended"
+                    database, options_.confirm, "new keys, maps and receipts will be repaired"
                 );
             }
             rekey::mend_rows(session_, position);
@@ -189,7 +189,7 @@ class Rekey {
                 fmt::format(
                     "the conversion {} is under way in this database", last->conversion.name
                 ),
-                "finish it or take it back first; `tapline-central rekey status` shows where it is"
+                "finish it or roll it back first; `tapline-central rekey status` shows its progress"
             );
         }
         rekey::Names wanted;
@@ -288,7 +288,7 @@ class Rekey {
                                                "plpgsql_check isn't installed\n";
         context_.exit_code = found.findings.empty() ? 0 : 1;
         if (std::ranges::any_of(found.findings, rekey::is_mendable)) {
-            out_.add_command("mend", "to mend the rows", "rekey repair --rows");
+            out_.add_command("mend", "to repair the rows", "rekey repair --rows");
         }
         if (!position.half || position.running) {
             return;
@@ -303,7 +303,7 @@ class Rekey {
         }
         out_.add_command(
             "back",
-            "to take the phase back",
+            "to roll the phase back",
             live ? "change recover --phases current" : "rekey repair --back" + dir_option()
         );
     }
@@ -352,10 +352,10 @@ void add_rekey_repair_options(CLI::App& verb, RekeyOptions& options) {
     auto* directory = add_rekey_directory(verb, options);
     auto* complete = verb.add_flag("--complete", options.complete, "complete the interrupted phase")
                          ->needs(directory);
-    verb.add_flag("--back", options.back, "take the interrupted phase back")
+    verb.add_flag("--back", options.back, "roll back the interrupted phase")
         ->needs(directory)
         ->excludes(complete);
-    verb.add_flag("--rows", options.rows, "mend missing keys, the maps and tapline's receipts");
+    verb.add_flag("--rows", options.rows, "repair missing keys, the maps and tapline's receipts");
     verb.add_option("--confirm", options.confirm, "the confirmation word, for non-interactive use")
         ->type_name("WORD");
 }

@@ -101,16 +101,15 @@ class Autogeneration {
                 ErrorKind::refused,
                 "not_at_head",
                 fmt::format(
-                    "{} stands at {} of lineage {}, but the draft would revise {}: the difference "
-                    "would include the changes of the revisions in between",
+                    "{} is at {} of lineage {}, but the draft would revise {}. The draft would "
+                    "then include the changes of the revisions in between",
                     shown_as,
                     shown_ids(stands),
                     to_string(name_),
                     shown_ids(wanted)
                 ),
                 "run `tapline-central upgrade` (`stamp` if the schema matches), name another "
-                "--head, or "
-                "compare a file with --from schema.sql"
+                "--head, or compare a file with --from schema.sql"
             );
         }
         sides.positions = draft::read_positions(runner.session());

@@ -95,7 +95,7 @@ fs::path versions_directory(const std::string& text) {
             ErrorKind::usage,
             "no_directory",
             fmt::format("{} holds no Alembic revisions", root.string()),
-            "name the directory of the project that has env.py and versions/, or versions/ itself"
+            "name the directory that contains env.py and versions/, or versions/ itself"
         );
     }
     return root;

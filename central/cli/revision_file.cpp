@@ -112,7 +112,7 @@ void write_new_file(const fs::path& directory, const std::string& name, std::str
         throw Error(
             ErrorKind::usage,
             "file_exists",
-            fmt::format("{} is there already and wasn't changed", path.string()),
+            fmt::format("{} already exists and wasn't changed", path.string()),
             "choose another id or message, or remove that file first"
         );
     }

@@ -31,7 +31,7 @@ void make_directories(const fs::path& directory) {
         throw Error(
             ErrorKind::storage,
             "file_write",
-            fmt::format("{} can't be made: {}", directory.string(), error.message()),
+            fmt::format("{} can't be created: {}", directory.string(), error.message()),
             "check the path and its permissions"
         );
     }
@@ -42,7 +42,7 @@ void refuse_filled(const fs::path& folder) {
         throw Error(
             ErrorKind::usage,
             "file_exists",
-            fmt::format("{} is there already", folder.string()),
+            fmt::format("{} already exists", folder.string()),
             "name another directory; to use an existing project, pass --dir"
         );
     }
@@ -73,7 +73,7 @@ void init(const Context& context, const RevisionOptions& options) {
         context,
         {{"directory", options.targets.front()}, {"written", written}},
         fmt::format(
-            "{}\nnow: tapline-central revision -m \"what changes\" --lineage app --dir {}\n",
+            "{}\nnext: tapline-central revision -m \"what changes\" --lineage app --dir {}\n",
             fmt::join(written, "\n"),
             options.targets.front()
         )
@@ -123,7 +123,9 @@ void add_init_verbs(CLI::App& app, Context& context) {
     );
     add_json_option(*verb, context);
     options->targets = {""};
-    verb->add_option("directory", options->targets.front(), "created if it isn't there")
+    verb->add_option(
+            "directory", options->targets.front(), "the directory; it is created if it is missing"
+    )
         ->required();
     verb->footer("Example:\n  tapline-central init migrations");
     verb->callback([&context, options] { init(context, *options); });

@@ -165,8 +165,8 @@ void tell_half_done(
                  {"began_at", half.began_at}}
             );
             text += fmt::format(
-                "half way through the {} of {} since {}; repeat the interrupted command to resume "
-                "it\n",
+                "the {} of {} began at {} and is unfinished; repeat the interrupted command to "
+                "resume it\n",
                 revision::to_string(half.direction),
                 half.id,
                 half.began_at

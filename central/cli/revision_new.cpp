@@ -209,7 +209,7 @@ void report_revision(const Context& context, const Place& place, const Autogener
     if (list.empty()) {
         text += "no difference: no file is written\n";
     } else if (!result.tried) {
-        text += "not tried: this role may not create a scratch database\n";
+        text += "the draft wasn't tested, because this role may not create a scratch database\n";
     }
     print(
         context, {{"compared", result.wanted}, {"tried", result.tried}, {"revisions", list}}, text

@@ -59,8 +59,8 @@ void tell_passed_over(const std::string& directory) {
     }
     if (const auto files = passed_over(directory); !files.empty()) {
         std::cerr << fmt::format(
-            "not read: {}{}; revision files end in .sql and must be in {} itself, or in its app or "
-            "tapline\n",
+            "not read: {}{}; revision files end in .sql and must be in {} itself, or in its "
+            "subdirectory app or tapline\n",
             printable(fmt::format("{}", fmt::join(files, ", ")), 300),
             files.size() == 1 ? "" : fmt::format(" ({} files)", files.size()),
             directory

@@ -140,7 +140,7 @@ std::string current_text(const LineageSet& set, const AppliedHeads& applied, boo
             }
         }
         for (const std::string& id : heads_by_dependency(set[i].lineage, applied[i])) {
-            text += fmt::format("    {} is applied because another one depends on it\n", id);
+            text += fmt::format("    {} is applied because another revision depends on it\n", id);
         }
     }
     return text;

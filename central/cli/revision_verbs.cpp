@@ -111,9 +111,9 @@ void warn_of_alembic(
                               .boolean(0);
     if (step != steps.end() && has_both && session.run(by_alembic_sql)[0].boolean(0)) {
         std::cerr << fmt::format(
-            "the bar's own Alembic migrated this database and may not know {}: if the application "
-            "checks the version at startup, export the ids to its project first (`tapline-central "
-            "export-alembic DIR`)\n",
+            "the bar's own Alembic migrated this database and may not know {}. If the application "
+            "checks the version at startup, first export the ids to its Alembic project "
+            "(`tapline-central export-alembic DIR`)\n",
             step->step.id
         );
     }
@@ -181,7 +181,7 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     });
     if (is_new) {
         access::mark_as_dev(runner.session());
-        std::cerr << "this database is new and counts as dev; before it serves a bar: "
+        std::cerr << "this database is new and counts as dev. Before it serves a bar, run: "
                      "tapline-central environment production\n";
     }
     print(context, report_json(report), report_text(set, report));

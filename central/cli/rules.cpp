@@ -63,7 +63,7 @@ void list_rules(Context& context) {
         );
     }
     const auto* obstacle = std::get_if<std::string>(&fit);
-    text += obstacle == nullptr ? "* pours are settled by these\n"
+    text += obstacle == nullptr ? "* marks the rules that settle pours\n"
                                 : fmt::format("pours can't be settled: {}\n", *obstacle);
     context.exit_code = obstacle == nullptr ? 0 : 1;
     print(
@@ -131,7 +131,7 @@ bar::StoredRules read_file(const std::string& path) {
             ErrorKind::usage,
             "rules_name",
             fmt::format("{}: the name {} is already used by built-in settling rules", path, name),
-            "give yours another name in the line `-- Rules: NAME`"
+            "give your rules another name in the line `-- Rules: NAME`"
         );
     }
     return {name, std::move(body)};
@@ -191,7 +191,7 @@ void start(Context& context) {
     print(
         context,
         {{"started", true}},
-        "the schema tapline is there; next: `tapline-central rules add FILE --card UID --tap N` "
+        "the schema tapline is ready; next: `tapline-central rules add FILE --card UID --tap N` "
         "(docs/settling.md)\n"
     );
 }

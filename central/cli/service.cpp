@@ -198,8 +198,8 @@ void serve(const ServeOptions& options) {
         const revision::LineageSet set = load_lineages_for(url);
         if (check_database(set, url) && !embedded) {
             spdlog::warn(
-                "this role may change the schema, which serving doesn't need: "
-                "`tapline-central grants --gateway-role ROLE` makes one that can't"
+                "this role may change the schema, which `serve` doesn't need. Set up a restricted "
+                "role with `tapline-central grants --gateway-role ROLE`"
             );
         }
         const std::unique_ptr<Supervisor> supervisor =

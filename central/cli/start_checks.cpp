@@ -62,15 +62,15 @@ void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads
                     *unknown
                 ),
                 "run the tapline-central version that applied that revision; `tapline-central "
-                "history` lists the revisions that this one knows"
+                "history` lists the revisions that this version knows"
             );
         }
         throw Error(
             ErrorKind::refused,
             "behind_head",
             behind(set[i], applied[i]),
-            "run `tapline-central upgrade`, on production in a change (`tapline-central change "
-            "plan`), then start this again"
+            "run `tapline-central upgrade` (on production, `tapline-central change plan`), then "
+            "repeat this command"
         );
     }
 }

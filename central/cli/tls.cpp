@@ -62,7 +62,7 @@ void show_certificates(
         context.exit_code = negative;
     }
     if (!material.authority) {
-        text += "without the authority's key devices can't be enrolled here\n";
+        text += "devices can't be enrolled here, because the authority's key is missing\n";
     }
     const Json json{
         {"directory", directory},

@@ -74,7 +74,7 @@ void refuse_stranger(pg::Session& server, const std::string& role) {
             "no_trial_server",
             fmt::format("the role of --scratch-url may not create databases for {}", role),
             fmt::format(
-                "as a superuser there: GRANT {} TO {}",
+                "as a superuser on that server, run: GRANT {} TO {}",
                 role,
                 server.run("SELECT quote_ident(current_user)")[0].text(0)
             )
@@ -126,7 +126,9 @@ TrialServer::TrialServer(
         const std::filesystem::path directory = roomy_directory();
         if (say) {
             say(fmt::format(
-                "a private PostgreSQL in {} takes the copy, because {}", directory.string(), why
+                "the copy goes to a private PostgreSQL in {}. The bar's server can't hold it: {}",
+                directory.string(),
+                why
             ));
         }
         try {

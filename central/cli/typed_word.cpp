@@ -21,7 +21,7 @@ void require_word(
     std::string typed = confirm;
     const bool person = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
     if (typed.empty() && person) {
-        std::cerr << fmt::format("{}\nType {} to go on: ", what, wanted) << std::flush;
+        std::cerr << fmt::format("{}\nType {} to continue: ", what, wanted) << std::flush;
         std::getline(std::cin, typed);
     }
     if (typed == wanted) {

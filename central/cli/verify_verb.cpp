@@ -103,7 +103,9 @@ nlohmann::ordered_json findings_of(const Findings& findings) {
 
 std::string verdict_text(const Verdict& verdict) {
     if (!verdict.reversible) {
-        return fmt::format("{} ({}): up; it is irreversible\n", verdict.id, verdict.lineage);
+        return fmt::format(
+            "{} ({}): upgraded only, because it is irreversible\n", verdict.id, verdict.lineage
+        );
     }
     if (verdict.after_down.empty() && verdict.after_again.empty()) {
         return fmt::format("{} ({}): up, down, up: the same\n", verdict.id, verdict.lineage);
@@ -111,7 +113,7 @@ std::string verdict_text(const Verdict& verdict) {
     std::string text;
     if (!verdict.after_down.empty()) {
         text += fmt::format(
-            "{} ({}): the downgrade doesn't bring back what was there before\n{}",
+            "{} ({}): the downgrade doesn't restore the previous schema\n{}",
             verdict.id,
             verdict.lineage,
             catalog::findings_text(verdict.after_down)
@@ -119,8 +121,7 @@ std::string verdict_text(const Verdict& verdict) {
     }
     if (!verdict.after_again.empty()) {
         text += fmt::format(
-            "{} ({}): the second upgrade gives a different schema than the first\n"
-            "{}",
+            "{} ({}): the second upgrade gives a different schema than the first\n{}",
             verdict.id,
             verdict.lineage,
             catalog::findings_text(verdict.after_again)
@@ -169,12 +170,13 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
         }
     }
     const Findings drift = good ? verification.drift(options.directory) : Findings{};
-    std::string last = all ? "" : "what comes after it wasn't tried\n";
+    std::string last = all ? "" : "the later revisions weren't tested\n";
     if (good) {
         last = drift.empty()
                    ? (snapshots_of_heads(set, options.directory)
                           ? "the result matches the snapshots\n"
-                          : "up, down and up; there is no snapshot of the heads to compare with\n")
+                          : "the revisions passed, but there is no snapshot of the heads to "
+                            "compare with\n")
                    : "the result doesn't match the snapshots:\n" + catalog::findings_text(drift);
     }
     print(context, {{"revisions", list}, {"findings", findings_of(drift)}}, last);

@@ -109,7 +109,7 @@ std::string claim_words(const Recognition& one) {
         case VersionState::fits:
             return fmt::format("the version table says {}, and the schema matches", rows);
         case VersionState::fresh:
-            return "nothing is applied and nothing of it is there";
+            return "no revision is applied, and none of the lineage's objects exist";
         case VersionState::missing:
             return "there is no version table";
         case VersionState::empty:
@@ -125,7 +125,7 @@ std::string claim_words(const Recognition& one) {
         case VersionState::behind:
             return fmt::format("stamped behind: the version table says {}", rows);
         case VersionState::wrong:
-            return fmt::format("stamped falsely: the version table says {}", rows);
+            return fmt::format("stamped incorrectly: the version table says {}", rows);
     }
     return rows;
 }
@@ -334,11 +334,11 @@ std::string mending_words(
     if (has_files_elsewhere(all)) {
         text = options.directory.empty() ? "name your files with --dir DIR"
                                          : "name the right files with --dir DIR";
-        text += command.empty() ? "" : "; only if none have that id any more, ";
+        text += command.empty() ? "" : "; only if no file has that id any more, ";
     }
     if (!command.empty()) {
         text += renaming_words(all, *quote == '\0');
-        text += fmt::format("mend it: {1}{0}{1}", command, quote);
+        text += fmt::format("fix it with: {1}{0}{1}", command, quote);
     }
     return text;
 }
@@ -355,8 +355,8 @@ std::string words_of(const Recognition& one) {
             counted(one.nearest.findings.size(), "difference")
         );
         return one.other_files ? text +
-                                     "; tables of the bar are there, so it isn't base either: "
-                                     "are these the right files (--dir DIR)?"
+                                     "; the bar's tables exist, so the database isn't at base "
+                                     "either; are these the right files (--dir DIR)?"
                                : text;
     }
     text += fmt::format("; the schema is {}", shown_heads(one.equal.front()));
