@@ -68,8 +68,7 @@ void withdraw(const Context& context, const WithdrawOptions& options) {
 
 void add_accepted_verb(CLI::App& app, Context& context) {
     CLI::App* family =
-        app.add_subcommand("accepted", "list or withdraw accepted schema differences");
-    add_common_options(*family, context);
+        add_verb(app, context, "accepted", "list or withdraw accepted schema differences");
     family->require_subcommand(0, 1);
     family->footer(
         "Examples:\n  tapline-central accepted\n"
@@ -82,25 +81,14 @@ void add_accepted_verb(CLI::App& app, Context& context) {
     });
 
     CLI::App* list =
-        family->add_subcommand("list", "list them, with who accepted each, when and why");
-    add_common_options(*list, context);
+        add_verb(*family, context, "list", "list them, with who accepted each, when and why");
     list->callback([&context] { show_accepted(context); });
 
     const auto options = std::make_shared<WithdrawOptions>();
-    CLI::App* verb = family->add_subcommand("withdraw", "report an object's differences again");
-    add_common_options(*verb, context);
+    CLI::App* verb = add_verb(*family, context, "withdraw", "report an object's differences again");
     verb->add_option("object", options->object, "the object's name, as shown in the list")
         ->required();
-    const CLI::Validator not_blank(
-        [](const std::string& text) {
-            const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("give a reason for the record") : std::string{};
-        },
-        ""
-    );
-    verb->add_option("--reason", options->reason, "the reason to record")
-        ->required()
-        ->check(not_blank);
+    add_reason_option(*verb, options->reason);
     verb->callback([&context, options] { withdraw(context, *options); });
 }
 

@@ -30,8 +30,6 @@ struct AccessOptions {
     bool revoke = false;
 };
 
-using SharedAccessOptions = std::shared_ptr<AccessOptions>;
-
 Json list_json(const access::MaintainerList& list) {
     Json listed = Json::array();
     for (const access::Maintainer& one : list.listed) {
@@ -177,8 +175,7 @@ CLI::Option* add_role(CLI::App& verb, AccessOptions& options) {
 }
 
 void add_maintainers_verb(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("maintainers", "manage the roles that may stamp");
-    add_common_options(*family, context);
+    CLI::App* family = add_verb(app, context, "maintainers", "manage the roles that may stamp");
     family->require_subcommand(0, 1);
     family->footer(
         "Examples:\n  tapline-central maintainers\n  tapline-central maintainers add anna\n"
@@ -191,40 +188,31 @@ void add_maintainers_verb(CLI::App& app, Context& context) {
     });
 
     CLI::App* list =
-        family->add_subcommand("list", "list the maintainers, with who added each and when");
-    add_common_options(*list, context);
+        add_verb(*family, context, "list", "list the maintainers, with who added each and when");
     list->callback([&context] { show_list(context); });
 
     const auto added = std::make_shared<AccessOptions>();
     CLI::App* verb =
-        family->add_subcommand("add", "add a role, with the privileges needed to stamp");
-    add_common_options(*verb, context);
+        add_verb(*family, context, "add", "add a role, with the privileges needed to stamp");
     add_role(*verb, *added);
     verb->callback([&context, added] { add_to_maintainers(context, *added); });
 
     const auto removed = std::make_shared<AccessOptions>();
-    verb = family->add_subcommand("remove", "remove a role; the last maintainer can't be removed");
-    add_common_options(*verb, context);
+    verb =
+        add_verb(*family, context, "remove", "remove a role; the last maintainer can't be removed");
     add_role(*verb, *removed);
-    const CLI::Validator not_blank(
-        [](const std::string& text) {
-            const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("give a reason for the record") : std::string{};
-        },
-        ""
-    );
-    verb->add_option("--reason", removed->reason, "the reason to record")
-        ->required()
-        ->check(not_blank);
+    add_reason_option(*verb, removed->reason);
     verb->callback([&context, removed] { remove(context, *removed); });
 }
 
 void add_grants_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<AccessOptions>();
-    CLI::App* verb = app.add_subcommand(
-        "grants", "set the privileges of the role that the application, `serve` or the page uses"
+    CLI::App* verb = add_verb(
+        app,
+        context,
+        "grants",
+        "set the privileges of the role that the application, `serve` or the page uses"
     );
-    add_common_options(*verb, context);
     CLI::Option_group* which = verb->add_option_group("role");
     which->add_option("--app-role", options->role, "the login role of the bar's application")
         ->type_name("ROLE");

@@ -60,18 +60,19 @@ void add_backup_verbs(CLI::App& app, Context& context) {
     );
     add_backup_file_verbs(*family, context);
     const auto note = std::make_shared<std::string>();
-    CLI::App* verb = family->add_subcommand(
-        "begin", "record the journal cursors before a backup with another tool"
+    CLI::App* verb = add_verb(
+        *family, context, "begin", "record the journal cursors before a backup with another tool"
     );
-    add_common_options(*verb, context);
     verb->add_option("--note", *note, "a note on where the backup will be stored");
     verb->callback([&context, note] { begin(context, *note); });
 
     const auto id = std::make_shared<std::string>();
-    verb = family->add_subcommand(
-        "mark-verified", "record that another tool's backup was restored and checked"
+    verb = add_verb(
+        *family,
+        context,
+        "mark-verified",
+        "record that another tool's backup was restored and checked"
     );
-    add_common_options(*verb, context);
     verb->add_option("id", *id, "the backup id that `backup begin` printed")->required();
     verb->callback([&context, id] { mark_verified(context, *id); });
 }

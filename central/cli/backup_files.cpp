@@ -247,9 +247,9 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
 
 void add_backup_file_verbs(CLI::App& family, Context& context) {
     const auto options = std::make_shared<BackupFileOptions>();
-    CLI::App* verb =
-        family.add_subcommand("take", "dump the database, then verify the dump by restoring it");
-    add_common_options(*verb, context);
+    CLI::App* verb = add_verb(
+        family, context, "take", "dump the database, then verify the dump by restoring it"
+    );
     options->common.add_to(*verb);
     verb->add_option("--note", options->note, "a note to store with the backup");
     verb->add_flag(
@@ -262,15 +262,14 @@ void add_backup_file_verbs(CLI::App& family, Context& context) {
     );
     verb->callback([&context, options] { take(context, *options); });
 
-    verb =
-        family.add_subcommand("verify", "restore a backup into a scratch database and compare it");
-    add_common_options(*verb, context);
+    verb = add_verb(
+        family, context, "verify", "restore a backup into a scratch database and compare it"
+    );
     options->common.add_to(*verb);
     verb->add_option("id", options->id, "a backup id from `backup list`")->required();
     verb->callback([&context, options] { verify(context, *options); });
 
-    verb = family.add_subcommand("restore", "restore a backup into a new database");
-    add_common_options(*verb, context);
+    verb = add_verb(family, context, "restore", "restore a backup into a new database");
     options->common.add_to(*verb);
     verb->add_option(
             "id",
@@ -285,8 +284,7 @@ void add_backup_file_verbs(CLI::App& family, Context& context) {
     );
     verb->callback([&context, options] { restore(context, *options); });
 
-    verb = family.add_subcommand("list", "list the backups and show which are verified");
-    add_common_options(*verb, context);
+    verb = add_verb(family, context, "list", "list the backups and show which are verified");
     options->common.add_to(*verb);
     verb->callback([&context, options] { print_backups(context, *options); });
 }

@@ -16,6 +16,7 @@
 #include "central/catalog/read.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/private_server.hpp"
+#include "central/cli/revision_options.hpp"
 #include "central/cli/version_trouble.hpp"
 #include "central/draft/repair.hpp"
 #include "central/preflight/parity.hpp"
@@ -34,30 +35,22 @@ constexpr const char* default_directory = "migrations/postgres";
 struct CatalogOptions {
     std::string from;
     std::string to;
-    std::string directory;
-    std::string lineage;
+    RevisionOptions files;
     bool sql = false;
 
     [[nodiscard]] std::optional<revision::LineageName> only() const {
-        return lineage.empty() ? std::nullopt
-                               : std::optional(revision::parse_lineage_name(lineage));
+        return files.lineage.empty() ? std::nullopt
+                                     : std::optional(revision::parse_lineage_name(files.lineage));
     }
 };
 
 using SharedCatalogOptions = std::shared_ptr<CatalogOptions>;
 
-revision::LineageSet load(const Context& context, const CatalogOptions& options) {
-    RevisionOptions files;
-    files.lineage = options.lineage;
-    files.directory = options.directory;
-    return load_needed(context, files);
-}
-
 void add_lineage_options(CLI::App& verb, const SharedCatalogOptions& options) {
-    verb.add_option("--lineage", options->lineage, "only this lineage: app or tapline");
+    verb.add_option("--lineage", options->files.lineage, "only this lineage: app or tapline");
     verb.add_option(
             "--dir",
-            options->directory,
+            options->files.directory,
             "directory of revision files and their snapshots, instead of the built-in ones"
     )
         ->type_name("DIR");
@@ -165,8 +158,8 @@ void run_check(Context& context, const CatalogOptions& options) {
     catalog::CheckOptions check;
     check.connect = context.connect_options();
     check.only = options.only();
-    if (!options.directory.empty()) {
-        check.directory = options.directory;
+    if (!options.files.directory.empty()) {
+        check.directory = options.files.directory;
     }
     std::size_t stand = 0;
     check.stands = [&](const catalog::Finding&) { ++stand; };
@@ -179,15 +172,12 @@ void run_check(Context& context, const CatalogOptions& options) {
             owners = live.owners;
         };
     }
-    RevisionOptions files;
-    files.lineage = options.lineage;
-    files.directory = options.directory;
-    const std::vector<catalog::Finding> findings = naming_the_mend(context, files, [&] {
+    const std::vector<catalog::Finding> findings = naming_the_mend(context, options.files, [&] {
         {
             pg::Session session(check.connect);
             check.accepted = catalog::read_accepted(session);
         }
-        return catalog::check_database(load(context, options), check);
+        return catalog::check_database(load_needed(context, options.files), check);
     });
     if (options.sql) {
         const std::vector<draft::Item> items = sql.about(findings);
@@ -211,18 +201,18 @@ void run_check(Context& context, const CatalogOptions& options) {
 }
 
 void run_snapshot(Context& context, CatalogOptions options) {
-    if (options.directory.empty()) {
-        options.directory = default_directory;
+    if (options.files.directory.empty()) {
+        options.files.directory = default_directory;
     }
-    if (!fs::is_directory(options.directory)) {
+    if (!fs::is_directory(options.files.directory)) {
         throw Error(
             ErrorKind::usage,
             "no_directory",
-            fmt::format("there is no directory {} to put snapshots into", options.directory),
+            fmt::format("there is no directory {} to put snapshots into", options.files.directory),
             "name it with --dir DIR, or run this in the source tree"
         );
     }
-    const revision::LineageSet set = load(context, options);
+    const revision::LineageSet set = load_needed(context, options.files);
     const std::optional<revision::LineageName> only = options.only();
     std::optional<PrivateServer> server;
     const pg::ConnectOptions connect = server_or_private(context, server);
@@ -232,7 +222,7 @@ void run_snapshot(Context& context, CatalogOptions options) {
         if (only && *only != name) {
             continue;
         }
-        const fs::path file = catalog::snapshot_directory(options.directory, name) /
+        const fs::path file = catalog::snapshot_directory(options.files.directory, name) /
                               catalog::snapshot_file_name(snapshot.heads);
         catalog::write_snapshot(file, snapshot);
         written.push_back(
@@ -256,10 +246,9 @@ void run_snapshot(Context& context, CatalogOptions options) {
 
 void add_catalog_verbs(CLI::App& app, Context& context) {
     const auto options = std::make_shared<CatalogOptions>();
-    CLI::App* check = app.add_subcommand(
-        "check", "compare the database with its revisions; exit 1 if it differs"
+    CLI::App* check = add_verb(
+        app, context, "check", "compare the database with its revisions; exit 1 if it differs"
     );
-    add_common_options(*check, context);
     add_lineage_options(*check, options);
     check->footer("Example:\n  tapline-central check --json");
     check->add_flag("--sql", options->sql, "print the SQL that would remove the differences");
@@ -279,10 +268,12 @@ void add_catalog_verbs(CLI::App& app, Context& context) {
     );
     diff->callback([&context, options] { run_diff(context, *options); });
 
-    CLI::App* snapshot = app.add_subcommand(
-        "snapshot", "run the revisions in a scratch database and save the resulting schema"
+    CLI::App* snapshot = add_verb(
+        app,
+        context,
+        "snapshot",
+        "run the revisions in a scratch database and save the resulting schema"
     );
-    add_common_options(*snapshot, context);
     add_lineage_options(*snapshot, options);
     snapshot->footer(
         "Examples:\n"

@@ -11,6 +11,7 @@
 #include "central/change/review.hpp"
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
+#include "central/cli/revision_options.hpp"
 #include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -237,8 +238,7 @@ CLI::App* add_look(
     const char* name,
     const char* help
 ) {
-    CLI::App* verb = family.add_subcommand(name, help);
-    add_common_options(*verb, context);
+    CLI::App* verb = add_verb(family, context, name, help);
     options->common.add_to(*verb);
     return verb;
 }
@@ -276,8 +276,7 @@ void add_change_looks(CLI::App& family, Context& context) {
     verb->callback([&context, asked] { status(context, *asked); });
 
     const auto listed = std::make_shared<LookOptions>();
-    verb = family.add_subcommand("list", "list all changes");
-    add_common_options(*verb, context);
+    verb = add_verb(family, context, "list", "list all changes");
     listed->common.add_to(*verb, false);
     verb->callback([&context, listed] { print_changes(context, *listed); });
 
@@ -292,9 +291,9 @@ void add_audit_verbs(CLI::App& app, Context& context) {
     CLI::App* family = app.add_subcommand("audit", "check that the change records are unaltered");
     family->require_subcommand(1);
     const auto options = std::make_shared<LookOptions>();
-    CLI::App* verb =
-        family->add_subcommand("verify", "verify every line, file and hash link of every change");
-    add_common_options(*verb, context);
+    CLI::App* verb = add_verb(
+        *family, context, "verify", "verify every line, file and hash link of every change"
+    );
     options->common.add_to(*verb, false);
     verb->callback([&context, options] { audit(context, *options); });
 }

@@ -11,6 +11,7 @@
 #include "central/change/review.hpp"
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
+#include "central/cli/revision_options.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 
@@ -86,8 +87,7 @@ void run_plan(const Context& context, const PlanOptions& options) {
 void add_change_plan(CLI::App& family, Context& context) {
     const auto options = std::make_shared<PlanOptions>();
     CLI::App* verb =
-        family.add_subcommand("plan", "record the steps of a change without running them");
-    add_common_options(*verb, context);
+        add_verb(family, context, "plan", "record the steps of a change without running them");
     options->common.add_to(*verb, false);
     verb->add_option("--title", options->title, "a short description of the change")->required();
     verb->add_option("--to", options->target, "the target: an id, a branch label or heads");

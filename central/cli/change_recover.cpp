@@ -13,6 +13,7 @@
 #include "central/change/way_back.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/operator_name.hpp"
+#include "central/cli/revision_options.hpp"
 #include "central/cli/typed_word.hpp"
 #include "central/settle/decide.hpp"
 #include "central/settle/quarantine.hpp"
@@ -277,19 +278,17 @@ void recover(const Context& context, const RecoverOptions& options) {
 
 void add_change_recover(CLI::App& family, Context& context) {
     const auto options = std::make_shared<RecoverOptions>();
-    CLI::App* verb = family.add_subcommand(
+    CLI::App* verb = add_verb(
+        family,
+        context,
         "recover",
         "roll back a failed or closed change: by downgrade if the rehearsal showed that to be "
         "safe, otherwise by restoring its backup"
     );
-    add_common_options(*verb, context);
     options->common.add_to(*verb);
     options->common.backups.add_to(*verb);
     add_hold_options(*verb, options->hold);
-    verb->add_option(
-            "--confirm", options->common.confirm, "the confirmation word, for non-interactive use"
-    )
-        ->type_name("WORD");
+    add_confirm_option(*verb, options->common.confirm);
     verb->add_flag(
         "--restore", options->by_restore, "restore the backup even if a downgrade would work"
     );

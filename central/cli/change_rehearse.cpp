@@ -10,6 +10,7 @@
 #include "central/change/standing.hpp"
 #include "central/change/steps.hpp"
 #include "central/cli/change_common.hpp"
+#include "central/cli/revision_options.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -137,10 +138,12 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
 
 void add_change_rehearse(CLI::App& family, Context& context) {
     const auto options = std::make_shared<ChangeOptions>();
-    CLI::App* verb = family.add_subcommand(
-        "rehearse", "test the change and its rollback on a copy of the newest verified backup"
+    CLI::App* verb = add_verb(
+        family,
+        context,
+        "rehearse",
+        "test the change and its rollback on a copy of the newest verified backup"
     );
-    add_common_options(*verb, context);
     options->add_to(*verb);
     options->backups.add_to(*verb);
     verb->footer("Example:\n  tapline-central backup take && tapline-central change rehearse");

@@ -13,6 +13,7 @@
 #include "central/change/way_back.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/duration.hpp"
+#include "central/cli/revision_options.hpp"
 #include "central/cli/typed_word.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -179,9 +180,9 @@ void run_change(Context& context, const RunOptions& options) {
 
 void add_change_run(CLI::App& family, Context& context) {
     const auto options = std::make_shared<RunOptions>();
-    CLI::App* verb =
-        family.add_subcommand("run", "check every gate, ask for confirmation and run the change");
-    add_common_options(*verb, context);
+    CLI::App* verb = add_verb(
+        family, context, "run", "check every gate, ask for confirmation and run the change"
+    );
     options->common.add_to(*verb);
     options->common.backups.add_to(*verb);
     add_hold_options(*verb, options->hold);
@@ -200,10 +201,7 @@ void add_change_run(CLI::App& family, Context& context) {
             "skip this `smoke` query; give its text exactly as in the plan"
     )
         ->type_name("STATEMENT");
-    verb->add_option(
-            "--confirm", options->common.confirm, "the confirmation word, for non-interactive use"
-    )
-        ->type_name("WORD");
+    add_confirm_option(*verb, options->common.confirm);
     verb->add_flag(
         "--hold-all",
         options->hold_all,

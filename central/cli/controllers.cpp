@@ -180,8 +180,7 @@ CLI::App* add_controller_verb(
     const char* help,
     const SharedControllerFlags& flags
 ) {
-    CLI::App* verb = family.add_subcommand(name, help);
-    add_common_options(*verb, context);
+    CLI::App* verb = add_verb(family, context, name, help);
     verb->add_option("name", flags->name, "the controller")->required();
     return verb;
 }
@@ -210,8 +209,7 @@ void add_enroll(CLI::App& family, Context& context) {
 }  // namespace
 
 void add_controllers_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("controllers", "enrol, list and manage the devices");
-    add_common_options(*family, context);
+    CLI::App* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
     family->require_subcommand(1);
     family->footer(
         "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4\n"
@@ -219,31 +217,20 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
         "  tapline-central controllers revoke bar-3 --reason 'stolen on Saturday'"
     );
     add_enroll(*family, context);
-    CLI::App* listing =
-        family->add_subcommand("list", "list the devices with their status, taps and certificates");
-    add_common_options(*listing, context);
+    CLI::App* listing = add_verb(
+        *family, context, "list", "list the devices with their status, taps and certificates"
+    );
     listing->callback([&context] { print_controllers(context); });
 
     const auto revoked = std::make_shared<ControllerFlags>();
     CLI::App* verb =
         add_controller_verb(*family, context, "revoke", "revoke a device's access", revoked);
-    const CLI::Validator not_blank(
-        [](const std::string& text) {
-            const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("give a reason for the record") : std::string{};
-        },
-        ""
-    );
-    verb->add_option("--reason", revoked->reason, "the reason to record")
-        ->required()
-        ->check(not_blank);
+    add_reason_option(*verb, revoked->reason);
     verb->callback([&context, revoked] { revoke(context, *revoked); });
 
     const auto retired = std::make_shared<ControllerFlags>();
     verb = add_controller_verb(*family, context, "retire", "retire a device permanently", retired);
-    verb->add_option("--reason", retired->reason, "the reason to record")
-        ->required()
-        ->check(not_blank);
+    add_reason_option(*verb, retired->reason);
     verb->add_option(
             "--journal",
             retired->journal,

@@ -187,19 +187,6 @@ void move(const Context& context, const ForkFlags& flags) {
     );
 }
 
-void add_fork_reason(CLI::App& verb, const SharedForkFlags& flags) {
-    const CLI::Validator not_blank(
-        [](const std::string& text) {
-            const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("give a reason for the record") : std::string{};
-        },
-        ""
-    );
-    verb.add_option("--reason", flags->reason, "the reason to record")
-        ->required()
-        ->check(not_blank);
-}
-
 void add_journal(CLI::App& verb, const SharedForkFlags& flags) {
     verb.add_option("journal", flags->journal, "the journal's id, or a prefix of it")->required();
 }
@@ -208,8 +195,7 @@ void add_journal(CLI::App& verb, const SharedForkFlags& flags) {
 
 void add_forks_verbs(CLI::App& family, Context& context) {
     const SharedForkFlags flags = std::make_shared<ForkFlags>();
-    CLI::App* forks = family.add_subcommand("forks", "list journals that two devices report");
-    add_common_options(*forks, context);
+    CLI::App* forks = add_verb(family, context, "forks", "list journals that two devices report");
     forks->require_subcommand(0, 1);
     forks->add_flag("--all", flags->all, "include forks that were repaired automatically");
     forks->footer(
@@ -223,15 +209,17 @@ void add_forks_verbs(CLI::App& family, Context& context) {
             print_forks(context, *flags);
         }
     });
-    CLI::App* verb = forks->add_subcommand(
-        "grant", "choose which devices (sides of the fork) may continue to send the journal"
+    CLI::App* verb = add_verb(
+        *forks,
+        context,
+        "grant",
+        "choose which devices (sides of the fork) may continue to send the journal"
     );
-    add_common_options(*verb, context);
     add_journal(*verb, flags);
     verb->add_option("--side", flags->sides, "a side's number from `controllers forks`; repeatable")
         ->required()
         ->type_name("N");
-    add_fork_reason(*verb, flags);
+    add_reason_option(*verb, flags->reason);
     verb->footer(
         "Each side continues in its own epoch. Other sides are refused; they keep their pours, and "
         "a later grant can admit them."
@@ -239,13 +227,12 @@ void add_forks_verbs(CLI::App& family, Context& context) {
     verb->callback([&context, flags] { grant_epoch(context, *flags); });
 
     const SharedForkFlags moved = std::make_shared<ForkFlags>();
-    verb = family.add_subcommand("move", "assign a journal to another controller");
-    add_common_options(*verb, context);
+    verb = add_verb(family, context, "move", "assign a journal to another controller");
     add_journal(*verb, moved);
     verb->add_option("--to", moved->to, "the controller that has the journal's SD card now")
         ->required()
         ->type_name("NAME");
-    add_fork_reason(*verb, moved);
+    add_reason_option(*verb, moved->reason);
     verb->callback([&context, moved] { move(context, *moved); });
 }
 

@@ -62,10 +62,12 @@ void run_environment(const Context& context, const EnvironmentOptions& options) 
 
 void add_environment_verb(CLI::App& app, Context& context) {
     const auto options = std::make_shared<EnvironmentOptions>();
-    CLI::App* verb = app.add_subcommand(
-        "environment", "show or set the database's environment: dev, staging or production"
+    CLI::App* verb = add_verb(
+        app,
+        context,
+        "environment",
+        "show or set the database's environment: dev, staging or production"
     );
-    add_common_options(*verb, context);
     verb->add_option("environment", options->wanted, "dev, staging or production; omit to show it");
     verb->add_option(
             "--confirm",

@@ -273,8 +273,7 @@ void compat_of(Context& context, const CompatOptions& options) {
 
 void add_fleet_verbs(CLI::App& app, Context& context) {
     CLI::App* family =
-        app.add_subcommand("fleet", "show the last reported state of each controller");
-    add_common_options(*family, context);
+        add_verb(app, context, "fleet", "show the last reported state of each controller");
     family->require_subcommand(0, 1);
     family->footer(
         "OLDEST: the revision of the oldest pour that isn't acked yet. ROOM: free space, and how "

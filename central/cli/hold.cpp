@@ -178,8 +178,7 @@ void run_close(Context& context, bool despite_change) {
 
 void add_open(CLI::App& family, Context& context) {
     const SharedHoldOptions options = std::make_shared<HoldOptions>();
-    CLI::App* verb = family.add_subcommand("open", "stop accepting pours");
-    add_common_options(*verb, context);
+    CLI::App* verb = add_verb(family, context, "open", "stop accepting pours");
     verb->add_option("--reason", options->reason, "shown to operators and technicians")->required();
     verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h");
     verb->add_option(
@@ -213,11 +212,9 @@ void add_hold_verbs(CLI::App& app, Context& context) {
     family->require_subcommand(1);
     add_open(*family, context);
     CLI::App* status =
-        family->add_subcommand("status", "show the current hold; exit 1 if there is one");
-    add_common_options(*status, context);
+        add_verb(*family, context, "status", "show the current hold; exit 1 if there is one");
     status->callback([&context] { run_status(context); });
-    CLI::App* close = family->add_subcommand("close", "resume accepting pours");
-    add_common_options(*close, context);
+    CLI::App* close = add_verb(*family, context, "close", "resume accepting pours");
     const auto despite_change = std::make_shared<bool>(false);
     close->add_flag(
         "--despite-change", *despite_change, "close even while a change is running on this database"

@@ -159,8 +159,7 @@ void add_people_verbs(CLI::App& app, Context& context) {
     );
     const auto flags = std::make_shared<PeopleFlags>();
     const auto add = [&](const char* name, const char* help, decltype(&add_person) run) {
-        CLI::App* verb = family->add_subcommand(name, help);
-        add_common_options(*verb, context);
+        CLI::App* verb = add_verb(*family, context, name, help);
         verb->callback([&context, flags, run] {
             pg::Session session(context.connect_options());
             page::require_page_tables(session);
@@ -203,8 +202,8 @@ void add_people_verbs(CLI::App& app, Context& context) {
 void add_bar_verb(CLI::App& family, Context& context) {
     const auto name = std::make_shared<std::string>();
     const auto controllers = std::make_shared<std::vector<std::string>>();
-    CLI::App* verb = family.add_subcommand("bar", "set the bar under which the page shows devices");
-    add_common_options(*verb, context);
+    CLI::App* verb =
+        add_verb(family, context, "bar", "set the bar under which the page shows devices");
     verb->add_option("bar", *name, "the bar's name; '' for none")->required();
     verb->add_option("names", *controllers, "the controllers")->required();
     verb->footer("Example:\n  tapline-central controllers bar 'Old Town' tap-1 tap-2");

@@ -10,6 +10,7 @@
 
 #include "central/cli/context.hpp"
 #include "central/cli/operator_name.hpp"
+#include "central/cli/revision_options.hpp"
 #include "central/revision/own_tables.hpp"
 #include "central/settle/prepare.hpp"
 #include "common/error.hpp"
@@ -254,18 +255,9 @@ void dismiss(Context& context, const QuarantineOptions& options) {
     print_results(context, {settle::dismiss_quarantined(session, options.id, word)});
 }
 
-CLI::App* add_quarantine_verb(
-    CLI::App& family, Context& context, const char* name, const char* help, const char* footer
-) {
-    CLI::App* verb = family.add_subcommand(name, help);
-    verb->footer(footer);
-    add_common_options(*verb, context);
-    return verb;
-}
-
 void add_looking_verbs(CLI::App& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    CLI::App* verb = add_quarantine_verb(
+    CLI::App* verb = add_verb(
         family,
         context,
         "list",
@@ -281,7 +273,7 @@ void add_looking_verbs(CLI::App& family, Context& context) {
     verb->callback([&context, options] { list_waiting(context, *options); });
 
     const auto shown = std::make_shared<QuarantineOptions>();
-    verb = add_quarantine_verb(
+    verb = add_verb(
         family,
         context,
         "show",
@@ -294,7 +286,7 @@ void add_looking_verbs(CLI::App& family, Context& context) {
 
 void add_retry_verb(CLI::App& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    CLI::App* verb = add_quarantine_verb(
+    CLI::App* verb = add_verb(
         family,
         context,
         "retry",
@@ -312,21 +304,9 @@ void add_retry_verb(CLI::App& family, Context& context) {
     verb->callback([&context, options] { retry(context, *options); });
 }
 
-/// Who reads the log in a year wants more than an empty line.
-void add_reason(CLI::App& verb, std::string& reason) {
-    const CLI::Validator not_blank(
-        [](const std::string& text) {
-            const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("give a reason for the record") : std::string{};
-        },
-        ""
-    );
-    verb.add_option("--reason", reason, "the reason to record")->required()->check(not_blank);
-}
-
 void add_deciding_verbs(CLI::App& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    CLI::App* verb = add_quarantine_verb(
+    CLI::App* verb = add_verb(
         family,
         context,
         "resolve",
@@ -346,11 +326,11 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         ->type_name("ML");
     verb->add_option("--keg", options->instead.keg_id, "the keg's key in its table")
         ->type_name("KEY");
-    add_reason(*verb, options->reason);
+    add_reason_option(*verb, options->reason);
     verb->callback([&context, options] { resolve(context, *options); });
 
     const auto dismissed = std::make_shared<QuarantineOptions>();
-    verb = add_quarantine_verb(
+    verb = add_verb(
         family,
         context,
         "dismiss",
@@ -358,7 +338,7 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
         "Example:\n  tapline-central quarantine dismiss 17 --reason 'cleaning water'"
     );
     verb->add_option("id", dismissed->id, "a pour's id from `quarantine list`")->required();
-    add_reason(*verb, dismissed->reason);
+    add_reason_option(*verb, dismissed->reason);
     verb->callback([&context, dismissed] { dismiss(context, *dismissed); });
 }
 

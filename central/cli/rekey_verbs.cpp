@@ -11,6 +11,7 @@
 #include "central/access/maintainers.hpp"
 #include "central/cli/duration.hpp"
 #include "central/cli/interrupt.hpp"
+#include "central/cli/production_hints.hpp"
 #include "central/cli/rekey_output.hpp"
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
@@ -136,7 +137,7 @@ class Rekey {
         }
         if (options_.rows) {
             access::require_maintainer(session_, "repair rows");
-            if (is_production()) {
+            if (is_production(session_)) {
                 const std::string database(session_.run("SELECT current_database()")[0].text(0));
                 require_word(
                     database, options_.confirm, "new keys, maps and receipts will be repaired"
@@ -159,13 +160,9 @@ class Rekey {
         return revision::directory_option(options_.directory.empty() ? "DIR" : options_.directory);
     }
 
-    bool is_production() {
-        return access::environment_of(session_).environment == access::Environment::production;
-    }
-
     std::string upgrade_to(const std::string& id) {
-        return (is_production() ? fmt::format("change plan --title {0} --to {0}", id)
-                                : "upgrade " + id) +
+        return (is_production(session_) ? fmt::format("change plan --title {0} --to {0}", id)
+                                        : "upgrade " + id) +
                dir_option();
     }
 
@@ -293,7 +290,7 @@ class Rekey {
         if (!position.half || position.running) {
             return;
         }
-        const bool live = is_production();
+        const bool live = is_production(session_);
         if (!live || position.half->direction == revision::Direction::upgrade) {
             out_.add_command(
                 "complete",
@@ -356,8 +353,7 @@ void add_rekey_repair_options(CLI::App& verb, RekeyOptions& options) {
         ->needs(directory)
         ->excludes(complete);
     verb.add_flag("--rows", options.rows, "repair missing keys, the maps and tapline's receipts");
-    verb.add_option("--confirm", options.confirm, "the confirmation word, for non-interactive use")
-        ->type_name("WORD");
+    add_confirm_option(verb, options.confirm);
 }
 
 }  // namespace
@@ -399,8 +395,7 @@ void add_rekey_verbs(CLI::App& app, Context& context) {
     const auto add =
         [&](const char* name, const char* help, const char* example, void (Rekey::*work)()
         ) -> CLI::App& {
-        CLI::App* verb = family->add_subcommand(name, help);
-        add_common_options(*verb, context);
+        CLI::App* verb = add_verb(*family, context, name, help);
         verb->footer(fmt::format("Example:\n  tapline-central rekey {} {}", name, example));
         verb->callback([&context, options, work] {
             Rekey run(context, *options);

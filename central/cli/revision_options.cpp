@@ -90,6 +90,33 @@ revision::LineageSet RevisionOptions::load_for(const Context& context) const {
     return revision::without_foreign_app(load(), session);
 }
 
+CLI::App* add_verb(
+    CLI::App& parent, Context& context, const char* name, const char* help, const char* footer
+) {
+    CLI::App* verb = parent.add_subcommand(name, help);
+    add_common_options(*verb, context);
+    if (footer != nullptr) {
+        verb->footer(footer);
+    }
+    return verb;
+}
+
+void add_reason_option(CLI::App& verb, std::string& reason) {
+    const CLI::Validator not_blank(
+        [](const std::string& text) {
+            const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
+            return blank ? std::string("give a reason for the record") : std::string{};
+        },
+        ""
+    );
+    verb.add_option("--reason", reason, "the reason to record")->required()->check(not_blank);
+}
+
+void add_confirm_option(CLI::App& verb, std::string& word) {
+    verb.add_option("--confirm", word, "the confirmation word, for non-interactive use")
+        ->type_name("WORD");
+}
+
 CLI::App* add_revision_verb(
     CLI::App& app, Context& context, const char* name, const char* help, RevisionOptions& options
 ) {

@@ -36,6 +36,21 @@ struct RevisionOptions {
 /// Prints, once per directory, the files that look like revisions and aren't read.
 void tell_passed_over(const std::string& directory);
 
+/// A sub-command with --json, --config and --database-url. Without a footer it keeps its parent's.
+CLI::App* add_verb(
+    CLI::App& parent,
+    Context& context,
+    const char* name,
+    const char* help,
+    const char* footer = nullptr
+);
+
+/// A required --reason. It can't be blank, because somebody may read the record in a year.
+void add_reason_option(CLI::App& verb, std::string& reason);
+
+/// --confirm, for require_word().
+void add_confirm_option(CLI::App& verb, std::string& word);
+
 /// A sub-command with --lineage, --dir and --json.
 CLI::App* add_revision_verb(
     CLI::App& app, Context& context, const char* name, const char* help, RevisionOptions& options

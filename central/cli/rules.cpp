@@ -196,15 +196,6 @@ void start(Context& context) {
     );
 }
 
-CLI::App* add_rules_verb(
-    CLI::App& family, Context& context, const char* name, const char* help, const char* footer
-) {
-    CLI::App* verb = family.add_subcommand(name, help);
-    verb->footer(footer);
-    add_common_options(*verb, context);
-    return verb;
-}
-
 void add_trial_verb(
     CLI::App& family,
     Context& context,
@@ -215,7 +206,7 @@ void add_trial_verb(
 ) {
     const auto options = std::make_shared<RulesOptions>();
     options->keep = keep;
-    CLI::App* verb = add_rules_verb(family, context, name, help, footer);
+    CLI::App* verb = add_verb(family, context, name, help, footer);
     verb->add_option(
             "file",
             options->file,
@@ -243,7 +234,7 @@ void add_rules_verbs(CLI::App& app, Context& context) {
     CLI::App* family =
         app.add_subcommand("rules", "manage the SQL by which pours are settled into this database");
     family->require_subcommand(1);
-    CLI::App* verb = add_rules_verb(
+    CLI::App* verb = add_verb(
         *family,
         context,
         "list",
@@ -255,7 +246,7 @@ void add_rules_verbs(CLI::App& app, Context& context) {
     verb->callback([&context] { list_rules(context); });
 
     const auto shown = std::make_shared<RulesOptions>();
-    verb = add_rules_verb(
+    verb = add_verb(
         *family,
         context,
         "show",
@@ -286,7 +277,7 @@ void add_rules_verbs(CLI::App& app, Context& context) {
         "(docs/settling.md).",
         true
     );
-    verb = add_rules_verb(
+    verb = add_verb(
         *family,
         context,
         "start",
