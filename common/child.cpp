@@ -179,7 +179,7 @@ class Running {
     throw Error(
         ErrorKind::refused,
         "child_limit",
-        fmt::format("{} {}, so it was ended", command, what),
+        fmt::format("{} {}, so it was killed", command, what),
         "run that command by hand and see what it waits for"
     );
 }

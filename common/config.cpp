@@ -61,7 +61,7 @@ Found read_value(Found found, const toml::node& node) {
     } else if (const auto* array = node.as_array()) {
         return read_list(std::move(found), *array);
     } else {
-        found.wrong = "has a type that no setting takes";
+        found.wrong = "has an unsupported type";
         found.hint = "use a string, a whole number, true or false, or a list of texts";
     }
     return found;

@@ -21,7 +21,7 @@ int exit_code_after_output(const char* program, int code) {
         "output_lost",
         fmt::format(
             "the output can't be written: {}",
-            cause == 0 ? "its disk is full or its reader has ended" : std::strerror(cause)
+            cause == 0 ? "the output's disk is full, or its reader has ended" : std::strerror(cause)
         ),
         "The command may have done its work. Send the output to a disk with room, or to a program "
         "that reads all of it."

@@ -99,7 +99,7 @@ Value read_typed(const nlohmann::json& json) {
         std::memcpy(&value, bytes.data(), sizeof value);
         return value;
     }
-    malformed("a typed value has a type that isn't integer, real, text or blob");
+    malformed("the type of a typed value isn't integer, real, text or blob");
 }
 
 void append_columns(std::string& out, const std::vector<Column>& columns) {

@@ -254,7 +254,7 @@ void refuse_text(const Text& text, const std::string& what) {
             text.name.substr(0, text.name.rfind(' ')),
             what
         ),
-        "`tapline-central rules check` tries them; docs/settling.md describes each column"
+        "`tapline-central rules check` tests the rules; docs/settling.md describes each column"
     );
 }
 
@@ -276,8 +276,8 @@ std::string wrong_parameters(const Text& text, int found) {
         return {};
     }
     return fmt::format(
-        "it is given {} parameters, and its SQL has {}: every parameter must appear in the SQL, "
-        "even an unused one",
+        "the section is given {} parameters, but its SQL uses {}; every parameter must appear in "
+        "the SQL, even an unused one",
         section->parameters,
         found
     );

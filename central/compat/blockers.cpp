@@ -114,19 +114,20 @@ std::string why(const Blocker& blocker) {
         case Reason::writes_old:
             return blocker.rows == 0 ? fmt::format("writes {}", blocker.revision)
                                      : fmt::format(
-                                           "writes {}, {} there",
+                                           "writes {}, and {} in its journal",
                                            blocker.revision,
                                            counted(blocker.rows, "pour waits", "pours wait")
                                        );
         case Reason::holds_old:
             return fmt::format(
-                "{} there from {} on",
+                "{} in its journal, the oldest written under {}",
                 counted(blocker.rows, "pour waits", "pours wait"),
                 blocker.oldest_unacked
             );
         case Reason::unknown:
             return fmt::format(
-                "is at {} and its oldest pour is at {}: at least one of these is not known here",
+                "is at {} and its oldest pour is at {}; at least one of these revisions is unknown "
+                "to central",
                 blocker.revision.empty() ? "no revision" : blocker.revision,
                 blocker.oldest_unacked.empty() ? "no revision" : blocker.oldest_unacked
             );

@@ -110,9 +110,10 @@ Blocked::Blocked(const Contract& contract, std::vector<Blocker> blockers)
               some(blockers)
           ),
           fmt::format(
-              "nothing was changed; `tapline-central fleet compat {}` shows when they are ready, "
-              "`tapline-central controllers retire NAME --reason WHY` retires one; to apply the "
-              "revisions before {}, name one as the target",
+              "nothing was changed. `tapline-central fleet compat {}` shows when the controllers "
+              "are ready. `tapline-central controllers retire NAME --reason WHY` retires a "
+              "controller. To apply only the revisions before {}, name an earlier revision as the "
+              "target",
               contract.journal,
               contract.id
           )

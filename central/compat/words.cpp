@@ -60,7 +60,7 @@ wire::Problem refusal(Verdict verdict, const Terms& terms) {
         case Verdict::refuse_too_old:
             return upgrade(
                 "journal_too_old",
-                "This journal's revision isn't settled any more",
+                "Central no longer settles this journal's revision",
                 fmt::format(
                     "the journal is at {}, but central settles from {} on: install tapline-agent "
                     "{} or later here, which upgrades the journal by itself; {}",
@@ -75,7 +75,7 @@ wire::Problem refusal(Verdict verdict, const Terms& terms) {
                 "journal_too_new",
                 "Central doesn't know this journal's revision yet",
                 fmt::format(
-                    "the journal is at {}, central settles up to {}: install a newer "
+                    "the journal is at {}, but central settles only up to {}: install a newer "
                     "tapline-central at the centre and run `tapline-central upgrade` there; {}",
                     revision,
                     terms.newest,

@@ -63,7 +63,7 @@ std::int64_t mark_backup_verified(
         throw Error(
             ErrorKind::usage,
             "unknown_backup",
-            fmt::format("no backup {} was begun", printable(id, 80)),
+            fmt::format("no backup {} was started", printable(id, 80)),
             "`tapline-central backup list` lists the backups; `backup begin` must run before the "
             "dump"
         );

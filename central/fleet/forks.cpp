@@ -201,7 +201,7 @@ std::string find_journal_id(pg::Session& session, const std::string& prefix) {
                   "{} journal's id begins with '{}'", found.empty() ? "no" : "more than one", shown
               ),
         "give the whole id, or at least its first four characters; `controllers forks --all` lists "
-        "journals with several epochs, `reconcile` all of them"
+        "journals with several epochs, and `reconcile` lists all journals"
     );
 }
 

@@ -12,7 +12,7 @@ namespace {
 constexpr std::chrono::seconds ask_again_pending{60};
 constexpr std::chrono::seconds ask_again_contested{15};
 constexpr const char* new_code =
-    "ask an operator for a new one: tapline-central controllers enroll";
+    "ask an operator for a new code: tapline-central controllers enroll";
 
 wire::Problem refusal(const char* code, const char* title, std::string detail) {
     wire::Problem made;
@@ -28,7 +28,9 @@ wire::Problem refusal(const char* code, const char* title, std::string detail) {
 
 wire::Problem code_wrong() {
     return refusal(
-        "code_wrong", "Central knows no such code", "check that the token was pasted whole"
+        "code_wrong",
+        "Central doesn't know this enrolment code",
+        "check that the token was pasted whole"
     );
 }
 
@@ -52,7 +54,7 @@ wire::Problem malformed_request() {
     auto made = refusal(
         "bad_request",
         "The certificate request can't be used",
-        "it must be PKCS #10, on P-256, signed by its own key"
+        "the request must be PKCS #10, use a P-256 key and be signed by that key"
     );
     made.status = 400;
     return made;
@@ -62,7 +64,7 @@ wire::Problem malformed_epoch_request() {
     auto made = refusal(
         "bad_request",
         "The request for an epoch can't be used",
-        "the journal's id must be a UUID, and reason one of fork, restored, salvage"
+        "the journal's id must be a UUID, and `reason` must be fork, restored or salvage"
     );
     made.status = 400;
     return made;
@@ -71,7 +73,7 @@ wire::Problem malformed_epoch_request() {
 wire::Problem revoked(const std::string& name) {
     return refusal(
         "revoked",
-        "This device was shut out",
+        "This device's access was revoked",
         fmt::format(
             "{}: keep the journal; an operator can enrol the device again if appropriate", name
         )
@@ -82,7 +84,7 @@ wire::Problem not_same_key() {
     return refusal(
         "not_same_key",
         "A renewal must use the same key",
-        "the request is signed by another key than the certificate's; enrol again for a new key"
+        "the request isn't signed by the certificate's key; to use a new key, enrol again"
     );
 }
 
@@ -97,7 +99,7 @@ wire::Problem grace_over() {
 wire::Problem another_alive(const std::string& journal_id, std::chrono::seconds until) {
     auto made = refusal(
         "another_alive",
-        "Another device showed this journal a moment ago",
+        "Another device reported this journal a moment ago",
         fmt::format(
             "journal {}: if the other device stays silent for {} s, this one continues; otherwise "
             "an operator decides",
@@ -115,7 +117,8 @@ wire::Problem not_chosen(const std::string& journal_id) {
         "not_chosen",
         "An operator chose another device",
         fmt::format(
-            "journal {}: keep the file; to let this one in too: tapline-central controllers forks",
+            "journal {}: keep the file. An operator can admit this device too with "
+            "`tapline-central controllers forks`",
             journal_id
         )
     );
@@ -126,8 +129,11 @@ wire::Problem not_chosen(const std::string& journal_id) {
 wire::Problem too_many_epochs(const std::string& journal_id) {
     auto made = refusal(
         "too_many_epochs",
-        "This journal forks over and over again",
-        fmt::format("journal {}: check the card, and whether two devices share it", journal_id)
+        "This journal has forked too often",
+        fmt::format(
+            "journal {}: check the SD card, and check whether two devices use the same journal",
+            journal_id
+        )
     );
     made.status = 409;
     made.retry_after = std::chrono::minutes(10);
@@ -136,14 +142,16 @@ wire::Problem too_many_epochs(const std::string& journal_id) {
 
 std::string pending_words(const std::string& name) {
     return fmt::format(
-        "central doesn't know this device; an operator decides: tapline-central controllers "
-        "approve {}",
+        "central doesn't know this device. An operator can approve it with: tapline-central "
+        "controllers approve {}",
         name
     );
 }
 
 wire::Problem pending(const std::string& name) {
-    auto made = refusal("pending", "This device waits for an operator", pending_words(name));
+    auto made = refusal(
+        "pending", "This device is waiting for an operator's approval", pending_words(name)
+    );
     made.status = 503;
     made.action = "hold";
     made.retry_after = ask_again_pending;

@@ -38,7 +38,7 @@ http::Response to_response(const wire::Problem& problem) {
 }
 
 wire::Problem malformed(const std::string& detail) {
-    auto problem = make(400, "malformed", "the request isn't what docs/wire.md describes", "wait");
+    auto problem = make(400, "malformed", "the request doesn't follow docs/wire.md", "wait");
     return with_detail(std::move(problem), printable(detail));
 }
 
@@ -48,7 +48,7 @@ wire::Problem bad_http(const std::string& detail) {
 
 wire::Problem no_controller() {
     return with_detail(
-        make(400, "no_controller", "the request doesn't say which controller makes it", "wait"),
+        make(400, "no_controller", "the request doesn't say which controller sent it", "wait"),
         "send the header Tapline-Controller: 1 to 64 characters from A-Z a-z 0-9 . _ -"
     );
 }
@@ -89,7 +89,7 @@ wire::Problem header_too_large(std::size_t limit_bytes) {
 
 wire::Problem no_certificate() {
     return with_detail(
-        make(403, "no_certificate", "this device shows no certificate", "wait"),
+        make(403, "no_certificate", "this device presented no certificate", "wait"),
         "enrol it: tapline-agent enroll URL, with the token that an operator prints"
     );
 }
@@ -133,7 +133,7 @@ wire::Problem no_authority() {
 
 wire::Problem internal() {
     auto problem =
-        make(500, "internal", "central failed at this request; its log says why", "retry");
+        make(500, "internal", "central failed to process this request; its log says why", "retry");
     problem.retry_after = 5s;
     return problem;
 }
@@ -146,8 +146,9 @@ wire::Problem not_ready() {
 }
 
 wire::Problem wrong_schema(const std::string& detail) {
-    auto problem =
-        make(503, "wrong_schema", "the database isn't at the revision that is needed", "retry");
+    auto problem = make(
+        503, "wrong_schema", "the database isn't at the revision that central requires", "retry"
+    );
     problem.retry_after = 5s;
     return with_detail(std::move(problem), printable(detail));
 }
@@ -174,7 +175,8 @@ wire::Problem too_many_requests(std::chrono::seconds later) {
 }
 
 wire::Problem journal_busy() {
-    auto problem = make(503, "busy", "the last batch of this journal isn't answered yet", "retry");
+    auto problem =
+        make(503, "busy", "central hasn't answered this journal's previous batch yet", "retry");
     problem.retry_after = 1s;
     return with_detail(std::move(problem), "one batch of a journal is settled at a time");
 }

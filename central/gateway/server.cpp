@@ -29,7 +29,7 @@ std::string hint_for(const error_code& failure, const std::string& option) {
         return fmt::format("ports below 1024 require root; choose another {}", option);
     }
     if (failure == boost::system::errc::address_not_available) {
-        return fmt::format("this machine hasn't got that address; choose another {}", option);
+        return fmt::format("this machine doesn't have that address; choose another {}", option);
     }
     return fmt::format("is another tapline-central running there? choose another {}", option);
 }

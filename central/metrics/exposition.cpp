@@ -96,7 +96,7 @@ void write_sockets(Writer& to, const gateway::Tally& tally, const gateway::Load&
         "deadline",
         named(gateway::deadline_names, tally.timed_out)
     );
-    to.gauge("tapline_handshakes", "TLS handshakes at work.", number(load.handshakes));
+    to.gauge("tapline_handshakes", "TLS handshakes in progress.", number(load.handshakes));
     to.gauge(
         "tapline_handshakes_waiting",
         "TLS handshakes waiting for their turn.",
@@ -140,7 +140,7 @@ void write_fleet(Writer& to, const FleetView& fleet) {
     );
     to.gauge(
         "tapline_fleet_depth_pours",
-        "Pours that wait in the journals, by their last hellos.",
+        "Pours waiting in the journals, according to their last hellos.",
         number(fleet.depth_pours)
     );
     to.gauge(
@@ -148,7 +148,7 @@ void write_fleet(Writer& to, const FleetView& fleet) {
         "The largest number of waiting pours in one journal.",
         number(fleet.max_depth_pours)
     );
-    to.gauge("tapline_hold_open", "1 while the fleet is held.", fleet.hold_open ? 1.0 : 0.0);
+    to.gauge("tapline_hold_open", "1 while the fleet is on hold.", fleet.hold_open ? 1.0 : 0.0);
     to.gauges("tapline_controllers", "Controllers by status.", "status", fleet.controllers);
     to.gauges("tapline_quarantine_open", "Pours waiting in quarantine.", "code", fleet.quarantine);
 }

@@ -53,7 +53,7 @@ class Metrics::Impl {
     prometheus::Family<prometheus::Counter>& pours =
         prometheus::BuildCounter()
             .Name("tapline_pours_total")
-            .Help("Pours in answered batches; one that is sent again counts again.")
+            .Help("Pours in answered batches. A pour that is sent again is counted again.")
             .Register(registry);
     prometheus::Counter& settled = pours.Add({{"outcome", "settled"}});
     prometheus::Counter& quarantined = pours.Add({{"outcome", "quarantined"}});

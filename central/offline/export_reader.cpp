@@ -73,7 +73,9 @@ wire::ExportEnd check_digest(const std::filesystem::path& file) {
     for (std::int64_t lines = 0;; ++lines) {
         line = reader.line();
         if (line.empty() || line.back() != '\n' || lines > wire::max_export_batches) {
-            throw bad_file("cut_file", file, "it has no end: it was cut, or is still being copied");
+            throw bad_file(
+                "cut_file", file, "its end is missing, so it was truncated or is still being copied"
+            );
         }
         if (wire::is_export_end(line)) {
             break;
@@ -85,7 +87,7 @@ wire::ExportEnd check_digest(const std::filesystem::path& file) {
         throw bad_file("digest_mismatch", file, "its contents have changed since the export");
     }
     if (!reader.line().empty() || has_more_than_streams(file)) {
-        throw bad_file("trailing_data", file, "it has extra data behind its end");
+        throw bad_file("trailing_data", file, "it has extra data after its end");
     }
     return end;
 }
@@ -110,7 +112,7 @@ gzFile_s* open_plain(const std::filesystem::path& file) {
         throw Error(
             ErrorKind::usage,
             "no_file",
-            fmt::format("{} is no plain file", file.string()),
+            fmt::format("{} isn't a regular file", file.string()),
             "give the file that `tapline-agent journal export` wrote; a pipe won't do, because the "
             "file is read twice"
         );
@@ -132,7 +134,9 @@ ExportReader::ExportReader(const std::filesystem::path& file)
     }
     first_line_ = line();
     if (!first_line_.starts_with(begins)) {
-        throw bad_file("not_an_export", file, "it isn't a file of `tapline-agent journal export`");
+        throw bad_file(
+            "not_an_export", file, "it wasn't written by `tapline-agent journal export`"
+        );
     }
     header_ = wire::decode_export_header(first_line_);
 }
@@ -158,7 +162,7 @@ std::string ExportReader::line() {
         // By their number: a byte of 0 is no end.
         text.append(got, static_cast<std::size_t>(::gztell(packed_.get()) - before));
         if (text.size() > wire::max_export_line_bytes) {
-            throw bad_file("not_an_export", file_, "a line of it is too long");
+            throw bad_file("not_an_export", file_, "one of its lines is too long");
         }
     }
     return text;

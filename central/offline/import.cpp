@@ -71,8 +71,8 @@ Place new_place(pg::Session& session, const ImportOptions& options, const Verifi
     if (options.controller.empty()) {
         throw refuse(
             "unknown_journal",
-            fmt::format("central never heard of journal {}", id),
-            "name its controller: --controller NAME, as the device is enrolled or will be"
+            fmt::format("central doesn't know journal {}", id),
+            "give --controller NAME, with the name under which the device is or will be enrolled"
         );
     }
     if (session.exec(find_controller, options.controller).empty()) {
@@ -122,7 +122,7 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
     if (row.boolean(4)) {
         throw refuse(
             "two_alive",
-            "two devices show this journal at once",
+            "two devices report this journal at once",
             "decide with `tapline-central controllers forks` first"
         );
     }

@@ -131,8 +131,8 @@ void check_empty_keg(
             throw;
         }
         trial.seen.push_back(fmt::format(
-            "note: a keg's volume can't be negative here, so the last pours of each will wait in "
-            "quarantine: {}",
+            "note: a keg's volume can't be negative here, so the last pours of each keg will wait "
+            "in quarantine: {}",
             error.what()
         ));
     }
@@ -162,7 +162,7 @@ void tell_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
         trial.faults.push_back(fmt::format("`facts` finds no card {}", pour.card_uid));
     } else if (!facts.holder) {
         trial.faults.push_back(
-            fmt::format("`facts` finds nobody who pays for card {}", pour.card_uid)
+            fmt::format("`facts` finds no paying account for card {}", pour.card_uid)
         );
     } else {
         trial.seen.push_back(fmt::format(
@@ -249,8 +249,8 @@ void compare(
     }
     if (trial.faults.empty()) {
         trial.seen.push_back(fmt::format(
-            "two pours of {} ml cost {}: they are {} and {}, {} is left on the balance, and {} ml "
-            "in the keg",
+            "two pours of {} ml cost {}. Their keys are {} and {}. The balance is now {}, and the "
+            "keg has {} ml left",
             volume_ml / 2,
             money_text(cents),
             rows[0].pour_id,
@@ -312,8 +312,8 @@ bool reads_whole_rows(pg::Session& session, const bar::Rules& rules) {
 void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& pour, Trial& trial) {
     if (rules.book.sql.find("ON CONFLICT") == std::string::npos) {
         trial.faults.emplace_back(
-            "`book` has no ON CONFLICT (column of the pour's id) DO NOTHING: a "
-            "pour that comes by two ways at once would fail"
+            "`book` has no ON CONFLICT (column of the pour's id) DO NOTHING: a pour that arrives "
+            "twice at the same time would fail"
         );
         return;
     }
@@ -330,7 +330,7 @@ void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& po
         pour.client_tx_id
     );
     for (const pg::Row row : found) {
-        trial.seen.push_back(fmt::format("the row of the first: {}", row.text(0)));
+        trial.seen.push_back(fmt::format("the row of the first pour: {}", row.text(0)));
     }
 }
 

@@ -94,7 +94,7 @@ void EmbeddedServer::prepare_directory() {
     fs::create_directories(directory_, failure);
     if (failure) {
         refuse_directory(
-            fmt::format("can't make {}: {}", directory_.string(), failure.message()),
+            fmt::format("can't create {}: {}", directory_.string(), failure.message()),
             "give --embedded a directory that this user may write to"
         );
     }
@@ -144,7 +144,7 @@ void EmbeddedServer::make_cluster() {
     make_private_directory(fresh, account_);
     std::ofstream(directory_ / "setup_pending").close();
     programs_ = postgres_programs(options_.major);
-    spdlog::info("making a new PostgreSQL cluster in {}", data_.string());
+    spdlog::info("creating a new PostgreSQL cluster in {}", data_.string());
     const Spawn initdb{
         {(programs_ / "initdb").string(),
          "--pgdata=" + fresh.string(),
@@ -282,7 +282,10 @@ bool EmbeddedServer::start_once(std::string& why) {
 
 void EmbeddedServer::start() {
     if (running()) {
-        spdlog::info("attaching to the PostgreSQL that runs already, process {}", postmaster_pid());
+        spdlog::info(
+            "attaching to the PostgreSQL server that is already running, process {}",
+            postmaster_pid()
+        );
         const auto begin = steady_clock::now();
         while (running() && steady_clock::now() - begin < start_limit) {
             if (answers(url_for("postgres"))) {
@@ -294,7 +297,7 @@ void EmbeddedServer::start() {
     std::string why;
     for (int attempt = 0; attempt < 3; ++attempt) {
         if (start_once(why)) {
-            spdlog::info("PostgreSQL runs, process {}", postmaster_pid());
+            spdlog::info("PostgreSQL is running, process {}", postmaster_pid());
             return;
         }
         std::this_thread::sleep_for(seconds(1));
@@ -335,7 +338,7 @@ EmbeddedServer::State EmbeddedServer::ensure_running() {
     try {
         if (start_once(why)) {
             failed_starts_ = 0;
-            spdlog::info("PostgreSQL runs again, process {}", postmaster_pid());
+            spdlog::info("PostgreSQL is running again, process {}", postmaster_pid());
             return State::restarted;
         }
     } catch (const Error& error) {

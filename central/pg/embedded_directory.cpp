@@ -36,7 +36,7 @@ void refuse_directory(const std::string& what, const std::string& hint) {
 void make_private_directory(const fs::path& directory, const Account& account) {
     if (mkdir(directory.c_str(), 0700) != 0 && errno != EEXIST) {
         refuse_directory(
-            fmt::format("can't make {}: {}", directory.string(), std::strerror(errno)),
+            fmt::format("can't create {}: {}", directory.string(), std::strerror(errno)),
             "give --embedded a directory that this user may write to"
         );
     }

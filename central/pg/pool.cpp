@@ -35,8 +35,7 @@ void refuse_transaction_pool(Session& session, const ConnectOptions& options) {
             throw Error(
                 ErrorKind::refused,
                 "transaction_pool",
-                "DATABASE_URL leads through a pooler that changes the session with each "
-                "transaction",
+                "DATABASE_URL points to a pooler that changes the session with each transaction",
                 "connect to PostgreSQL itself, or give this database pool_mode=session (PgBouncer: "
                 "bar = host=… pool_mode=session)"
             );

@@ -39,9 +39,7 @@ constexpr Code codes[] = {
     {"55P03",
      "lock_timeout",
      "another session holds the lock; see pg_stat_activity, then run it again"},
-    {"57014",
-     "canceled",
-     "the statement ran into its time limit or somebody stopped it; run it again"},
+    {"57014", "canceled", "the statement exceeded its time limit or was cancelled; run it again"},
     {"40P01", "deadlock", "run it again"},
     {"40001", "serialization", "run it again"},
     {"53100", "disk_full", "make room on the database server's disk"},
@@ -79,8 +77,8 @@ Error stale_plan(const std::string& message, const std::string& sqlstate) {
     return {
         ErrorKind::unreachable,
         "stale_plan",
-        "a table was altered beside a prepared statement: " + message,
-        "try again on a new connection, which prepares it anew",
+        "a table was altered after a statement on it was prepared: " + message,
+        "try again on a new connection, which prepares the statement again",
         sqlstate};
 }
 
@@ -89,8 +87,8 @@ Error unfit(const std::string& message, const std::string& sqlstate) {
         ErrorKind::pg,
         "statement_unfit",
         message,
-        "the database lacks an object that this program needs, or this role's search_path leaves "
-        "it out; `tapline-central current` shows its revision",
+        "the database lacks an object that this program needs, or this role's search_path doesn't "
+        "include it; `tapline-central current` shows the database's revision",
         sqlstate};
 }
 
@@ -114,7 +112,7 @@ Error lost(const std::string& message, const std::string& sqlstate) {
         ErrorKind::unreachable,
         "connection_lost",
         "the connection to PostgreSQL broke: " + message,
-        "what was not committed is gone; try again when the server is back",
+        "uncommitted changes were rolled back; try again when the server is back",
         sqlstate};
 }
 

@@ -155,8 +155,8 @@ std::string unknown_parameter(std::string_view query) {
                 parameter,
                 shown
             ),
-            "leave it out; for TLS write sslmode=require or sslmode=disable, for a schema "
-            "options=-csearch_path%3DNAME"
+            "remove the parameter. For TLS, write sslmode=require or sslmode=disable. For a "
+            "schema, write options=-csearch_path%3DNAME"
         );
     }
     throw Error(
@@ -406,7 +406,7 @@ ProgramUrl for_programs(const std::string& url, const std::string& application) 
             throw Error(
                 ErrorKind::usage,
                 "database_url",
-                fmt::format("the database's URL has {}, which pg_dump can't be given", keyword),
+                fmt::format("the database's URL has {}, which can't be passed to pg_dump", keyword),
                 "use a key without a passphrase, readable by its owner only"
             );
         } else {

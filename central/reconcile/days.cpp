@@ -93,7 +93,8 @@ Bounds bounds_of(pg::Session& session, const std::string& day, const std::string
             ErrorKind::usage,
             "bad_zone",
             fmt::format(
-                "'{}' is a zone that PostgreSQL reads with the opposite sign: UTC+1 is west",
+                "'{}' would be read with the opposite sign: in PostgreSQL, UTC+1 is west of "
+                "Greenwich",
                 printable(zone, 40)
             ),
             "use a time zone name such as Europe/Berlin"

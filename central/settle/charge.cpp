@@ -140,7 +140,7 @@ Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charge
     }
     if (inserted.columns() != 1) {
         bar::refuse_text(
-            rules.book, "it has to end with RETURNING and return the key of each pour"
+            rules.book, "the statement must end with RETURNING and return the key of each pour"
         );
     }
     Charged left_out;

@@ -66,7 +66,7 @@ OpenPours open_pours(
     std::vector<OpenPour> pours;
     const pg::Result found = session.exec(rules.open_pours, visits);
     if (found.columns() != 7 && found.columns() != 8) {
-        bar::refuse_text(rules.open_pours, "it has to give 7 or 8 columns");
+        bar::refuse_text(rules.open_pours, "the query must return 7 or 8 columns");
     }
     for (const auto row : found) {
         OpenPour& pour = pours.emplace_back();

@@ -116,13 +116,13 @@ bool look_up(
         for (const auto row : found) {
             const auto place = static_cast<std::size_t>(row.integer(0) - 1);
             if (place >= wanted.size()) {
-                bar::refuse_text(text, "its first column isn't the position of a pour");
+                bar::refuse_text(text, "the query's first column isn't the position of a pour");
             }
             if (told[place]) {
                 bar::refuse_text(
                     text,
-                    "it gives several rows for one pour, so a JOIN finds several cards, taps, kegs "
-                    "or prices"
+                    "the query returns several rows for one pour, because a JOIN finds several "
+                    "cards, taps, kegs or prices"
                 );
             }
             told[place] = true;
@@ -255,7 +255,7 @@ FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows) 
             throw Error(
                 ErrorKind::pg,
                 "schema_changes",
-                "the bar's tables kept being altered while a pour was being settled",
+                "the bar's tables were altered repeatedly while a pour was being settled",
                 "no action is needed: the pour is sent again",
                 "40001"
             );

@@ -58,7 +58,8 @@ wire::Problem database_lost() {
 wire::Problem no_rules() {
     return problems::try_later(
         "unknown_schema",
-        "central can't settle into the bar's tables as they are; central's log says why"
+        "central can't settle pours with the current schema of the bar's tables; central's log "
+        "says why"
     );
 }
 

@@ -75,7 +75,8 @@ Verdict check_order(const wire::Batch& batch) {
     }
     if (before > max_seq) {
         return problems::bad_request(
-            "wrong_last_seq", fmt::format("row {} is beyond 2^53; no journal gets there", before)
+            "wrong_last_seq",
+            fmt::format("row {} is beyond 2^53, which no real journal reaches", before)
         );
     }
     if (before != batch.last_seq) {
@@ -97,7 +98,8 @@ Verdict check_absent(const wire::Batch& batch) {
     }
     if (holes != batch.absent) {
         return problems::bad_request(
-            "absent_mismatch", "absent doesn't name exactly the seqs left out"
+            "absent_mismatch",
+            "the member `absent` doesn't list exactly the seqs that the batch skips"
         );
     }
     return std::nullopt;
@@ -166,7 +168,9 @@ Verdict fill_rows(Prepared& prepared, std::int64_t received_us) {
     }
     bound_times(times, received_us);
     if (hash != batch.hash) {
-        return problems::bad_request("hash_mismatch", "the row chain doesn't end in hash");
+        return problems::bad_request(
+            "hash_mismatch", "the row chain doesn't end in the batch's `hash`"
+        );
     }
     return std::nullopt;
 }

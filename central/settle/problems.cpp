@@ -42,7 +42,7 @@ wire::Problem foreign_journal(const std::string& journal_id) {
 
 wire::Problem unknown_journal(const std::string& journal_id) {
     auto made = problem(409, "unknown_journal", "Central doesn't know this journal", "resync");
-    made.detail = fmt::format("say hello for journal {} first", journal_id);
+    made.detail = fmt::format("the agent must say hello for journal {} first", journal_id);
     return made;
 }
 
@@ -54,7 +54,7 @@ wire::Problem gap(Seq expected_seq) {
 }
 
 wire::Problem fork(Seq cursor) {
-    auto made = problem(409, "fork", "The journal's past differs from what central has", "fork");
+    auto made = problem(409, "fork", "The journal's history differs from central's record", "fork");
     made.detail = fmt::format("the row chain at {} isn't the one that central has settled", cursor);
     return made;
 }
@@ -66,10 +66,10 @@ wire::Problem epoch_closed(std::int64_t epoch) {
 }
 
 wire::Problem two_alive(const std::string& journal_id) {
-    auto made = problem(409, "two_alive", "Two devices show this journal at once", "wait");
+    auto made = problem(409, "two_alive", "Two devices report this journal at once", "wait");
     made.detail = fmt::format(
-        "journal {}: keep the pours; switch one of the two off, or an operator decides: "
-        "tapline-central controllers forks",
+        "journal {}: keep the pours. Switch one of the two devices off, or ask an operator to "
+        "choose one with `tapline-central controllers forks`",
         journal_id
     );
     made.retry_after = retry_contested;
@@ -77,14 +77,14 @@ wire::Problem two_alive(const std::string& journal_id) {
 }
 
 wire::Problem hold(std::string reason) {
-    auto made = problem(503, "hold", "Central asks to keep pours for a while", "hold");
+    auto made = problem(503, "hold", "Central asks agents to keep their pours for a while", "hold");
     made.detail = std::move(reason);
     made.retry_after = retry_after_hold;
     return made;
 }
 
 wire::Problem try_later(std::string code, std::string detail) {
-    auto made = problem(503, std::move(code), "Central can't settle this now", "retry");
+    auto made = problem(503, std::move(code), "Central can't settle this batch now", "retry");
     made.detail = std::move(detail);
     made.retry_after = retry_soon;
     return made;

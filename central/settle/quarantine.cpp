@@ -173,7 +173,7 @@ Item lock(pg::Session& session, std::int64_t id) {
             ErrorKind::refused,
             "dismissed",
             fmt::format("pour {} was dismissed", id),
-            "`tapline-central quarantine show` tells by whom and why"
+            "`tapline-central quarantine show` shows who dismissed it and why"
         );
     }
     Item item;

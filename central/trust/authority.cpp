@@ -114,7 +114,7 @@ std::string alternative_names(const std::vector<std::string>& names) {
         throw Error(
             ErrorKind::usage,
             "bad_name",
-            fmt::format("the server's certificate can't be made with {} names", names.size()),
+            fmt::format("the server's certificate can't be created with {} names", names.size()),
             fmt::format("give --name, at least once and at most {} times", max_names)
         );
     }

@@ -104,7 +104,7 @@ Material init(
         throw Error(
             ErrorKind::refused,
             "tls_exists",
-            fmt::format("{} is there already, and nothing is overwritten", paths.key.string()),
+            fmt::format("{} already exists and won't be overwritten", paths.key.string()),
             fmt::format(
                 "`tapline-central tls renew --dir {}` makes a new server certificate",
                 directory.string()
