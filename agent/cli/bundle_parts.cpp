@@ -140,9 +140,10 @@ Part PartMaker::child(
     part.took = since(begin);
     part.text = std::move(ran.out);
     if (ran.late) {
-        part.note = fmt::format("it was ended after {} s", std::min(limit, left).count() / 1000);
+        part.note =
+            fmt::format("the command was ended after {} s", std::min(limit, left).count() / 1000);
     } else if (ran.cut) {
-        part.note = "it was cut";
+        part.note = "the output was truncated";
     } else if (part.text.empty() && ran.exit_code != 0) {
         part.note = fmt::format("exit {}: {}", ran.exit_code, printable(ran.err));
     }
@@ -166,7 +167,7 @@ Part PartMaker::verb(
 
 Part PartMaker::program(const std::string& name, const std::vector<std::string>& argv) const {
     if (!std::filesystem::exists(argv.front())) {
-        return {name, "", argv.front() + " isn't here", 0ms};
+        return {name, "", argv.front() + " isn't installed", 0ms};
     }
     return child({name, "", "", 0ms}, argv, program_limit);
 }

@@ -63,7 +63,7 @@ std::vector<Part> parts_of(
         maker.kernel_part(),
         maker.verb("doctor.json", with_given({"doctor", "--json"}), doctor_limit)};
     if (!settings_whole) {
-        parts.front().note = "some settings could not be read: see doctor.json, settings";
+        parts.front().note = "some settings could not be read: see doctor.json, under settings";
     }
     std::vector<std::string> asked{"status", "--json"};
     for (const auto& journal : settings.journals) {
@@ -224,10 +224,9 @@ void add_bundle_verb(CLI::App& app, int& exit_code) {
         ->check(CLI::Range(std::int64_t{1}, longest_bundle_s));
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "Changes nothing, and opens journals through SQLite only, as their owners; works when the "
-        "agent can't\n"
-        "start. Run it as root for full results. Parts that fail are listed; the rest are "
-        "included.\n"
+        "Changes nothing, and opens journals through SQLite only, as their owners.\n"
+        "Works even if the agent can't start. Run it as root for full results.\n"
+        "Parts that fail are listed; the rest are included.\n"
         "Example:\n"
         "  sudo tapline-agent bundle -o /media/usb/tap-3.tar.gz\n"
         "Exit codes: 0 made, 2 usage, 5 the file can't be written."

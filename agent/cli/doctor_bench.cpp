@@ -44,7 +44,7 @@ std::string directory_of(const CardBenchArguments& arguments) {
             ErrorKind::usage,
             "no_directory",
             "no directory or journal was given",
-            "tapline-agent doctor bench DIR, with a directory on the card"
+            "run tapline-agent doctor bench DIR, with a directory on the card"
         );
     }
     return std::filesystem::absolute(settings.journals.front()).parent_path().string();

@@ -87,8 +87,8 @@ void add_report_verb(CLI::App& app, int& exit_code) {
     );
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
-        "Sends what `status` and the quick checks of `doctor` find.\nA timer runs it four times an "
-        "hour or more.\n"
+        "Sends the findings of `status` and of the quick checks of `doctor`.\n"
+        "A timer runs it four times an hour or more.\n"
         "Example:\n"
         "  sudo tapline-agent report\n"
         "Exit codes: 0 sent, 2 usage, 4 central can't be reached or didn't store it."

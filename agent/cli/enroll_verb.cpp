@@ -94,7 +94,7 @@ void give_to_owner(const std::filesystem::path& directory, const service::Settin
         throw Error(
             ErrorKind::storage,
             "write_file",
-            fmt::format("can't give {} to the journal's owner", directory.string()),
+            fmt::format("can't change the owner of {} to the journal's owner", directory.string()),
             "chown it by hand to the owner of the journal"
         );
     }
@@ -179,9 +179,9 @@ void add_enroll_verb(CLI::App& app, int& exit_code) {
     verb->add_flag("--again", arguments->again, "Enrol with a new key even if already enrolled");
     verb->add_flag("--json", arguments->json, "Print JSON");
     verb->footer(
-        "Asks for the token that `tapline-central controllers enroll NAME` printed, or reads it "
-        "from\n"
-        "stdin. The token can't be an argument, because every user of this machine could read it.\n"
+        "Asks for the token that `tapline-central controllers enroll NAME` printed, or reads it\n"
+        "from stdin. The token can't be an argument, because every user of this machine could read "
+        "it.\n"
         "If the command is interrupted, run it again with the same token.\n"
         "Example:\n"
         "  tapline-agent enroll https://central.example:8443\n"

@@ -164,10 +164,9 @@ void add_journal_adopt(CLI::App& journal_verbs, int& exit_code) {
     );
     add_writer_sql(*verb, arguments->writer_sql);
     verb->footer(
-        "The tap can keep pouring. If the rows don't fit in one 2 s transaction, they are "
-        "migrated\n"
-        "in steps. A verified backup is made first. A file that isn't\n"
-        "recognised, is damaged, or has a -wal from another copy is left byte for byte as it is.\n"
+        "The tap can keep pouring. If the rows don't fit in one 2 s transaction, they are\n"
+        "migrated in steps. A verified backup is made first. A file is left unchanged if it\n"
+        "isn't recognised, is damaged, or has a -wal from another copy.\n"
         "Examples:\n"
         "  tapline-agent journal adopt /var/lib/tap/local_journal.db\n"
         "  tapline-agent journal adopt --json local_journal.db\n"

@@ -106,9 +106,8 @@ void add_journal_export(CLI::App& journal_verbs, int& exit_code) {
         ->excludes(from);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
-        "Only reads the journal; works while the agent runs and when nothing can be sent. A pour "
-        "that is\n"
-        "imported and later sent counts only once. Example:\n"
+        "Only reads the journal. Works while the agent runs, and without a network.\n"
+        "A pour that is imported and later sent counts only once. Example:\n"
         "  tapline-agent journal export local_journal.db -o /media/usb/tap-3.jsonl.gz"
     );
     verb->callback([arguments, &exit_code] {

@@ -40,14 +40,14 @@ std::string last_line(const handover::Outcome& outcome, const std::string& file)
         return fmt::format("{} was handed over before; no changes are needed.", file);
     }
     if (code == "checked") {
-        return "Everything is ready. Without --check it will be switched on.";
+        return "Everything is ready. Run the command without --check to switch the agent on.";
     }
     if (code == "no_systemd") {
-        return "No systemd runs here. Do these steps by hand:";
+        return "This machine doesn't run systemd. Do these steps by hand:";
     }
     if (code == "not_switched_on") {
-        return "The handover is not finished. Steps marked ok are done. Fix the rest and run it "
-               "again.";
+        return "The handover is not finished. Steps marked ok are done. Fix the rest and run the "
+               "command again.";
     }
     return fmt::format("Nothing was switched on ({}): see above.", code);
 }
@@ -71,8 +71,8 @@ int hand_over(const HandoverArguments& arguments) {
     const auto waits = [&arguments] {
         if (!arguments.json) {
             fmt::print(
-                "  A test pour is watched for {} s. Meanwhile a tap with a release from 2026-02-25 "
-                "or later refuses guests; Ctrl-C ends it at once.\n",
+                "  A test pour is watched for {} s. Meanwhile the tap refuses guests if its "
+                "release is from 2026-02-25 or later. Ctrl-C ends the test at once.\n",
                 arguments.wait_s
             );
             std::fflush(stdout);
@@ -121,12 +121,10 @@ void add_journal_handover(CLI::App& journal_verbs, int& exit_code) {
     verb->add_option("--root", arguments->root)->group("");  // a planted /proc and /etc, for tests
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
-        "Run it as root, while the tap's program runs and the agent doesn't. It writes a test "
-        "pour\n"
-        "(no beer, no money) and watches whether an old sync loop takes it; then it adds the "
-        "journal to\n"
-        "agent.toml, makes the service run as the journal's owner, and enables it "
-        "(docs/handover.md).\n"
+        "Run it as root, with the tap's program running and the agent stopped. The command\n"
+        "writes a test pour (no beer, no money) and watches whether an old sync loop takes it.\n"
+        "Then it adds the journal to agent.toml, makes the service run as the journal's owner,\n"
+        "and enables the service (docs/handover.md).\n"
         "It is safe to run again.\n"
         "Examples:\n"
         "  sudo tapline-agent journal handover --check /home/tap/local_journal.db\n"

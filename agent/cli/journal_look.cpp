@@ -96,7 +96,7 @@ journal::CheckReport check_with_settings(const LookArguments& arguments) {
         if (arguments.writer_sql.named()) {
             throw;
         }
-        settings = {"settings", "changed", "agent.toml that can be read", error.what()};
+        settings = {"settings", "changed", "a readable agent.toml", error.what()};
     }
     auto report = journal::check(arguments.file, statements);
     if (settings) {

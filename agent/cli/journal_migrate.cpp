@@ -64,9 +64,9 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
         }
         if (!run.result.current.starts_with('j')) {
             fmt::print(
-                "The agent sends no pours from this journal any more, not even those that wait. To "
-                "run the tap without it, switch the old sync loop on again and restart the tap's "
-                "program (docs/handover.md).\n"
+                "The agent no longer sends pours from this journal, not even waiting ones. To run "
+                "the tap without the agent, switch the old sync loop on again and restart the "
+                "tap's program (docs/handover.md).\n"
             );
         }
     }
@@ -113,9 +113,9 @@ void add_migrate_verb(CLI::App& journal_verbs, int& exit_code, Direction directi
              "Examples:\n"
              "  tapline-agent journal upgrade local_journal.db\n"
              "  tapline-agent journal upgrade local_journal.db --writer-sql tap.sql"
-           : "Stop the agent first. `downgrade FILE gen8` restores the tap's own schema. Data "
-             "that\n"
-             "gen8 can't hold stays in the table tapline_left and comes back when the file is "
+           : "Stop the agent first. `downgrade FILE gen8` restores the tap's own schema. Data\n"
+             "that gen8 can't hold stays in the table tapline_left and is restored when the file "
+             "is\n"
              "adopted again.\n"
              "Example:\n"
              "  tapline-agent journal downgrade local_journal.db gen8"
@@ -133,7 +133,9 @@ int stamp(const MigrateArguments& arguments) {
         );
     } else {
         const auto before = result.found.empty() ? std::string("nothing") : result.found;
-        fmt::print("{}: its log said {}, now {}\n", arguments.file, before, result.current);
+        fmt::print(
+            "{}: the revision log said {} and now says {}\n", arguments.file, before, result.current
+        );
     }
     return 0;
 }

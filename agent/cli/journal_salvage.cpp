@@ -78,7 +78,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
     }
     fmt::print(
         "{:>9} pours are whole, {} of them proven by their hashes\n"
-        "{:>9} of them will be sent; central has those up to seq {}\n"
+        "{:>9} of them will be sent; central already has the pours up to seq {}\n"
         "{:>9} are in doubt: central's operator reviews them\n",
         report.whole,
         report.proven,
@@ -98,12 +98,12 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
     fmt::print("{:>9} seqs after {} are gone\n", report.missing, report.settled_through);
     if (report.new_identity) {
         fmt::print(
-            "  The journal's id is lost. It becomes a new journal unless you give the id "
+            "  The journal's id is lost. The file becomes a new journal unless you give the id "
             "(--journal-id; `tapline-central fleet` shows it).\n"
         );
     }
     for (const auto& extra : report.left_behind) {
-        fmt::print("  not taken along, or only in part: {}\n", printable(extra));
+        fmt::print("  not copied, or copied only in part: {}\n", printable(extra));
     }
     if (report.changed) {
         fmt::print("The journal was rebuilt. The damaged file: {}\n", report.kept->string());

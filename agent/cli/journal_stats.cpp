@@ -192,9 +192,8 @@ void add_journal_stats(CLI::App& journal_verbs, int& exit_code) {
         "--json", arguments->json, "Print one JSON object, with the log and clock records"
     );
     verb->footer(
-        "Only reads; works while the agent runs. Totals use the journal's own columns; a value "
-        "that\n"
-        "isn't an integer counts as 0. Example:\n"
+        "Only reads; works while the agent runs. Totals use the journal's own columns.\n"
+        "A value that isn't an integer counts as 0. Example:\n"
         "  tapline-agent journal stats local_journal.db"
     );
     verb->callback([arguments, &exit_code] {

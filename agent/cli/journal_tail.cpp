@@ -158,11 +158,12 @@ json facts_of(const journal::SeenPour& seen, journal::JournalReader& journal) {
 
 std::string fate_of(const journal::SeenPour& seen, const json& facts) {
     if (!facts.at("acked").get<bool>()) {
-        return seen.status == "new" ? "central doesn't have it; the agent hasn't taken it yet"
+        return seen.status == "new" ? "central doesn't have it yet; the agent hasn't picked it up"
                                     : "central doesn't have it yet; it is queued for sending";
     }
     if (seen.status == "quarantined") {
-        return "central has it in quarantine: `tapline-central quarantine list` there says why";
+        return "central has it in quarantine; run `tapline-central quarantine list` on central to "
+               "see why";
     }
     return "central has it";
 }
@@ -188,7 +189,7 @@ void print_pour(const journal::SeenPour& seen, const json& facts, const CardName
     if (!facts.at("verdict").is_null()) {
         const auto& verdict = facts.at("verdict");
         line(
-            "central will keep it",
+            "quarantine reason",
             fmt::format(
                 "{}: {}",
                 verdict.at("code").get<std::string>(),
@@ -196,7 +197,7 @@ void print_pour(const journal::SeenPour& seen, const json& facts, const CardName
             )
         );
     }
-    line("stands", fate_of(seen, facts));
+    line("delivery", fate_of(seen, facts));
 }
 
 int show(const TailArguments& arguments) {

@@ -92,7 +92,7 @@ std::string pour_heading() {
         "ML",
         "CENTS",
         "STATUS",
-        "STANDS"
+        "DELIVERY"
     );
 }
 

@@ -102,16 +102,15 @@ Outcome wait_for(journal::TestPours& pours, Outcome outcome, std::chrono::second
 
 const char* words_for(const Outcome& outcome) {
     if (outcome.acked) {
-        return "central has it: pours of this tap get through. Nobody is charged for a test pour, "
-               "and no beer is counted.";
+        return "Central has the test pour, so this tap's pours get through. Nobody is charged for "
+               "a test pour, and no beer is counted.";
     }
     if (outcome.taken) {
-        return "The agent keeps it; central hasn't acked it yet. The agent sends it by itself. See "
-               "`tapline-agent status`.";
+        return "The agent has the test pour, but central hasn't confirmed it yet. The agent will "
+               "send it automatically. See `tapline-agent status`.";
     }
-    return "No agent took it in that time. It is marked `held` now, so that the tap goes on "
-           "pouring; it is sent "
-           "when the agent runs: see `tapline-agent status`.";
+    return "No agent picked up the test pour in time. The pour is now marked `held`, so that the "
+           "tap can keep pouring. It will be sent when the agent runs. See `tapline-agent status`.";
 }
 
 void print_record(const std::string& file, const Outcome& outcome, bool as_json) {
@@ -182,7 +181,7 @@ void add_record_verb(CLI::App& app, int& exit_code) {
         "Like every pour it stays in the journal. Run it as root or as the journal's owner.\n"
         "Example:\n"
         "  sudo tapline-agent record --journal /var/lib/tap/local_journal.db --wait 30\n"
-        "Exit codes: 0 central has it, 1 not within the wait, 2 usage, 3 not adopted,\n"
+        "Exit codes: 0 central has it, 1 the wait timed out, 2 usage, 3 not adopted,\n"
         "4 another process is writing, 5 disk error."
     );
     verb->callback([arguments, &exit_code] {

@@ -69,7 +69,8 @@ void add_run_verb(CLI::App& app, int& exit_code) {
         "Example:\n"
         "  tapline-agent run --journal /var/lib/tap/journal.db --central "
         "https://central.example:8443\n"
-        "Over https the certificate names this controller; get it with `tapline-agent enroll`.\n"
+        "Over https the controller's name comes from its certificate; get one with `tapline-agent "
+        "enroll`.\n"
         "Settings can also come from agent.toml or the environment (TAPLINE_JOURNAL, "
         "TAPLINE_CENTRAL, ...);\n"
         "flags override variables, and variables override the file.\n"
@@ -78,7 +79,7 @@ void add_run_verb(CLI::App& app, int& exit_code) {
         "SIGHUP reloads the settings; invalid ones are refused and reported in the log and in "
         "`status`.\n"
         "If central is unreachable, or a journal isn't adopted, is missing or is somebody else's,\n"
-        "it says so and keeps trying; see `status`.\n"
+        "the agent reports the problem and keeps trying; see `status`.\n"
         "Exit codes: 0 stopped, 2 usage or settings, 3 not enrolled, 5 internal error."
     );
     verb->callback([flags, &exit_code] { exit_code = run_agent(*flags); });

@@ -51,7 +51,7 @@ std::string how_to_start(const std::string& journal) {
     const bool handed_over = std::filesystem::exists(service::drop_in_file, unreadable);
     return handed_over || !std::filesystem::exists(service::systemd_runs, unreadable)
                ? "start the agent: systemctl start tapline-agent"
-               : "hand it to the service: sudo tapline-agent journal handover " + journal;
+               : "hand the journal to the service: sudo tapline-agent journal handover " + journal;
 }
 
 struct StatusArguments {
@@ -115,8 +115,8 @@ void take_standstill(Line& line) {
         line.trouble =
             fmt::format("pours wait, and the agent has done nothing since {}", line.told_at);
         line.what_to_do =
-            "systemctl restart tapline-agent; if that hangs, see dmesg: the agent is blocked by a "
-            "card that doesn't answer";
+            "systemctl restart tapline-agent; if that hangs, the SD card is not responding: see "
+            "dmesg";
         line.exit_code = attention;
     }
 }
@@ -183,8 +183,8 @@ void take_quarantine(Line& line) {
                     "controllers taps NAME --tap N`, then `tapline-central quarantine retry --all`"
                   : "tell central's operator: tapline-central quarantine list";
     line.what_to_do +=
-        ". If that is done already, wait: this message ends with the agent's next heartbeat "
-        "(usually within a minute) after the pour has left quarantine";
+        ". If that is done already, wait. Once the pour has left quarantine, the agent's next "
+        "heartbeat clears this message (usually within a minute)";
     line.exit_code = attention;
 }
 
@@ -204,7 +204,7 @@ void take_removed(Line& line) {
         );
         line.what_to_do =
             "don't restart that program yet. First save its pours, then stop the program and run "
-            "`status` again. Save them while nobody pours: " +
+            "`status` again. To save the pours, run this while nobody pours: " +
             removed->save;
         line.exit_code = attention;
     }
@@ -252,7 +252,8 @@ void take_copies(Line& line) {
     const auto real = journal::real_journal_path(line.file);
     const auto waiting = journal::waiting_directories(real, journal::Waiting::all);
     if (!waiting.empty()) {
-        line.trouble = fmt::format("some of its pours wait in {}", waiting.front().string());
+        line.trouble =
+            fmt::format("some of this journal's pours wait in {}", waiting.front().string());
         line.what_to_do = journal::waiting_advice(real);
         line.exit_code = attention;
         return;
@@ -450,7 +451,7 @@ json tell_refused(const std::vector<service::AgentStatus>& agents, bool as_json)
         refused.push_back({{"name", agent.name}, {"why", agent.refused_settings}});
         if (!as_json) {
             fmt::print("{}\n", agent.name);
-            print_field("settings", "the new ones were refused: " + agent.refused_settings);
+            print_field("settings", "the new settings were refused: " + agent.refused_settings);
             print_field("what to do", "fix agent.toml, then run systemctl reload tapline-agent");
         }
     }
@@ -528,7 +529,7 @@ int status(const StatusArguments& arguments) {
         throw Error(
             ErrorKind::usage,
             "no_journal",
-            "no journal is named, and no agent is running to ask for one",
+            "no journal is named, and no running agent was found",
             "Give --journal FILE. A new machine takes three steps: `sudo tapline-agent enroll "
             "https://CENTRAL:PORT`, `sudo tapline-agent journal adopt FILE`, `sudo tapline-agent "
             "journal handover FILE`."
@@ -586,7 +587,7 @@ int watch(const StatusArguments& arguments) {
         }
         if (!arguments.json) {
             fmt::print(
-                "{}, every {} s; Ctrl-C ends it\n",
+                "{}, every {} s; stop with Ctrl-C\n",
                 format_utc(system_clock().now_utc()),
                 arguments.watch_s
             );

@@ -304,7 +304,7 @@ std::string write_whole_file(
     test_stop_at("whole_file.rename");
     if (!empty) {
         if (::rename(beside.name().c_str(), path.c_str()) != 0) {
-            fail("put in place", path, errno);
+            fail("move the finished file to", path, errno);
         }
         sync_directory_of(path);
     }

@@ -45,7 +45,7 @@ void add_writer_sql(CLI::App& verb, WriterSql& options) {
         "--writer-sql",
         options.file,
         "File with the tap program's SQL on pours, each statement ended by ';'. The upgrade is "
-        "refused if it would break one"
+        "refused if it would break a statement"
     );
     verb.add_option(
         "--config",

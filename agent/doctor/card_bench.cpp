@@ -61,8 +61,8 @@ constexpr std::string_view sql_as_a_writer = "PRAGMA wal_autocheckpoint=1000";
         full ? "disk_full" : "bench_failed",
         fmt::format("can't {} {}: {}", did, path.string(), std::strerror(errno)),
         full ? "Free some space, or name another directory on this card."
-             : "See dmesg: a card that can't be written is worn out; copy the journal with its "
-               "-wal first."
+             : "Copy the journal with its -wal to a safe place, then see dmesg. A card that can't "
+               "be written is worn out."
     );
 }
 

@@ -51,29 +51,29 @@ std::vector<std::string> in_words(const CardFigures& figures) {
     const auto& commit = figures.commit;
     std::vector<std::string> words{
         fmt::format(
-            "A pour is safe on this card after {} usually, {} for one in a hundred, {} at worst.",
+            "Saving a pour on this card takes {} usually, {} for one in a hundred, {} at worst.",
             milliseconds_text(commit.p50_us),
             milliseconds_text(commit.p99_us),
             milliseconds_text(commit.max_us)
         ),
         fmt::format(
-            "It can commit {} pours a second, one after the other; a tap pours less than one.",
+            "The card can commit {} pours a second. A tap needs less than one a second.",
             figures.commits_per_s
         )};
     switch (judge(figures)) {
         case CardVerdict::good:
-            words.emplace_back("Nobody at the tap will notice it.");
+            words.emplace_back("Nobody at the tap will notice a delay.");
             break;
         case CardVerdict::slow:
             words.emplace_back(
-                "It is slow, but fast enough for a bar. If it was faster before, it is wearing "
-                "out: keep a spare."
+                "The card is slow, but fast enough for a bar. If it was faster before, it is "
+                "wearing out: keep a spare."
             );
             break;
         case CardVerdict::stalls:
             words.emplace_back(
-                "It stalls: guests wait, and such cards fail soon. Replace it, and copy the "
-                "journal with its -wal to the new one."
+                "The card stalls, so guests have to wait. Such cards fail soon. Replace it, and "
+                "copy the journal with its -wal to the new one."
             );
             break;
         case CardVerdict::memory:

@@ -243,8 +243,12 @@ Check verdict_of(
         version,
         question.hello.revision,
         printable(reply.central_revision, 60),
-        reply.journal_minimum.empty() ? "" : ", least " + printable(reply.journal_minimum, 60),
-        reply.directives.hold ? "; it asks to hold: " + printable(reply.directives.hold_reason) : ""
+        reply.journal_minimum.empty()
+            ? ""
+            : ", which requires at least journal " + printable(reply.journal_minimum, 60),
+        reply.directives.hold ? "; central asks agents to hold their pours: " +
+                                    printable(reply.directives.hold_reason)
+                              : ""
     );
     return check;
 }
@@ -261,7 +265,7 @@ Check verdict_of(const wire::Problem& problem) {
         case sync::Step::upgrade:
             check.verdict = Verdict::fail;
             check.what_to_do =
-                "Install the newer tapline-agent (or upgrade the journal): see detail.";
+                "Install a newer tapline-agent or upgrade the journal, as central's message says.";
             break;
         case sync::Step::fork:
             check.verdict = Verdict::fail;
@@ -373,8 +377,8 @@ void send_findings(const service::Settings& settings, const Report& troubles) {
             "not_stored",
             "central didn't store the findings" +
                 (answer.status == 200 ? "" : ": " + printable(words_of(answer.body), 400)),
-            "central must know this device and have the revision t0009_page; pours don't depend on "
-            "this"
+            "check that central knows this device and has the revision t0009_page; pours are not "
+            "affected"
         );
     }
 }

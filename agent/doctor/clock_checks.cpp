@@ -26,7 +26,7 @@ void check_year(const Tell& tell) {
         {"clock_year",
          sane ? Verdict::ok : Verdict::fail,
          format_utc(now),
-         sane ? "" : "Connect the network and wait for NTP, or set it: sudo date -s.",
+         sane ? "" : "Connect the network and wait for NTP, or set the clock: sudo date -s.",
          ""}
     );
 }
@@ -41,7 +41,7 @@ void check_ntp(const Look& look, const Tell& tell) {
     const bool synchronized = look.real() ? clock_synchronized() : noted;
     std::string measured = synchronized ? "synchronized" : "not synchronized";
     if (!synchronized && noted) {
-        measured += ", although it was earlier in this boot";
+        measured += ", but was synchronized earlier in this boot";
     }
     tell(
         {"clock_synchronized",
@@ -84,7 +84,9 @@ void check_rtc(const Look& look, const Tell& tell) {
         {"rtc_time",
          off ? Verdict::warn : Verdict::ok,
          fmt::format("{} s from the system's clock", off_s),
-         off ? "Change the module's battery; once the time is right: sudo hwclock --systohc." : "",
+         off ? "Change the clock module's battery. Once the system time is right, run sudo hwclock "
+               "--systohc."
+             : "",
          ""}
     );
 }

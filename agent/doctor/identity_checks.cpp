@@ -150,7 +150,7 @@ Group identity_group(const service::Settings& settings) {
             tell(
                 {"identity",
                  Verdict::unknown,
-                 failure.what() + std::string("; ask as root"),
+                 failure.what() + std::string("; run the command as root"),
                  "",
                  ""}
             );

@@ -125,8 +125,8 @@ void check_migration(journal::Database& database, const std::string& file, const
          cut ? Verdict::warn : Verdict::ok,
          cut ? "a migration in steps is under way or was interrupted" : "none is under way",
          cut ? fmt::format(
-                   "If this persists, stop the agent, run tapline-agent journal upgrade {}, start "
-                   "the agent.",
+                   "If this persists, stop the agent, run tapline-agent journal upgrade {}, then "
+                   "start the agent.",
                    file
                )
              : "",
@@ -141,7 +141,7 @@ void check_version(const std::string& version, const Tell& tell) {
     tell(
         {"sqlite_version",
          bug ? Verdict::unknown : Verdict::ok,
-         version + (bug ? ", before the fix of the WAL-reset bug; the agent works round it" : ""),
+         version + (bug ? ", which has the WAL-reset bug; the agent works round it" : ""),
          "",
          ""}
     );

@@ -81,8 +81,8 @@ Check by_locks(const Look& look, const std::string& journal) {
         "tap_can_pour",
         Verdict::warn,
         name +
-            " keeps a read transaction open: if it writes next, SQLite says \"database is "
-            "locked\" at once",
+            " keeps a read transaction open; if that process then writes, SQLite says \"database "
+            "is locked\" at once",
         fmt::format(
             "If it is the tap's program: {}. Otherwise stop that process.",
             journal::read_then_write_advice

@@ -20,7 +20,7 @@ Check programs_check(const std::vector<TapProgram>& programs) {
     }
     if (programs.empty()) {
         check.verdict = Verdict::skip;
-        check.measured = "none is seen";
+        check.measured = "none was found";
     }
     return check;
 }
@@ -42,9 +42,9 @@ Check settings_check(
         if (served && !off && check.verdict == Verdict::ok) {
             check.verdict = Verdict::warn;
             check.what_to_do = fmt::format(
-                "Its old sync loop may run beside the agent: set {} for process {}, then restart "
-                "it. To verify: stop the agent, run tapline-agent journal handover {} --check, "
-                "start the agent.",
+                "The tap's old sync loop may be running beside the agent. Set {} for process {}, "
+                "then restart that process. To verify: stop the agent, run tapline-agent journal "
+                "handover {} --check, then start the agent.",
                 switched_off,
                 program.pid,
                 journal

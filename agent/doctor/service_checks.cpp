@@ -48,9 +48,10 @@ Check state_of(Properties unit_is, bool handed_over) {
     } else if (active == "failed" || unit_is["SubState"] == "auto-restart") {
         check.verdict = Verdict::fail;
         check.measured += fmt::format(
-            "; it ended by {}, status {}", unit_is["Result"], unit_is["ExecMainStatus"]
+            "; the last run ended with {}, status {}", unit_is["Result"], unit_is["ExecMainStatus"]
         );
-        check.what_to_do = "See why: journalctl -u tapline-agent -e; then systemctl restart it.";
+        check.what_to_do =
+            "See why: journalctl -u tapline-agent -e; then run systemctl restart tapline-agent.";
     } else if (active != "active" && active != "activating" && active != "reloading") {
         check.verdict = Verdict::warn;
         check.what_to_do =
@@ -67,7 +68,7 @@ Check state_of(Properties unit_is, bool handed_over) {
 
 void look_at_service(const Look& look, const Tell& tell) {
     if (!look.exists(systemd_runs)) {
-        tell({"service_state", Verdict::skip, "no systemd runs here", "", ""});
+        tell({"service_state", Verdict::skip, "this machine doesn't run systemd", "", ""});
         return;
     }
     const auto ran = run_tool(

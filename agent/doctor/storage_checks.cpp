@@ -161,7 +161,7 @@ void look_at_storage(const std::string& named, const Tell& tell) {
          linked ? fmt::format(
                       "Find the other names (find / -samefile {}). A -wal beside one of them may "
                       "hold pours: save those first (docs/forks.md, \"Pours in another -wal\"). "
-                      "Then remove the other names, and give the tap's program this one.",
+                      "Then remove the other names, and make the tap's program use this path.",
                       in_shell_quotes(journal.string())
                   )
                 : "",
@@ -187,8 +187,8 @@ void look_at_storage(const std::string& named, const Tell& tell) {
     tell(
         {"companion_owner",
          strangers.empty() ? Verdict::ok : Verdict::fail,
-         strangers.empty() ? "as the journal"
-                           : fmt::format("another user's: {}", fmt::join(strangers, " ")),
+         strangers.empty() ? "same owner as the journal"
+                           : fmt::format("owned by another user: {}", fmt::join(strangers, " ")),
          strangers.empty() ? ""
                            : journal::give_back_command(journal.string(), file.st_uid, strangers),
          ""}

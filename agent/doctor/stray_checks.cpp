@@ -119,7 +119,7 @@ class Search {
             std::error_code unreadable;
             const auto shown = fs::read_symlink(link, unreadable);
             if (!unreadable) {
-                directory(link, shown.string(), look_.process(pid) + " works there");
+                directory(link, shown.string(), look_.process(pid) + " runs in that directory");
             }
         }
     }

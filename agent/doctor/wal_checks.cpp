@@ -61,7 +61,7 @@ std::string swapped_advice(const Look& look, const std::filesystem::path& journa
     return fmt::format(
         "Don't restart that program yet: its pours go into the old file. {}",
         removed ? "Save the old file first, while nobody pours: " + removed->save
-                : "Copy /proc/PID/fd first, with the -wal."
+                : "First copy the old file and its -wal from /proc/PID/fd."
     );
 }
 
@@ -74,7 +74,8 @@ void look_at_wal(const Look& look, const std::string& named, const Tell& tell) {
         {"wal_size",
          large ? Verdict::warn : Verdict::ok,
          counted(pages, "page"),
-         large ? "The WAL could not be checkpointed. See wal_pinned; otherwise start tapline-agent."
+         large ? "The WAL could not be checkpointed. See wal_pinned. If no process pins the WAL, "
+                 "start tapline-agent."
                : "",
          ""}
     );

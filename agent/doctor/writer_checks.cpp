@@ -33,7 +33,7 @@ Check sqlite_check(const Look& look, const std::vector<TapProgram>& programs, bo
             program.pid,
             told ? "SQLite " + mapped->version : "version unknown",
             printable(mapped->file, 200),
-            bug ? ", before the fix of the WAL-reset bug; the agent works round it" : ""
+            bug ? ", which has the WAL-reset bug; the agent works round it" : ""
         );
         if (bug && others) {
             check.verdict = Verdict::warn;

@@ -176,14 +176,20 @@ class Handover {
 
     void tell_served(std::int64_t pid) {
         const auto& journal = order_.journal;
-        add({"lock", Verdict::ok, fmt::format("process {} serves it already", pid), "", journal});
+        add(
+            {"lock",
+             Verdict::ok,
+             fmt::format("process {} already serves the journal", pid),
+             "",
+             journal}
+        );
         add(
             {"old_loop",
              Verdict::unknown,
              "the old sync loop can't be tested while an agent is running",
              fmt::format(
                  "To verify: sudo systemctl stop tapline-agent; tapline-agent journal handover {} "
-                 "--check; then start it again.",
+                 "--check; then start the agent again.",
                  journal
              ),
              journal}
@@ -269,7 +275,8 @@ Outcome hand_over(const Order& order, const Tell& tell, const std::function<void
         throw Error(
             ErrorKind::refused,
             "not_root",
-            "a handover inspects other users' processes and writes systemd's settings",
+            "a handover needs root, because it inspects other users' processes and writes "
+            "systemd's settings",
             fmt::format("sudo tapline-agent journal handover {}", order.journal)
         );
     }

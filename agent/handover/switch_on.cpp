@@ -121,7 +121,8 @@ Check enable(const SwitchOn& order, bool files_changed) {
     // A service that runs already has its old settings.
     const bool restart = active && (files_changed || !server_of(order));
     if (active && enabled && !restart) {
-        return {"service_enabled", Verdict::ok, "it runs already, and is enabled", "", ""};
+        return {
+            "service_enabled", Verdict::ok, "the service is already enabled and running", "", ""};
     }
     std::vector<std::vector<std::string>> commands{{"daemon-reload"}, {"enable", "--now", unit}};
     if (restart) {
@@ -151,7 +152,7 @@ Check wait_until_served(const SwitchOn& order) {
                 "serving",
                 Verdict::ok,
                 fmt::format(
-                    "tapline-agent, process {}, serves it: {}",
+                    "tapline-agent, process {}, serves the journal: {}",
                     served->pid,
                     sync::name_of(served->journal.state)
                 ),

@@ -129,7 +129,7 @@ NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old
     if (!ours || !same_owner) {
         return refuse(
             ours ? "it names another group"
-                 : "it was written by hand, and these lines aren't in it",
+                 : "it was written by hand, and lacks the required lines",
             body
         );
     }

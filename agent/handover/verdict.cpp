@@ -16,8 +16,9 @@ using doctor::Verdict;
 using journal::WriterRelease;
 
 constexpr const char* by_the_program =
-    "either change its program, so that it doesn't start its sync thread, or let the old server "
-    "answer 410 to POST /api/sync/pours. SERVER_URL has to stay: cards are authorised there.";
+    "either change the tap's program so that it doesn't start its sync thread, or make the old "
+    "server answer 410 to POST /api/sync/pours. Keep SERVER_URL, because that server authorises "
+    "cards.";
 
 std::string names(const std::vector<TapProgram>& programs) {
     std::string text;
@@ -37,7 +38,7 @@ std::string set_and_restart(const TapProgram& program) {
         program.settings.interval && program.settings.interval->from != program.settings.file;
     if (program.unit.empty()) {
         return fmt::format(
-            "end process {} and start it again with {} before its command (or in what starts it)",
+            "end process {} and start it again with {} before its command (or in its start script)",
             program.pid,
             doctor::switched_off
         );
@@ -45,7 +46,7 @@ std::string set_and_restart(const TapProgram& program) {
     const auto where =
         by_environment
             ? fmt::format(
-                  "set {} where {} has it now (systemctl cat {})",
+                  "set {} in place of the current value in {} (see systemctl cat {})",
                   doctor::switched_off,
                   program.unit,
                   program.unit
@@ -97,13 +98,13 @@ Check found_running(const Evidence& evidence) {
     const auto& mark = *evidence.mark;
     const auto what =
         mark.status == "new"
-            ? fmt::format("attempts of pour {} rose by {}", mark.seq, mark.attempts)
-            : fmt::format("pour {} was marked `{}`", mark.seq, printable(mark.status, 40));
+            ? fmt::format("raised the attempts of pour {} by {}", mark.seq, mark.attempts)
+            : fmt::format("marked pour {} as `{}`", mark.seq, printable(mark.status, 40));
     return {
         "old_loop",
         Verdict::fail,
         fmt::format(
-            "it runs: {} after {}{}, not by tapline",
+            "the old sync loop is running: a program other than tapline {} after {}{}",
             what,
             seconds(evidence.watched),
             mark.seq == evidence.bait ? " (the test pour)" : ""
@@ -158,8 +159,9 @@ Check judge(const Evidence& evidence) {
     if (evidence.programs.empty()) {
         return unknown(
             quiet + ", but no tap program is running here",
-            "Start the tap's program and try again. Run it as root: others see only their own "
-            "processes. If this tap never had an old server, use --unproven to enable the agent."
+            "Start the tap's program and run the handover again as root (other users see only "
+            "their own processes). If this tap never had an old server, use --unproven to enable "
+            "the agent."
         );
     }
     const auto server = old_server_of(evidence.programs);
@@ -179,7 +181,8 @@ Check judge(const Evidence& evidence) {
                     quiet,
                     server
                 ),
-                "Try again when it answers. If it is gone for good: " + how_to_go_on(evidence)
+                "Try again when the old server answers. If that server is gone for good: " +
+                    how_to_go_on(evidence)
             );
         case OldServer::answers:
             break;
@@ -187,7 +190,9 @@ Check judge(const Evidence& evidence) {
     const auto least = enough(evidence.programs);
     if (evidence.watched < least) {
         return unknown(
-            fmt::format("{}, but a round may take {}", quiet, seconds(least)),
+            fmt::format(
+                "{}, but one round of the old sync loop may take {}", quiet, seconds(least)
+            ),
             fmt::format(
                 "Try again with --wait {}.", std::chrono::ceil<std::chrono::seconds>(least).count()
             )

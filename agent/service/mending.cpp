@@ -44,8 +44,7 @@ std::string words_of(const salvage::SalvageReport& report) {
     return back + left +
            fmt::format(
                "salvaged: {} pours are whole, {} of them will be sent; {} are in doubt and go to "
-               "central's "
-               "quarantine; {} numbers are gone. The damaged file: {}",
+               "central's quarantine; {} sequence numbers are missing. The damaged file: {}",
                report.whole,
                report.to_send,
                report.doubtful,

@@ -136,7 +136,7 @@ bool Service::everything_moves() {
     if (stuck != told_stuck_) {
         told_stuck_ = stuck;
         if (!stuck.empty()) {
-            spdlog::error("stuck: {}; systemd's watchdog is no longer notified", stuck);
+            spdlog::error("stuck: {}; the agent has stopped notifying systemd's watchdog", stuck);
         }
         write_status();
     }

@@ -109,7 +109,8 @@ class Source {
     static void check_range(const std::string& key, std::int64_t value, std::int64_t max) {
         if (value < 0 || value > max) {
             throw usage(
-                fmt::format("{} is {}", key, value), fmt::format("give a number from 0 to {}", max)
+                fmt::format("{} is {}, which is out of range", key, value),
+                fmt::format("give a number from 0 to {}", max)
             );
         }
     }
