@@ -243,26 +243,19 @@ DatabaseUrl from_variables(const Variables& variables) {
     return url;
 }
 
+std::vector<std::string> of_each_host(const DatabaseUrl& url, std::string Host::*part) {
+    std::vector<std::string> list;
+    for (const Host& host : url.hosts) {
+        list.push_back(host.*part);
+    }
+    return list;
+}
+
 bool agrees(const DatabaseUrl& url, const DatabaseUrl& other, const Variables& variables) {
     const auto given = [&variables](std::size_t at) { return !variables[at].value.empty(); };
-    const auto names = [](const DatabaseUrl& of) {
-        std::vector<std::string> list;
-        std::transform(
-            of.hosts.begin(),
-            of.hosts.end(),
-            std::back_inserter(list),
-            [](const Host& h) { return h.name; }
-        );
-        return list;
-    };
+    const auto names = [](const DatabaseUrl& of) { return of_each_host(of, &Host::name); };
     const auto ports = [](const DatabaseUrl& of) {
-        std::vector<std::string> list;
-        std::transform(
-            of.hosts.begin(),
-            of.hosts.end(),
-            std::back_inserter(list),
-            [](const Host& h) { return h.port; }
-        );
+        std::vector<std::string> list = of_each_host(of, &Host::port);
         list.erase(std::unique(list.begin(), list.end()), list.end());
         return list;
     };
