@@ -130,9 +130,7 @@ void add_doctor_bench(CLI::App& doctor, int& exit_code) {
     verb->add_option(
         "directory", arguments->directory, "A directory on the card (default: the journal's)"
     );
-    verb->add_option(
-        "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
-    );
+    add_config_flag(*verb, arguments->flags);
     verb->add_option("--seconds", arguments->seconds, "Time limit in seconds (default 15)")
         ->check(CLI::Range(std::int64_t{1}, longest_bench_s));
     verb->add_flag("--json", arguments->json, "Print one JSON object");

@@ -104,9 +104,7 @@ void add_journal_handover(CLI::App& journal_verbs, int& exit_code) {
         "handover", "Prove that the tap's old sync loop is off, and switch the agent on"
     );
     add_journal_file(*verb, arguments->file, "The journal; run `journal adopt` on it first");
-    verb->add_option(
-        "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
-    );
+    add_config_flag(*verb, arguments->flags);
     verb->add_option(
         "--state-dir", arguments->flags.state_dir, "Directory for the key and certificate"
     );

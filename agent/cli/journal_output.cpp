@@ -15,10 +15,6 @@ namespace {
 
 using nlohmann::json;
 
-json optional_text(const std::optional<std::string>& text) {
-    return text ? json(*text) : json(nullptr);
-}
-
 int report(bool as_json, const Error& error, const std::vector<journal::Difference>& differences) {
     if (as_json) {
         json body{{"kind", error.code()}, {"message", error.what()}, {"hint", error.hint()}};
@@ -36,6 +32,10 @@ int report(bool as_json, const Error& error, const std::vector<journal::Differen
 
 }  // namespace
 
+json text_or_null(const std::optional<std::string>& text) {
+    return text ? json(*text) : json(nullptr);
+}
+
 void print_json(const json& value) {
     fmt::print("{}\n", value.dump(-1, ' ', false, json::error_handler_t::replace));
 }
@@ -46,8 +46,8 @@ json to_json(const std::vector<journal::Difference>& differences) {
         list.push_back(
             {{"object", difference.object},
              {"kind", difference.kind},
-             {"expected", optional_text(difference.expected)},
-             {"found", optional_text(difference.found)}}
+             {"expected", text_or_null(difference.expected)},
+             {"found", text_or_null(difference.found)}}
         );
     }
     return list;

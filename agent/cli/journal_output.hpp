@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@ namespace tapline::cli {
 /// One line, valid UTF-8 whatever the journal holds.
 void print_json(const nlohmann::json& value);
 
+[[nodiscard]] nlohmann::json text_or_null(const std::optional<std::string>& text);
 [[nodiscard]] nlohmann::json to_json(const std::vector<journal::Difference>& differences);
 [[nodiscard]] nlohmann::json to_json(const std::vector<journal::Extra>& extras);
 void print_differences(const std::vector<journal::Difference>& differences);

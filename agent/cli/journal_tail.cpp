@@ -44,6 +44,16 @@ struct TailArguments {
     bool json = false;
 };
 
+void print_tail_line(
+    const journal::SeenPour& pour, Seq acked, const CardNames& cards, bool as_json
+) {
+    if (as_json) {
+        print_json(pour_json(pour, acked, cards));
+    } else {
+        fmt::print("{}", pour_line(pour, acked, cards));
+    }
+}
+
 /// New pours as they come, until the reader goes away or Ctrl-C. A pour is printed once; what
 /// becomes of it later `show` tells. Gives the last one's seq when the path names another file.
 Seq follow(journal::Reading& reading, Seq after, const TailArguments& arguments, CardNames& cards) {
@@ -66,11 +76,7 @@ Seq follow(journal::Reading& reading, Seq after, const TailArguments& arguments,
         for (auto fresh = view.after(after, journal::max_seen_pours); !fresh.empty();
              fresh = view.after(after, journal::max_seen_pours)) {
             for (const auto& pour : fresh) {
-                if (arguments.json) {
-                    print_json(pour_json(pour, acked, cards));
-                } else {
-                    fmt::print("{}", pour_line(pour, acked, cards));
-                }
+                print_tail_line(pour, acked, cards, arguments.json);
             }
             after = fresh.back().pour.seq;
         }
@@ -115,11 +121,7 @@ int tail(const TailArguments& arguments) {
         );
     }
     for (const auto& pour : pours) {
-        if (arguments.json) {
-            print_json(pour_json(pour, acked, cards));
-        } else {
-            fmt::print("{}", pour_line(pour, acked, cards));
-        }
+        print_tail_line(pour, acked, cards, arguments.json);
     }
     if (arguments.follow) {
         follow_all(reading, pours.empty() ? 0 : pours.back().pour.seq, arguments, cards);

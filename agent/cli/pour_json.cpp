@@ -41,11 +41,8 @@ std::string time_text(const RawPour& pour) {
 
 RawPour with_shown_card(RawPour pour, const CardNames& cards) {
     for (auto& column : pour.columns) {
-        if (column.name == "card_uid") {
-            column.value = cards.shown(column.value);
-        }
-        // gen3 kept the whole pour as JSON, card and all.
-        if (column.name == "data") {
+        // In `data`, gen3 kept the whole pour as JSON, card and all.
+        if (column.name == "card_uid" || column.name == "data") {
             column.value = cards.shown(column.value);
         }
     }

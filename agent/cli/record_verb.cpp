@@ -27,7 +27,6 @@ namespace tapline::cli {
 namespace {
 
 using namespace std::chrono_literals;
-using Moment = std::chrono::steady_clock::time_point;
 
 constexpr std::chrono::milliseconds between_looks = 100ms;
 constexpr std::int64_t longest_wait_s = 600;
@@ -167,9 +166,7 @@ void add_record_verb(CLI::App& app, int& exit_code) {
     verb->add_option(
         "--journal", arguments->flags.journals, "The journal (default: from the settings)"
     );
-    verb->add_option(
-        "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
-    );
+    add_config_flag(*verb, arguments->flags);
     verb->add_option("--tap", arguments->tap, "The tap number (default: that of the newest pour)")
         ->check(CLI::Range(std::int64_t{1}, highest_tap));
     verb->add_option("--wait", arguments->wait_s, "Seconds to wait for central (default 10)")

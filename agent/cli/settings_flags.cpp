@@ -23,10 +23,14 @@ void add_journal_file(CLI::App& verb, std::string& file, const std::string& abou
     verb.add_option("file", file, about)->required()->check(refuse_empty);
 }
 
+void add_config_flag(CLI::App& verb, service::Flags& flags) {
+    verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)");
+}
+
 void add_settings_flags(CLI::App& verb, service::Flags& flags) {
     verb.add_option("--journal", flags.journals, "Journal file (default: from the settings)")
         ->check(refuse_empty);
-    verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)");
+    add_config_flag(verb, flags);
     verb.add_option("--central", flags.central, "Central's address, as for `run`");
     verb.add_option("--name", flags.name, "This controller's name, as for `run`");
     verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate");

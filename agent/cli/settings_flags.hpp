@@ -15,6 +15,9 @@ namespace tapline::cli {
 /// The verb's positional journal; an empty name is a mistake of a script, not a file.
 void add_journal_file(CLI::App& verb, std::string& file, const std::string& about = "The journal");
 
+/// --config. `flags` outlives the verb.
+void add_config_flag(CLI::App& verb, service::Flags& flags);
+
 /// --journal, --config, --central, --name, --state-dir. `flags` outlives the verb.
 void add_settings_flags(CLI::App& verb, service::Flags& flags);
 

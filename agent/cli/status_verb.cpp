@@ -18,6 +18,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/settings_flags.hpp"
 #include "agent/doctor/look.hpp"
 #include "agent/doctor/removed.hpp"
 #include "agent/journal/file/backup.hpp"
@@ -341,10 +342,6 @@ Line look_at_journal(
     return line;
 }
 
-json text_or_null(const std::optional<std::string>& text) {
-    return text ? json(*text) : json(nullptr);
-}
-
 json time_or_null(const std::optional<UtcTime>& time) {
     return time ? json(format_utc(*time)) : json(nullptr);
 }
@@ -434,7 +431,7 @@ void print_line(const Line& line) {
                 fmt::format("{} {}", time_or(running.last_error_at, ""), running.last_error)
             );
         }
-        print_field("next try", running.next_try ? format_utc(*running.next_try) : "");
+        print_field("next try", time_or(running.next_try, ""));
         print_field("hold", running.hold_reason);
     }
     print_field("trouble", line.trouble);
@@ -631,9 +628,7 @@ void add_status_verb(CLI::App& app, int& exit_code) {
         arguments->flags.journals,
         "Journal file (default: from the settings or the running agent)"
     );
-    verb->add_option(
-        "--config", arguments->flags.config, "Settings (default /etc/tapline/agent.toml)"
-    );
+    add_config_flag(*verb, arguments->flags);
     verb->add_option(
         "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
     );

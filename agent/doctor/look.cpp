@@ -31,23 +31,31 @@ std::optional<std::int64_t> process_number(const fs::path& entry) {
     return end.ptr == name.data() + name.size() ? std::optional(pid) : std::nullopt;
 }
 
+/// The entries of a process's `fd` directory; none if it can't be read.
+std::vector<fs::path> open_descriptors(const fs::path& directory) {
+    std::vector<fs::path> found;
+    std::error_code unreadable;
+    for (const auto& entry : fs::directory_iterator(directory, unreadable)) {
+        found.push_back(entry.path());
+        if (found.size() == max_descriptors) {
+            break;
+        }
+    }
+    return found;
+}
+
 bool holds_another(const fs::path& process, const fs::path& file, ino_t inode) {
     std::error_code unreadable;
-    std::size_t seen = 0;
-    for (const auto& entry : fs::directory_iterator(process / "fd", unreadable)) {
-        const auto target = fs::read_symlink(entry.path(), unreadable).string();
+    for (const auto& link : open_descriptors(process / "fd")) {
+        const auto target = fs::read_symlink(link, unreadable).string();
         if (target == file.string() + " (deleted)") {
             return true;
         }
 
         struct stat open {};
 
-        if (target == file.string() && ::stat(entry.path().c_str(), &open) == 0 &&
-            open.st_ino != inode) {
+        if (target == file.string() && ::stat(link.c_str(), &open) == 0 && open.st_ino != inode) {
             return true;
-        }
-        if (++seen == max_descriptors) {
-            break;
         }
     }
     return false;
@@ -123,18 +131,12 @@ std::vector<FileLockSeen> Look::locks(const struct stat& file) const {
 }
 
 bool Look::has_open(std::int64_t pid, const struct stat& file) const {
-    std::error_code unreadable;
-    std::size_t seen = 0;
-    for (const auto& entry :
-         fs::directory_iterator(at(fmt::format("/proc/{}/fd", pid)), unreadable)) {
+    for (const auto& link : open_descriptors(at(fmt::format("/proc/{}/fd", pid)))) {
         struct stat open {};
 
-        if (::stat(entry.path().c_str(), &open) == 0 && open.st_ino == file.st_ino &&
+        if (::stat(link.c_str(), &open) == 0 && open.st_ino == file.st_ino &&
             open.st_dev == file.st_dev) {
             return true;
-        }
-        if (++seen == max_descriptors) {
-            break;
         }
     }
     return false;
@@ -143,14 +145,9 @@ bool Look::has_open(std::int64_t pid, const struct stat& file) const {
 std::optional<std::string> Look::removed_file(std::int64_t pid, const fs::path& file) const {
     const auto descriptors = fmt::format("/proc/{}/fd", pid);
     std::error_code unreadable;
-    std::size_t seen = 0;
-    for (const auto& entry : fs::directory_iterator(at(descriptors), unreadable)) {
-        const auto target = fs::read_symlink(entry.path(), unreadable).string();
-        if (target == file.string() + " (deleted)") {
-            return descriptors + "/" + entry.path().filename().string();
-        }
-        if (++seen == max_descriptors) {
-            break;
+    for (const auto& link : open_descriptors(at(descriptors))) {
+        if (fs::read_symlink(link, unreadable).string() == file.string() + " (deleted)") {
+            return descriptors + "/" + link.filename().string();
         }
     }
     return std::nullopt;

@@ -9,6 +9,7 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "agent/doctor/looks.hpp"
 #include "agent/sync/https_transport.hpp"
@@ -199,11 +200,7 @@ std::string addresses_of(const addrinfo* list) {
             found.insert(text.data());
         }
     }
-    std::string all;
-    for (const auto& address : found) {
-        all += (all.empty() ? "" : ", ") + address;
-    }
-    return all;
+    return fmt::format("{}", fmt::join(found, ", "));
 }
 
 constexpr const char* name_advice =

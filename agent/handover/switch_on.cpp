@@ -5,6 +5,7 @@
 #include <thread>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "agent/doctor/group.hpp"
 #include "agent/handover/texts.hpp"
@@ -106,12 +107,10 @@ std::optional<std::string> ask_systemd(
     if (ran.exit_code == 0) {
         return std::nullopt;
     }
-    std::string asked;
-    for (const auto& word : words) {
-        asked += " " + word;
-    }
     return fmt::format(
-        "systemctl{}: {}", asked, ran.late ? "doesn't answer" : printable(ran.err, 300)
+        "systemctl {}: {}",
+        fmt::join(words, " "),
+        ran.late ? "doesn't answer" : printable(ran.err, 300)
     );
 }
 
