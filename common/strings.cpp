@@ -1,0 +1,77 @@
+#include "common/strings.hpp"
+
+#include <arpa/inet.h>
+#include <fmt/format.h>
+
+namespace tapline {
+
+std::string_view trimmed(std::string_view text, std::string_view blanks) noexcept {
+    text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+    return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
+bool take_prefix(std::string_view& text, std::string_view prefix) noexcept {
+    const bool found = text.starts_with(prefix);
+    text.remove_prefix(found ? prefix.size() : 0);
+    return found;
+}
+
+std::string lower_case(std::string_view text) {
+    std::string result(text);
+    for (char& c : result) {
+        c = static_cast<char>(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
+    }
+    return result;
+}
+
+std::string upper_case(std::string_view text) {
+    std::string result(text);
+    for (char& c : result) {
+        c = static_cast<char>(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
+    }
+    return result;
+}
+
+std::string in_marks(std::string_view text, char mark) {
+    std::string result(1, mark);
+    for (const char c : text) {
+        result.append(c == mark ? 2 : 1, c);
+    }
+    return result + mark;
+}
+
+std::vector<std::string> split_at(std::string_view text, char separator) {
+    std::vector<std::string> parts;
+    for (auto at = text.find(separator); at != std::string_view::npos; at = text.find(separator)) {
+        parts.emplace_back(text.substr(0, at));
+        text.remove_prefix(at + 1);
+    }
+    parts.emplace_back(text);
+    return parts;
+}
+
+std::string joined(const std::vector<std::string>& parts, std::string_view between) {
+    return fmt::format("{}", fmt::join(parts, between));
+}
+
+std::string first_few(
+    const std::vector<std::string>& parts, std::size_t shown, std::string_view between
+) {
+    if (parts.size() <= shown) {
+        return joined(parts, between);
+    }
+    return fmt::format(
+        "{}{}and {} more",
+        fmt::join(parts.data(), parts.data() + shown, between),
+        between == ", " ? " " : between,
+        parts.size() - shown
+    );
+}
+
+bool is_ip_address(const std::string& host) noexcept {
+    in6_addr bytes{};
+    return ::inet_pton(AF_INET, host.c_str(), &bytes) == 1 ||
+           ::inet_pton(AF_INET6, host.c_str(), &bytes) == 1;
+}
+
+}  // namespace tapline

@@ -1,0 +1,45 @@
+// Small operations on text and on lists of it. Letters are those of ASCII, whatever the locale.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace tapline {
+
+template <typename List, typename Value>
+[[nodiscard]] bool has_item(const List& list, const Value& value) {
+    return std::find(std::begin(list), std::end(list), value) != std::end(list);
+}
+
+/// The result points into `text`.
+[[nodiscard]] std::string_view trimmed(
+    std::string_view text, std::string_view blanks = " \t\r\n\f\v"
+) noexcept;
+
+/// Removes the prefix from the text and returns true, if the text starts with it.
+bool take_prefix(std::string_view& text, std::string_view prefix) noexcept;
+
+[[nodiscard]] std::string lower_case(std::string_view text);
+[[nodiscard]] std::string upper_case(std::string_view text);
+
+/// Quotes as SQL does: a mark inside the text is doubled.
+[[nodiscard]] std::string in_marks(std::string_view text, char mark);
+
+/// Keeps empty parts, so there is always one part more than there are separators.
+[[nodiscard]] std::vector<std::string> split_at(std::string_view text, char separator);
+
+[[nodiscard]] std::string joined(
+    const std::vector<std::string>& parts, std::string_view between = ", "
+);
+
+/// "a, b and 3 more". A list with semicolons ends as "a; b; and 3 more".
+[[nodiscard]] std::string first_few(
+    const std::vector<std::string>& parts, std::size_t shown, std::string_view between = ", "
+);
+
+/// Whether a host is given as an IPv4 or IPv6 address instead of a name.
+[[nodiscard]] bool is_ip_address(const std::string& host) noexcept;
+
+}  // namespace tapline
