@@ -16,6 +16,7 @@
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {
@@ -69,10 +70,7 @@ std::string pretty(const std::string& text) {
 }
 
 bool is_wanted(const std::string& line) {
-    std::string lowered = line;
-    std::transform(lowered.begin(), lowered.end(), lowered.begin(), [](unsigned char c) {
-        return static_cast<char>(std::tolower(c));
-    });
+    const auto lowered = lower_case(line);
     return std::any_of(kernel_words.begin(), kernel_words.end(), [&lowered](auto word) {
         return lowered.find(word) != std::string::npos;
     });

@@ -165,6 +165,14 @@ std::string title_now() {
 }
 
 int bundle(const BundleArguments& arguments) {
+    if (arguments.logs.size() > max_logs) {
+        throw Error(
+            ErrorKind::usage,
+            "too_many_logs",
+            "too many logs were given",
+            fmt::format("give at most {} log files", max_logs)
+        );
+    }
     const auto title = title_now();
     const auto output = arguments.output.empty() ? title + ".tar.gz" : arguments.output;
     const bool packed = !output.ends_with(".tar");
@@ -231,19 +239,7 @@ void add_bundle_verb(CLI::App& app, int& exit_code) {
         "  sudo tapline-agent bundle -o /media/usb/tap-3.tar.gz\n"
         "Exit codes: 0 made, 2 usage, 5 the file can't be written."
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] {
-            if (arguments->logs.size() > max_logs) {
-                throw Error(
-                    ErrorKind::usage,
-                    "too_many_logs",
-                    "too many logs were given",
-                    fmt::format("give at most {} log files", max_logs)
-                );
-            }
-            return bundle(*arguments);
-        });
-    });
+    verb->callback(verb_callback(arguments, exit_code, bundle));
 }
 
 }  // namespace tapline::cli

@@ -143,9 +143,7 @@ void add_doctor_bench(CLI::App& doctor, int& exit_code) {
         "error.",
         doctor::bench_most_bytes / mib
     ));
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return bench(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, bench));
 }
 
 }  // namespace tapline::cli

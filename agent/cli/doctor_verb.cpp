@@ -46,11 +46,11 @@ int examine(const DoctorArguments& arguments) {
          std::chrono::seconds(arguments.quick_check_s)}
     );
     const int code = doctor::exit_code(report);
-    if (!arguments.json) {
+    if (arguments.json) {
+        print_json({{"checks", to_json(report)}, {"exit_code", code}});
+    } else {
         print_findings(report);
-        return code;
     }
-    print_json({{"checks", to_json(report)}, {"exit_code", code}});
     return code;
 }
 
@@ -93,9 +93,7 @@ void add_report_verb(CLI::App& app, int& exit_code) {
         "  sudo tapline-agent report\n"
         "Exit codes: 0 sent, 2 usage, 4 central can't be reached or didn't store it."
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return report_to_central(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, report_to_central));
 }
 
 void add_doctor_verb(CLI::App& app, int& exit_code) {

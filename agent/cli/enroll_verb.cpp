@@ -104,12 +104,12 @@ void report_identity(
     const EnrollArguments& arguments, const identity::Identity& identity, bool fresh
 ) {
     if (arguments.json) {
-        const nlohmann::json json = {
-            {"name", identity.name},
-            {"central", identity.central},
-            {"certificate_until", format_utc(identity.not_after)},
-            {"enrolled_now", fresh}};
-        print_json(json);
+        print_json(
+            {{"name", identity.name},
+             {"central", identity.central},
+             {"certificate_until", format_utc(identity.not_after)},
+             {"enrolled_now", fresh}}
+        );
         return;
     }
     fmt::print(
@@ -130,7 +130,7 @@ void report_identity(
     }
 }
 
-void enroll(const EnrollArguments& arguments) {
+int enroll(const EnrollArguments& arguments) {
     const auto settings = service::load_settings(arguments.flags, process_environment(), false);
     const std::filesystem::path directory = settings.state_dir;
     if (!sync::parse_central_url(arguments.url).tls) {
@@ -145,7 +145,7 @@ void enroll(const EnrollArguments& arguments) {
     if (known && known->central == arguments.url) {
         identity::forget_enrolling_key(directory);
         report_identity(arguments, *known, false);
-        return;
+        return 0;
     }
     if (known) {
         throw Error(
@@ -164,6 +164,7 @@ void enroll(const EnrollArguments& arguments) {
     const auto made = identity::enroll(options);
     give_to_owner(directory, settings);
     report_identity(arguments, made, true);
+    return 0;
 }
 
 }  // namespace
@@ -187,12 +188,7 @@ void add_enroll_verb(CLI::App& app, int& exit_code) {
         "  tapline-agent enroll https://central.example:8443\n"
         "Exit codes: 0 enrolled, 2 usage, 3 refused by central, 4 unreachable or not trusted."
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] {
-            enroll(*arguments);
-            return 0;
-        });
-    });
+    verb->callback(verb_callback(arguments, exit_code, enroll));
 }
 
 }  // namespace tapline::cli

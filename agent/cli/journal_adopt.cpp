@@ -148,17 +148,7 @@ void add_journal_adopt(CLI::App& journal_verbs, int& exit_code) {
         journal_verbs.add_subcommand("adopt", "Let tapline manage a journal from any tap release");
     add_journal_file(*verb, arguments->file, "The tap's local_journal.db");
     verb->add_flag("--json", arguments->json, "Print one JSON object");
-    auto* stopped = verb->add_flag(
-        "--writer-stopped",
-        arguments->writer_stopped,
-        "The tap's program is stopped, so no time limit applies"
-    );
-    verb->add_flag(
-            "--in-steps",
-            arguments->in_steps,
-            "Migrate in steps from the start (for a large file on a slow card)"
-    )
-        ->excludes(stopped);
+    add_pace_flags(*verb, arguments->writer_stopped, arguments->in_steps);
     verb->add_flag(
         "--new", arguments->make_new, "Create an empty journal if there is no file or it is empty"
     );
@@ -172,9 +162,7 @@ void add_journal_adopt(CLI::App& journal_verbs, int& exit_code) {
         "  tapline-agent journal adopt --json local_journal.db\n"
         "  tapline-agent journal adopt local_journal.db --writer-sql tap.sql"
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return adopt(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, adopt));
 }
 
 }  // namespace tapline::cli

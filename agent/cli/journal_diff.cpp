@@ -46,9 +46,7 @@ void add_journal_diff(CLI::App& journal_verbs, int& exit_code) {
     verb->footer(
         "Changes nothing. Example:\n  tapline-agent journal diff expected.db local_journal.db"
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return print_diff(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, print_diff));
 }
 
 }  // namespace tapline::cli

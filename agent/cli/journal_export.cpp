@@ -110,9 +110,7 @@ void add_journal_export(CLI::App& journal_verbs, int& exit_code) {
         "A pour that is imported and later sent counts only once. Example:\n"
         "  tapline-agent journal export local_journal.db -o /media/usb/tap-3.jsonl.gz"
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return run_export(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, run_export));
 }
 
 }  // namespace tapline::cli

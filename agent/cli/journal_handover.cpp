@@ -130,9 +130,7 @@ void add_journal_handover(CLI::App& journal_verbs, int& exit_code) {
         "Exit codes: 0 handed over, or all good with --check; 1 a person has to act, 2 usage,\n"
         "3 refused, 5 the journal or the disk needs attention."
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return hand_over(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, hand_over));
 }
 
 }  // namespace tapline::cli

@@ -160,9 +160,7 @@ void add_look_verb(
     verb->footer(
         fmt::format("Changes nothing. Example:\n  tapline-agent journal {} local_journal.db", name)
     );
-    verb->callback([arguments, run, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return run(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, run));
 }
 
 }  // namespace

@@ -93,17 +93,7 @@ void add_migrate_verb(CLI::App& journal_verbs, int& exit_code, Direction directi
         target->required();
     }
     verb->add_flag("--json", arguments->json, "Print one JSON object");
-    auto* stopped = verb->add_flag(
-        "--writer-stopped",
-        arguments->writer_stopped,
-        "The tap's program is stopped, so no time limit applies"
-    );
-    verb->add_flag(
-            "--in-steps",
-            arguments->in_steps,
-            "Migrate in steps from the start (for a large file on a slow card)"
-    )
-        ->excludes(stopped);
+    add_pace_flags(*verb, arguments->writer_stopped, arguments->in_steps);
     if (up) {
         add_writer_sql(*verb, arguments->writer_sql);
     }
@@ -155,9 +145,7 @@ void add_stamp(CLI::App& journal_verbs, int& exit_code) {
         "Example:\n"
         "  tapline-agent journal stamp local_journal.db j0001"
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return stamp(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, stamp));
 }
 
 }  // namespace

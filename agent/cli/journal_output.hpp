@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -37,5 +38,15 @@ void print_locks(std::int64_t steps, std::chrono::milliseconds longest_lock);
 /// Runs one verb; every error becomes text or {"error":{kind,message,hint,differences}}.
 /// Returns the exit code.
 [[nodiscard]] int run_verb(bool json, const std::function<int()>& verb);
+
+/// The callback of a verb whose arguments have a `json` flag. `exit_code` outlives it.
+template <typename Arguments>
+[[nodiscard]] std::function<void()> verb_callback(
+    std::shared_ptr<Arguments> arguments, int& exit_code, int (*run)(const Arguments&)
+) {
+    return [arguments, run, &exit_code] {
+        exit_code = run_verb(arguments->json, [&] { return run(*arguments); });
+    };
+}
 
 }  // namespace tapline::cli

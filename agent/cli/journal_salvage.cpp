@@ -155,9 +155,7 @@ void add_journal_salvage(CLI::App& journal_verbs, int& exit_code) {
         "  tapline-agent journal salvage --dry-run /var/lib/tap/local_journal.db\n"
         "  tapline-agent journal salvage /var/lib/tap/local_journal.db"
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return run_salvage(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, run_salvage));
 }
 
 }  // namespace tapline::cli

@@ -195,9 +195,7 @@ void add_journal_stats(CLI::App& journal_verbs, int& exit_code) {
         "A value that isn't an integer counts as 0. Example:\n"
         "  tapline-agent journal stats local_journal.db"
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return stats(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, stats));
 
     const auto schema_arguments = std::make_shared<StatsArguments>();
     verb = journal_verbs.add_subcommand(
@@ -206,9 +204,7 @@ void add_journal_stats(CLI::App& journal_verbs, int& exit_code) {
     add_journal_file(*verb, schema_arguments->file);
     verb->add_flag("--json", schema_arguments->json, "Print one JSON object");
     verb->footer("Only reads. Example:\n  tapline-agent journal schema local_journal.db");
-    verb->callback([schema_arguments, &exit_code] {
-        exit_code = run_verb(schema_arguments->json, [&] { return schema(*schema_arguments); });
-    });
+    verb->callback(verb_callback(schema_arguments, exit_code, schema));
 }
 
 }  // namespace tapline::cli

@@ -247,9 +247,7 @@ void add_journal_tail(CLI::App& journal_verbs, int& exit_code) {
         "  tapline-agent journal tail local_journal.db\n"
         "  tapline-agent journal tail local_journal.db -n 5 --follow"
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return tail(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, tail));
 
     const auto shown = std::make_shared<TailArguments>();
     verb = journal_verbs.add_subcommand("show", "Show all details of one pour");
@@ -263,9 +261,7 @@ void add_journal_tail(CLI::App& journal_verbs, int& exit_code) {
         "Example:\n"
         "  tapline-agent journal show local_journal.db 41"
     );
-    verb->callback([shown, &exit_code] {
-        exit_code = run_verb(shown->json, [&] { return show(*shown); });
-    });
+    verb->callback(verb_callback(shown, exit_code, show));
 }
 
 }  // namespace tapline::cli

@@ -181,9 +181,7 @@ void add_record_verb(CLI::App& app, int& exit_code) {
         "Exit codes: 0 central has it, 1 the wait timed out, 2 usage, 3 not adopted,\n"
         "4 another process is writing, 5 disk error."
     );
-    verb->callback([arguments, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return record(*arguments); });
-    });
+    verb->callback(verb_callback(arguments, exit_code, record));
 }
 
 }  // namespace tapline::cli

@@ -8,6 +8,7 @@
 
 #include "common/error.hpp"
 #include "common/secret_file.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -43,13 +44,6 @@ constexpr std::size_t least_secret_chars = 12;
 
 bool is_word(char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_';
-}
-
-std::string lower(std::string text) {
-    std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) {
-        return static_cast<char>(std::tolower(c));
-    });
-    return text;
 }
 
 void replace_all(std::string& text, const std::string& what) {
@@ -192,7 +186,7 @@ Span value_at(const std::string& text, std::size_t at, bool header) {
 
 /// RFC 3986, 2.1: %3D and %26 are '=' and '&'.
 std::optional<Span> encoded_value(const std::string& text, std::size_t at) {
-    if (lower(text.substr(at, 3)) != "%3d") {
+    if (lower_case(text.substr(at, 3)) != "%3d") {
         return std::nullopt;
     }
     const auto begin = at + 3;
@@ -235,7 +229,7 @@ Span value_after(const std::string& text, Span name, bool header) {
 }
 
 bool is_part(std::string_view name, const std::string& text, std::size_t at) {
-    const bool whole = std::find(whole_names.begin(), whole_names.end(), name) != whole_names.end();
+    const bool whole = has_item(whole_names, name);
     const auto end = at + name.size();
     return whole && ((at > 0 && is_word(text[at - 1]) && text[at - 1] != '_') ||
                      (end < text.size() && is_word(text[end])));
@@ -243,7 +237,7 @@ bool is_part(std::string_view name, const std::string& text, std::size_t at) {
 
 void hide_named(std::string& text) {
     for (const auto name : names) {
-        auto lowered = lower(text);
+        auto lowered = lower_case(text);
         std::size_t at = 0;
         while ((at = lowered.find(name, at)) != std::string::npos) {
             const Span found{at, at + name.size()};

@@ -36,6 +36,18 @@ void add_settings_flags(CLI::App& verb, service::Flags& flags) {
     verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate");
 }
 
+void add_pace_flags(CLI::App& verb, bool& writer_stopped, bool& in_steps) {
+    auto* stopped = verb.add_flag(
+        "--writer-stopped", writer_stopped, "The tap's program is stopped, so no time limit applies"
+    );
+    verb.add_flag(
+            "--in-steps",
+            in_steps,
+            "Migrate in steps from the start (for a large file on a slow card)"
+    )
+        ->excludes(stopped);
+}
+
 service::Settings settings_with_warnings(const service::Flags& flags) {
     auto [settings, troubles] = service::readable_settings(flags, process_environment());
     for (const auto& trouble : troubles) {

@@ -21,6 +21,9 @@ void add_config_flag(CLI::App& verb, service::Flags& flags);
 /// --journal, --config, --central, --name, --state-dir. `flags` outlives the verb.
 void add_settings_flags(CLI::App& verb, service::Flags& flags);
 
+/// --writer-stopped and --in-steps, which exclude each other.
+void add_pace_flags(CLI::App& verb, bool& writer_stopped, bool& in_steps);
+
 /// What can be read of them; the rest is told on stderr.
 [[nodiscard]] service::Settings settings_with_warnings(const service::Flags& flags);
 

@@ -72,6 +72,12 @@ struct Line {
     std::string told_at;  ///< UTC: when the agent last wrote its status
     sync::Room room = sync::Room::ample;
     std::string trouble;
+
+    void needs_attention(std::string_view what, std::string_view advice) {
+        trouble = what;
+        what_to_do = advice;
+        exit_code = attention;
+    }
 };
 
 void take_running(Line& line, const std::vector<service::AgentStatus>& agents) {
@@ -84,8 +90,7 @@ void take_running(Line& line, const std::vector<service::AgentStatus>& agents) {
     line.state = std::string(sync::name_of(journal.state));
     line.exit_code = sync::exit_code_of(journal.state);
     line.what_to_do = std::string(sync::what_to_do(journal.state));
-    const bool own_words = line.exit_code == attention && !journal.hint.empty();
-    if (own_words) {
+    if (line.exit_code == attention && !journal.hint.empty()) {
         line.what_to_do = journal.hint;
     }
     line.told_at = served->written_at;
@@ -113,12 +118,11 @@ void take_standstill(Line& line) {
                                           line.running->state == sync::SyncState::sending);
     const auto& oldest = line.facts->oldest_recorded_at;
     if (at_work && line.facts->depth > 0 && oldest && *oldest < then && line.told_at < then) {
-        line.trouble =
-            fmt::format("pours wait, and the agent has done nothing since {}", line.told_at);
-        line.what_to_do =
+        line.needs_attention(
+            fmt::format("pours wait, and the agent has done nothing since {}", line.told_at),
             "systemctl restart tapline-agent; if that hangs, the SD card is not responding: see "
-            "dmesg";
-        line.exit_code = attention;
+            "dmesg"
+        );
     }
 }
 
@@ -159,9 +163,7 @@ void take_card(Line& line) {
     }
     const auto directory = std::filesystem::path(line.file).parent_path();
     const auto stopped = journal::read_only_error(directory, line.file);
-    line.trouble = stopped.what();
-    line.what_to_do = stopped.hint();
-    line.exit_code = attention;
+    line.needs_attention(stopped.what(), stopped.hint());
 }
 
 /// Central's operator can mend it; who works at the tap should know that something is wrong.
@@ -198,16 +200,16 @@ void take_removed(Line& line) {
     }
     const doctor::Look look;
     if (const auto removed = doctor::find_removed(look, file)) {
-        line.trouble = fmt::format(
-            "{} was removed, and {} still pours into the old file",
-            file.string(),
-            look.process(removed->pid)
-        );
-        line.what_to_do =
+        line.needs_attention(
+            fmt::format(
+                "{} was removed, and {} still pours into the old file",
+                file.string(),
+                look.process(removed->pid)
+            ),
             "don't restart that program yet. First save its pours, then stop the program and run "
             "`status` again. To save the pours, run this while nobody pours: " +
-            removed->save;
-        line.exit_code = attention;
+                removed->save
+        );
     }
 }
 
@@ -217,32 +219,33 @@ void take_lock(Line& line) {
         return;
     }
     if (!line.running->locked_by.empty()) {
-        line.trouble = fmt::format(
-            "the tap can't pour: {} has a write transaction open", line.running->locked_by
+        line.needs_attention(
+            fmt::format(
+                "the tap can't pour: {} has a write transaction open", line.running->locked_by
+            ),
+            journal::open_write_advice
         );
-        line.what_to_do = std::string(journal::open_write_advice);
-        line.exit_code = attention;
     } else if (line.running->left_wal_mode) {
-        line.trouble = std::string(sync::left_wal_text);
-        line.what_to_do = std::string(sync::left_wal_advice);
-        line.exit_code = attention;
+        line.needs_attention(sync::left_wal_text, sync::left_wal_advice);
     }
 }
 
 /// What adoption refuses can also be set up after it.
 void take_later_mistakes(Line& line) {
     if (const auto mounted = journal::find_mounted_alone(journal::real_journal_path(line.file))) {
-        line.trouble = fmt::format("{}: {}", line.file, journal::describe(*mounted));
-        line.what_to_do = journal::mount_directory_advice(line.file, *mounted);
-        line.exit_code = attention;
-    } else if (!line.facts->trigger_against_pours.empty()) {
-        line.trouble = fmt::format(
-            "the trigger {} deletes or changes pours; the journal refuses that, so the tap's pours "
-            "fail",
-            printable(line.facts->trigger_against_pours)
+        line.needs_attention(
+            fmt::format("{}: {}", line.file, journal::describe(*mounted)),
+            journal::mount_directory_advice(line.file, *mounted)
         );
-        line.what_to_do = "drop that trigger; the agent prunes old pours by itself (docs/room.md)";
-        line.exit_code = attention;
+    } else if (!line.facts->trigger_against_pours.empty()) {
+        line.needs_attention(
+            fmt::format(
+                "the trigger {} deletes or changes pours; the journal refuses that, so the tap's "
+                "pours fail",
+                printable(line.facts->trigger_against_pours)
+            ),
+            "drop that trigger; the agent prunes old pours by itself (docs/room.md)"
+        );
     }
 }
 
@@ -253,10 +256,10 @@ void take_copies(Line& line) {
     const auto real = journal::real_journal_path(line.file);
     const auto waiting = journal::waiting_directories(real, journal::Waiting::all);
     if (!waiting.empty()) {
-        line.trouble =
-            fmt::format("some of this journal's pours wait in {}", waiting.front().string());
-        line.what_to_do = journal::waiting_advice(real);
-        line.exit_code = attention;
+        line.needs_attention(
+            fmt::format("some of this journal's pours wait in {}", waiting.front().string()),
+            journal::waiting_advice(real)
+        );
         return;
     }
     if (const auto copy = journal::find_unsent_copy(real)) {

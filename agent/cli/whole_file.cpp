@@ -19,6 +19,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
+#include "common/plain_io.hpp"
 #include "common/test_hook.hpp"
 
 namespace tapline::cli {
@@ -129,16 +130,6 @@ json fill_in(
     }
 }
 
-void write_all(int descriptor, std::string_view text) {
-    while (!text.empty()) {
-        const auto done = ::write(descriptor, text.data(), text.size());
-        if (done < 0 && errno != EINTR) {
-            return;  // the reader is gone; it takes that for a death
-        }
-        text.remove_prefix(static_cast<std::size_t>(std::max<ssize_t>(done, 0)));
-    }
-}
-
 std::string read_all(int descriptor) {
     std::string text;
     std::array<char, 4096> piece{};
@@ -168,7 +159,7 @@ std::string in_a_child(
     if (child == 0) {
         reader.close();
         const auto said = fill_in(file, path, packed, fill);
-        write_all(writer.get(), said.dump(-1, ' ', false, json::error_handler_t::replace));
+        write_to_pipe(writer.get(), said.dump(-1, ' ', false, json::error_handler_t::replace));
         ::_exit(0);
     }
     writer.close();

@@ -2,7 +2,6 @@
 
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <system_error>
 
 #include <CLI/App.hpp>
@@ -13,6 +12,7 @@
 #include "agent/journal/schema/writer_statements.hpp"
 #include "agent/service/settings.hpp"
 #include "common/error.hpp"
+#include "common/plain_io.hpp"
 
 namespace tapline::cli {
 
@@ -24,8 +24,7 @@ constexpr std::uintmax_t max_file_bytes =
 std::string read_file(const std::string& path) {
     std::error_code failure;
     const auto bytes = std::filesystem::file_size(path, failure);
-    std::ifstream stream(path, std::ios::binary);
-    if (failure || !stream || bytes > max_file_bytes) {
+    if (failure || !std::ifstream(path) || bytes > max_file_bytes) {
         throw Error(
             ErrorKind::usage,
             "writer_sql",
@@ -33,9 +32,7 @@ std::string read_file(const std::string& path) {
             "Give a text file with the statements of the tap's program, each ended by ';'."
         );
     }
-    std::ostringstream text;
-    text << stream.rdbuf();
-    return text.str();
+    return file_text(path);
 }
 
 }  // namespace

@@ -25,6 +25,7 @@
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 #include "common/wire_findings.hpp"
 
@@ -53,7 +54,7 @@ class Way {
     }
 
     [[nodiscard]] sync::HelloAnswer hello(wire::Hello hello) {
-        hello.controller = identity_ ? identity_->name : name_;
+        hello.controller = name();
         return wait(client_.hello(std::move(hello), answer_limit));
     }
 
@@ -210,8 +211,7 @@ std::vector<std::int64_t> foreign_taps(
 ) {
     std::vector<std::int64_t> foreign;
     std::copy_if(taps.begin(), taps.end(), std::back_inserter(foreign), [&](std::int64_t tap) {
-        return !reply.taps.empty() &&
-               std::find(reply.taps.begin(), reply.taps.end(), tap) == reply.taps.end();
+        return !reply.taps.empty() && !has_item(reply.taps, tap);
     });
     return foreign;
 }

@@ -22,13 +22,12 @@ constexpr std::int64_t rtc_off_s = 24 * 3'600;
 void check_year(const Tell& tell) {
     const auto now = system_clock().now_utc();
     const bool sane = now >= sys_days(year(2026) / 1 / 1) && now < sys_days(year(2100) / 1 / 1);
-    tell(
-        {"clock_year",
-         sane ? Verdict::ok : Verdict::fail,
-         format_utc(now),
-         sane ? "" : "Connect the network and wait for NTP, or set the clock: sudo date -s.",
-         ""}
-    );
+    tell(fail_if(
+        !sane,
+        "clock_year",
+        format_utc(now),
+        "Connect the network and wait for NTP, or set the clock: sudo date -s."
+    ));
 }
 
 /// The kernel's word counts; what systemd-timesyncd noted is all that a planted tree has.
@@ -43,13 +42,12 @@ void check_ntp(const Look& look, const Tell& tell) {
     if (!synchronized && noted) {
         measured += ", but was synchronized earlier in this boot";
     }
-    tell(
-        {"clock_synchronized",
-         synchronized ? Verdict::ok : Verdict::warn,
-         measured,
-         synchronized ? "" : "See timedatectl; allow UDP port 123 to the time server.",
-         ""}
-    );
+    tell(warn_if(
+        !synchronized,
+        "clock_synchronized",
+        measured,
+        "See timedatectl; allow UDP port 123 to the time server."
+    ));
 }
 
 void check_rtc(const Look& look, const Tell& tell) {
@@ -80,15 +78,13 @@ void check_rtc(const Look& look, const Tell& tell) {
     const auto now_s = duration_cast<seconds>(system_clock().now_utc().time_since_epoch()).count();
     const auto off_s = *rtc_s - now_s;
     const bool off = std::abs(off_s) > rtc_off_s;
-    tell(
-        {"rtc_time",
-         off ? Verdict::warn : Verdict::ok,
-         fmt::format("{} s from the system's clock", off_s),
-         off ? "Change the clock module's battery. Once the system time is right, run sudo hwclock "
-               "--systohc."
-             : "",
-         ""}
-    );
+    tell(warn_if(
+        off,
+        "rtc_time",
+        fmt::format("{} s from the system's clock", off_s),
+        "Change the clock module's battery. Once the system time is right, run sudo hwclock "
+        "--systohc."
+    ));
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
@@ -16,11 +17,13 @@ service::Settings settings_of(const Scope& scope, Report& report) {
         report.push_back({"settings", Verdict::ok, "readable", "", ""});
         return settings;
     }
-    std::string measured;
+    std::vector<std::string> problems;
     for (const auto& trouble : troubles) {
-        measured += (measured.empty() ? "" : "; ") + std::string(trouble.what());
+        problems.emplace_back(trouble.what());
     }
-    report.push_back({"settings", Verdict::fail, measured, troubles.front().hint(), ""});
+    report.push_back(
+        {"settings", Verdict::fail, joined(problems, "; "), troubles.front().hint(), ""}
+    );
     return settings;
 }
 

@@ -17,6 +17,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
+#include "common/plain_io.hpp"
 
 namespace tapline::doctor {
 
@@ -48,16 +49,6 @@ std::string line_of(const char* kind, const Check& check) {
     return line.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
 }
 
-void write_all(int descriptor, std::string_view text) {
-    while (!text.empty()) {
-        const auto done = ::write(descriptor, text.data(), text.size());
-        if (done < 0 && errno != EINTR) {
-            return;  // nobody listens any more
-        }
-        text.remove_prefix(static_cast<std::size_t>(std::max<ssize_t>(done, 0)));
-    }
-}
-
 /// The child's whole life.
 [[noreturn]] void live(const Group& group, int words) {
     ::setpgid(0, 0);
@@ -65,12 +56,12 @@ void write_all(int descriptor, std::string_view text) {
     const auto limit_s = std::chrono::duration_cast<std::chrono::seconds>(group.limit).count();
     ::alarm(static_cast<unsigned>(limit_s) + spare_s);
     try {
-        group.look([words](const Check& check) { write_all(words, line_of("check", check)); });
+        group.look([words](const Check& check) { write_to_pipe(words, line_of("check", check)); });
     } catch (const Error& failure) {
         const bool busy = failure.kind() == ErrorKind::storage_busy;
         Check error{"", busy ? Verdict::unknown : Verdict::fail, failure.what(), "", ""};
         error.what_to_do = busy ? "" : failure.hint();
-        write_all(words, line_of("error", error));
+        write_to_pipe(words, line_of("error", error));
     }
     ::_exit(0);
 }

@@ -25,18 +25,14 @@ void check_mode(const std::string& state_dir, const Tell& tell) {
 
     const auto path = state_dir + "/identity.pem";
     const bool open = ::stat(path.c_str(), &file) == 0 && (file.st_mode & 077U) != 0;
-    tell(
-        {"identity_mode",
-         open ? Verdict::warn : Verdict::ok,
-         fmt::format("mode {:o}", file.st_mode & 07777U),
-         open ? fmt::format(
-                    "Run sudo chmod 600 {}. Others may have read the key, so enrol this device "
-                    "again.",
-                    path
-                )
-              : "",
-         ""}
-    );
+    tell(warn_if(
+        open,
+        "identity_mode",
+        fmt::format("mode {:o}", file.st_mode & 07777U),
+        fmt::format(
+            "Run sudo chmod 600 {}. Others may have read the key, so enrol this device again.", path
+        )
+    ));
 }
 
 /// A clock that is ahead makes a good certificate look old, and a new one wouldn't help.
@@ -116,17 +112,12 @@ void look_at_identity(const service::Settings& settings, const Tell& tell) {
         return;
     }
     const bool elsewhere = needed && identity->central != settings.central;
-    tell(
-        {"identity",
-         elsewhere ? Verdict::warn : Verdict::ok,
-         fmt::format("{}, enrolled at {}; the key matches", identity->name, identity->central),
-         elsewhere
-             ? fmt::format(
-                   "The settings name {}: check that this is the same central.", settings.central
-               )
-             : "",
-         ""}
-    );
+    tell(warn_if(
+        elsewhere,
+        "identity",
+        fmt::format("{}, enrolled at {}; the key matches", identity->name, identity->central),
+        fmt::format("The settings name {}: check that this is the same central.", settings.central)
+    ));
     const auto now = system_clock().now_utc();
     check_mode(settings.state_dir, tell);
     check_dates(*identity, now, tell);

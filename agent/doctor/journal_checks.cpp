@@ -1,5 +1,4 @@
 #include <chrono>
-#include <sstream>
 
 #include <fmt/format.h>
 
@@ -91,47 +90,41 @@ void check_drift(
 
 void check_rows(journal::Database& database, const std::string& file, const Tell& tell) {
     const auto quarantined = database.integer(sql_quarantined);
-    tell(
-        {"quarantined",
-         quarantined > 0 ? Verdict::warn : Verdict::ok,
-         counted(quarantined, "pour"),
-         quarantined > 0 ? "Tell central's operator: tapline-central quarantine list." : "",
-         ""}
-    );
+    tell(warn_if(
+        quarantined > 0,
+        "quarantined",
+        counted(quarantined, "pour"),
+        "Tell central's operator: tapline-central quarantine list."
+    ));
     const auto foreign = database.integer(sql_foreign);
-    tell(
-        {"foreign_status",
-         foreign > 0 ? Verdict::warn : Verdict::ok,
-         fmt::format(
-             "another program marked {} that central hasn't confirmed", counted(foreign, "pour")
-         ),
-         foreign > 0
-             ? fmt::format(
-                   "The tap's old sync loop is running, or has run: see `tapline-agent journal "
-                   "handover {} --check`. (If central was restored from a backup, the agent made "
-                   "these marks itself, and the warning ends once the pours are sent again.)",
-                   file
-               )
-             : "",
-         ""}
-    );
+    tell(warn_if(
+        foreign > 0,
+        "foreign_status",
+        fmt::format(
+            "another program marked {} that central hasn't confirmed", counted(foreign, "pour")
+        ),
+        fmt::format(
+            "The tap's old sync loop is running, or has run: see `tapline-agent journal "
+            "handover {} --check`. (If central was restored from a backup, the agent made "
+            "these marks itself, and the warning ends once the pours are sent again.)",
+            file
+        )
+    ));
 }
 
 /// It costs the tap one small write per status and the card as much room again as `pours` takes.
 void check_migration(journal::Database& database, const std::string& file, const Tell& tell) {
     const bool cut = journal::has_step_leftovers(database);
-    tell(
-        {"migration",
-         cut ? Verdict::warn : Verdict::ok,
-         cut ? "a migration in steps is under way or was interrupted" : "none is under way",
-         cut ? fmt::format(
-                   "If this persists, stop the agent, run tapline-agent journal upgrade {}, then "
-                   "start the agent.",
-                   file
-               )
-             : "",
-         ""}
-    );
+    tell(warn_if(
+        cut,
+        "migration",
+        cut ? "a migration in steps is under way or was interrupted" : "none is under way",
+        fmt::format(
+            "If this persists, stop the agent, run tapline-agent journal upgrade {}, then "
+            "start the agent.",
+            file
+        )
+    ));
 }
 
 /// The agent's own; it isn't in danger, whatever its version (journal/checkpoint.hpp). For
@@ -162,21 +155,18 @@ void check_backlog(const service::JournalFacts& facts, const Tell& tell) {
     const bool old =
         facts.depth > 0 && oldest_us && now - std::chrono::microseconds(*oldest_us) > long_waiting;
     const bool stuck = old || facts.depth >= many_waiting;
-    tell(
-        {"backlog",
-         stuck ? Verdict::warn : Verdict::ok,
-         fmt::format(
-             "{}{}, the oldest from {}",
-             facts.depth_exact ? "" : "about ",
-             counted(facts.depth, "pour waits", "pours wait"),
-             facts.oldest_recorded_at.value_or("-")
-         ),
-         stuck
-             ? "Nothing is lost. See service_state and central_reachable, then run `tapline-agent "
-               "status`. To carry the pours to central by hand, use `journal export`."
-             : "",
-         ""}
-    );
+    tell(warn_if(
+        stuck,
+        "backlog",
+        fmt::format(
+            "{}{}, the oldest from {}",
+            facts.depth_exact ? "" : "about ",
+            counted(facts.depth, "pour waits", "pours wait"),
+            facts.oldest_recorded_at.value_or("-")
+        ),
+        "Nothing is lost. See service_state and central_reachable, then run `tapline-agent "
+        "status`. To carry the pours to central by hand, use `journal export`."
+    ));
 }
 
 void look_at_journal(

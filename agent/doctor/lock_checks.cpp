@@ -1,5 +1,4 @@
 // Whether the tap's program can write its pours, as far as locks and the agent tell.
-#include <algorithm>
 #include <chrono>
 #include <thread>
 
@@ -11,6 +10,7 @@
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
@@ -43,8 +43,7 @@ std::optional<std::int64_t> lasting(
 ) {
     for (const auto& lock : now) {
         const bool there = lock.first <= bytes.last && lock.last >= bytes.first;
-        const bool lasts = std::find(before.begin(), before.end(), lock) != before.end();
-        if (there && lasts && lock.exclusive == exclusive) {
+        if (there && has_item(before, lock) && lock.exclusive == exclusive) {
             return lock.pid;
         }
     }

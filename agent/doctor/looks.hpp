@@ -4,11 +4,29 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "agent/doctor/doctor.hpp"
+#include "agent/doctor/tap_program.hpp"
 
 namespace tapline::doctor {
+
+/// A check that is `ok`, and gives no advice, unless `bad`.
+[[nodiscard]] inline Check warn_if(
+    bool bad, const char* id, std::string measured, const std::string& advice
+) {
+    return {id, bad ? Verdict::warn : Verdict::ok, std::move(measured), bad ? advice : "", ""};
+}
+
+[[nodiscard]] inline Check fail_if(
+    bool bad, const char* id, std::string measured, const std::string& advice
+) {
+    return {id, bad ? Verdict::fail : Verdict::ok, std::move(measured), bad ? advice : "", ""};
+}
+
+/// describe() of each, with semicolons between them.
+[[nodiscard]] std::string describe_all(const std::vector<TapProgram>& programs);
 
 // The machine.
 [[nodiscard]] Group memory_group(const Look& look);

@@ -23,8 +23,7 @@ constexpr std::int64_t hot_millidegrees = 80'000;  ///< a Pi slows down from her
 void check_temperature(const Look& look, const Tell& tell) {
     std::optional<std::int64_t> hottest;
     for (const auto& zone : look.each("/sys/class/thermal", "temp")) {
-        const auto found = look.number(zone / "temp");
-        hottest = std::max(hottest, found);
+        hottest = std::max(hottest, look.number(zone / "temp"));
     }
     const bool hot = hottest && *hottest >= hot_millidegrees;
     const auto verdict = hot ? Verdict::warn : Verdict::ok;
@@ -106,21 +105,21 @@ std::optional<int> drops_in_kernel_log(const Look& look) {
 
 constexpr const char* power_advice =
     "Change the power supply or its cable: 5.1 V, 3 A, short and thick.";
+constexpr const char* throttle_advice = "Fix under_voltage first, then look at temperature.";
 
 void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
     const auto drops = drops_in_kernel_log(look);
     const bool low = alarm || drops.value_or(0) > 0;
-    tell(
-        {"under_voltage",
-         low ? Verdict::warn : Verdict::ok,
-         fmt::format(
-             "{}{}",
-             alarm ? "now" : "not now",
-             drops ? fmt::format(", {} in the kernel's log", counted(*drops, "time")) : ""
-         ),
-         low ? power_advice : "",
-         ""}
-    );
+    tell(warn_if(
+        low,
+        "under_voltage",
+        fmt::format(
+            "{}{}",
+            alarm ? "now" : "not now",
+            drops ? fmt::format(", {} in the kernel's log", counted(*drops, "time")) : ""
+        ),
+        power_advice
+    ));
     constexpr std::uint64_t capped_or_throttled = 0b0110;
     const auto bits = ask_firmware(look);
     const bool slow = bits && (*bits & capped_or_throttled) != 0;
@@ -131,7 +130,7 @@ void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
          : slow ? Verdict::warn
                 : Verdict::ok,
          bits ? measured : "the firmware can't be queried: there is no vcgencmd",
-         slow ? "Fix under_voltage first, then look at temperature." : "",
+         slow ? throttle_advice : "",
          ""}
     );
 }
@@ -157,20 +156,8 @@ void check_power(const Look& look, const Tell& tell) {
     };
     const std::string low = place(0);
     const std::string slow = place(2);
-    tell(
-        {"under_voltage",
-         low == "no" ? Verdict::ok : Verdict::warn,
-         low,
-         low == "no" ? "" : power_advice,
-         ""}
-    );
-    tell(
-        {"throttled",
-         slow == "no" ? Verdict::ok : Verdict::warn,
-         slow,
-         slow == "no" ? "" : "Fix under_voltage first, then look at temperature.",
-         ""}
-    );
+    tell(warn_if(low != "no", "under_voltage", low, power_advice));
+    tell(warn_if(slow != "no", "throttled", slow, throttle_advice));
 }
 
 }  // namespace

@@ -39,13 +39,12 @@ void check_available(const Look& look, const Tell& tell) {
         return;
     }
     const bool little = *available_kib * kib < little_bytes;
-    tell(
-        {"memory_available",
-         little ? Verdict::warn : Verdict::ok,
-         fmt::format("{} MiB", *available_kib * kib / mib),
-         little ? "Find what uses the memory (top -o %MEM) and restart that service." : "",
-         ""}
-    );
+    tell(warn_if(
+        little,
+        "memory_available",
+        fmt::format("{} MiB", *available_kib * kib / mib),
+        "Find what uses the memory (top -o %MEM) and restart that service."
+    ));
 }
 
 /// What is used is anonymous memory: the cache that fills a group's rest is given back on demand.

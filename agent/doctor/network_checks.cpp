@@ -7,12 +7,12 @@
 #include <netdb.h>
 #include <sys/socket.h>
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "agent/doctor/looks.hpp"
 #include "agent/sync/https_transport.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
@@ -32,8 +32,8 @@ std::string first_line(std::string text) {
 }
 
 void check_link(const Look& look, const Tell& tell) {
-    std::string up;
-    std::string down;
+    std::vector<std::string> up;
+    std::vector<std::string> down;
     for (const auto& device : look.each("/sys/class/net", "operstate")) {
         const auto name = device.filename().string();
         const auto state = first_line(look.text(device / "operstate").value_or(""));
@@ -43,18 +43,20 @@ void check_link(const Look& look, const Tell& tell) {
         }
         const bool works =
             state == "up" || (state == "unknown" && look.number(device / "carrier") == 1);
-        auto& list = works ? up : down;
-        list += (list.empty() ? "" : ", ") + name + (works ? "" : " " + state);
+        if (works) {
+            up.push_back(name);
+        } else {
+            down.push_back(name + " " + state);
+        }
     }
     const bool none = up.empty();
-    const auto trouble = down.empty() ? "no network device" : down;
-    tell(
-        {"network_link",
-         none ? Verdict::warn : Verdict::ok,
-         none ? trouble : up,
-         none ? "Plug the cable in, or check the Wi-Fi: ip link; nmcli device." : "",
-         ""}
-    );
+    const auto trouble = down.empty() ? "no network device" : joined(down);
+    tell(warn_if(
+        none,
+        "network_link",
+        none ? trouble : joined(up),
+        "Plug the cable in, or check the Wi-Fi: ip link; nmcli device."
+    ));
 }
 
 /// Addresses of this machine: in the kernel's routing trie each is a /32 that is LOCAL.
@@ -94,25 +96,23 @@ void check_address(const Look& look, const Tell& tell) {
         tell({"network_address", Verdict::skip, "the kernel doesn't report this", "", ""});
         return;
     }
-    std::string text;
+    std::vector<std::string> addresses;
     bool assigned = false;
     for (const auto& address : addresses_v4(trie.value_or(""))) {
         assigned = assigned || !address.starts_with("169.254.");
-        text += (text.empty() ? "" : ", ") + address;
+        addresses.push_back(address);
     }
     if (const auto count = global_addresses_v6(list6.value_or("")); count > 0) {
         assigned = true;
-        text += fmt::format("{}{} of IPv6", text.empty() ? "" : ", ", count);
+        addresses.push_back(fmt::format("{} of IPv6", count));
     }
-    tell(
-        {"network_address",
-         assigned ? Verdict::ok : Verdict::warn,
-         text.empty() ? "none" : text,
-         assigned ? ""
-                  : "No address was assigned. Check the router's DHCP and `ip address`, or set a "
-                    "static address.",
-         ""}
-    );
+    tell(warn_if(
+        !assigned,
+        "network_address",
+        addresses.empty() ? "none" : joined(addresses),
+        "No address was assigned. Check the router's DHCP and `ip address`, or set a "
+        "static address."
+    ));
 }
 
 /// Device, destination, gateway, flags, …: the destination 0 with the mask 0.
@@ -160,19 +160,12 @@ void check_route(const Look& look, bool is_needed, const Tell& tell) {
         return;
     }
     const bool found = has_default_v4(table.value_or("")) || has_default_v6(table6.value_or(""));
-    tell(
-        {"default_route",
-         found ? Verdict::ok : Verdict::warn,
-         found ? "there is one" : "none: only the local network can be reached",
-         found ? "" : "Set the gateway, or check the router's DHCP: ip route.",
-         ""}
-    );
-}
-
-bool is_literal(const std::string& host) {
-    std::array<unsigned char, sizeof(in6_addr)> bytes{};
-    return ::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1 ||
-           ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;
+    tell(warn_if(
+        !found,
+        "default_route",
+        found ? "there is one" : "none: only the local network can be reached",
+        "Set the gateway, or check the router's DHCP: ip route."
+    ));
 }
 
 /// Empty: central has no name that must be looked up.
@@ -181,7 +174,7 @@ std::string name_of_central(const std::string& central) {
         return {};
     }
     const auto host = sync::parse_central_url(central).host;
-    return is_literal(host) ? std::string() : host;
+    return is_ip_address(host) ? std::string() : host;
 }
 
 bool is_here(const std::string& central) {
@@ -213,14 +206,9 @@ void check_name(const std::string& name, const Tell& tell) {
     addrinfo* found = nullptr;
     const int failure = ::getaddrinfo(name.c_str(), nullptr, &wanted, &found);
     const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
-    tell(
-        {"central_name",
-         failure == 0 ? Verdict::ok : Verdict::warn,
-         failure == 0 ? fmt::format("{} is {}", name, addresses_of(found))
-                      : fmt::format("{}: {}", name, ::gai_strerror(failure)),
-         failure == 0 ? "" : name_advice,
-         ""}
-    );
+    const auto measured = failure == 0 ? fmt::format("{} is {}", name, addresses_of(found))
+                                       : fmt::format("{}: {}", name, ::gai_strerror(failure));
+    tell(warn_if(failure != 0, "central_name", measured, name_advice));
 }
 
 }  // namespace

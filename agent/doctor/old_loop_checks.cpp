@@ -6,24 +6,13 @@
 #include "agent/doctor/tap_program.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
 namespace {
 
 constexpr std::chrono::seconds old_loop_limit{3};
-
-Check programs_check(const std::vector<TapProgram>& programs) {
-    Check check{"tap_program", Verdict::ok, "", "", ""};
-    for (const auto& program : programs) {
-        check.measured += (check.measured.empty() ? "" : "; ") + describe(program);
-    }
-    if (programs.empty()) {
-        check.verdict = Verdict::skip;
-        check.measured = "none was found";
-    }
-    return check;
-}
 
 /// The settings of each; the first one whose loop would run, when an agent serves the journal.
 Check settings_check(
@@ -62,15 +51,24 @@ void look_at_loop(
 ) {
     auto programs = find_tap_programs(look, journal::real_journal_path(journal));
     std::erase_if(programs, [](const TapProgram& program) { return program.shell; });
-    tell(programs_check(programs));
     if (programs.empty()) {
+        tell({"tap_program", Verdict::skip, "none was found", "", ""});
         return;
     }
+    tell({"tap_program", Verdict::ok, describe_all(programs), "", ""});
     const auto agents = service::living_agents(settings.status_file, process_environment());
     tell(settings_check(programs, service::served_by(agents, journal).has_value(), journal));
 }
 
 }  // namespace
+
+std::string describe_all(const std::vector<TapProgram>& programs) {
+    std::vector<std::string> parts;
+    for (const auto& program : programs) {
+        parts.push_back(describe(program));
+    }
+    return joined(parts, "; ");
+}
 
 Group old_loop_group(
     const Look& look, const service::Settings& settings, const std::string& journal

@@ -92,13 +92,12 @@ void look_at_service(const Look& look, const Tell& tell) {
     }
     const auto restarts = std::strtoll(properties["NRestarts"].c_str(), nullptr, 10);
     const bool many = restarts >= many_restarts;
-    tell(
-        {"service_restarts",
-         many ? Verdict::warn : Verdict::ok,
-         fmt::format("{} since it was started", restarts),
-         many ? "The service keeps exiting. See why: journalctl -u tapline-agent -e." : "",
-         ""}
-    );
+    tell(warn_if(
+        many,
+        "service_restarts",
+        fmt::format("{} since it was started", restarts),
+        "The service keeps exiting. See why: journalctl -u tapline-agent -e."
+    ));
 }
 
 /// The agent may be stuck in its sandbox or with an old key, while all works for the doctor.

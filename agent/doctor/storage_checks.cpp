@@ -41,34 +41,26 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
          ""}
     );
     const bool none = system.f_files > 0 && system.f_favail == 0;
-    tell(
-        {"disk_inodes",
-         none ? Verdict::fail : Verdict::ok,
-         fmt::format("{} free", system.f_favail),
-         none ? "The file system has too many small files: find the directory that holds them and "
-                "empty it."
-              : "",
-         ""}
-    );
-    tell(
-        {"mount_read_only",
-         read_only ? Verdict::fail : Verdict::ok,
-         read_only ? "read-only" : "writable",
-         read_only ? "If dmesg shows errors of the card, copy the journal with its -wal and "
-                     "replace the card. "
-                     "Otherwise somebody mounted it read-only: `findmnt -T` on the journal shows "
-                     "where."
-                   : "",
-         ""}
-    );
+    tell(fail_if(
+        none,
+        "disk_inodes",
+        fmt::format("{} free", system.f_favail),
+        "The file system has too many small files: find the directory that holds them and empty it."
+    ));
+    tell(fail_if(
+        read_only,
+        "mount_read_only",
+        read_only ? "read-only" : "writable",
+        "If dmesg shows errors of the card, copy the journal with its -wal and replace the card. "
+        "Otherwise somebody mounted it read-only: `findmnt -T` on the journal shows where."
+    ));
     const bool in_memory = journal::is_in_memory(journal.parent_path());
-    tell(
-        {"journal_in_memory",
-         in_memory ? Verdict::fail : Verdict::ok,
-         in_memory ? "in memory" : "on a disk",
-         in_memory ? journal::out_of_memory_advice : "",
-         ""}
-    );
+    tell(fail_if(
+        in_memory,
+        "journal_in_memory",
+        in_memory ? "in memory" : "on a disk",
+        journal::out_of_memory_advice
+    ));
 }
 
 /// SQLite keeps the -wal there, and makes it anew. Which groups the owner is in isn't known.
@@ -154,19 +146,17 @@ void look_at_storage(const std::string& named, const Tell& tell) {
         return;
     }
     const bool linked = file.st_nlink > 1;
-    tell(
-        {"journal_hard_links",
-         linked ? Verdict::fail : Verdict::ok,
-         counted(file.st_nlink, "name"),
-         linked ? fmt::format(
-                      "Find the other names (find / -samefile {}). A -wal beside one of them may "
-                      "hold pours: save those first (docs/forks.md, \"Pours in another -wal\"). "
-                      "Then remove the other names, and make the tap's program use this path.",
-                      in_shell_quotes(journal.string())
-                  )
-                : "",
-         ""}
-    );
+    tell(fail_if(
+        linked,
+        "journal_hard_links",
+        counted(file.st_nlink, "name"),
+        fmt::format(
+            "Find the other names (find / -samefile {}). A -wal beside one of them may "
+            "hold pours: save those first (docs/forks.md, \"Pours in another -wal\"). "
+            "Then remove the other names, and make the tap's program use this path.",
+            in_shell_quotes(journal.string())
+        )
+    ));
     const auto mounted = journal::find_mounted_alone(journal);
     tell(
         {"journal_mounted_alone",

@@ -178,24 +178,22 @@ void look_for_strays(
         search.below(look.at(place.directory), place.directory, place.levels);
     }
     const bool found = search.found();
-    tell(
-        {"stray_journal",
-         found ? Verdict::warn : Verdict::ok,
-         found ? search.text()
-               : fmt::format(
-                     "none in {}{}",
-                     counted(search.directories(), "directory", "directories"),
-                     search.adopted().empty()
-                         ? ""
-                         : "; adopted, and not handed over yet: " + printable(search.adopted())
-                 ),
-         found ? "A tap's program may have been started in another directory, and the pours in "
-                 "that file are not sent. Stop that program, run `tapline-agent journal adopt` on "
-                 "the file, and add the file to agent.toml (journal = [\"ONE\", \"OTHER\"]). If "
-                 "the file is only an old copy, rename it."
-               : "",
-         ""}
-    );
+    tell(warn_if(
+        found,
+        "stray_journal",
+        found ? search.text()
+              : fmt::format(
+                    "none in {}{}",
+                    counted(search.directories(), "directory", "directories"),
+                    search.adopted().empty()
+                        ? ""
+                        : "; adopted, and not handed over yet: " + printable(search.adopted())
+                ),
+        "A tap's program may have been started in another directory, and the pours in "
+        "that file are not sent. Stop that program, run `tapline-agent journal adopt` on "
+        "the file, and add the file to agent.toml (journal = [\"ONE\", \"OTHER\"]). If "
+        "the file is only an old copy, rename it."
+    ));
 }
 
 void look_for_copies(const std::vector<std::string>& journals, const Tell& tell) {

@@ -1,6 +1,5 @@
 #include "agent/doctor/tap_program.hpp"
 
-#include <algorithm>
 #include <array>
 #include <charconv>
 #include <sstream>
@@ -13,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace fs = std::filesystem;
 
@@ -30,15 +30,6 @@ constexpr std::size_t max_programs = 8;
 constexpr std::size_t max_value_bytes = 512;
 constexpr std::int64_t longest_interval_s = 10'000'000'000;
 
-std::string_view trimmed(std::string_view text) {
-    constexpr std::string_view blank = " \t\r\v\f";
-    const auto first = text.find_first_not_of(blank);
-    if (first == std::string_view::npos) {
-        return {};
-    }
-    return text.substr(first, text.find_last_not_of(blank) - first + 1);
-}
-
 std::string_view unquoted(std::string_view value) {
     const bool quoted = value.size() >= 2 && (value.front() == '"' || value.front() == '\'') &&
                         value.back() == value.front();
@@ -46,7 +37,7 @@ std::string_view unquoted(std::string_view value) {
 }
 
 void take(Variables& variables, std::string_view name, std::string_view value) {
-    if (std::find(wanted.begin(), wanted.end(), name) != wanted.end()) {
+    if (has_item(wanted, name)) {
         variables[std::string(name)] = std::string(value.substr(0, max_value_bytes));
     }
 }
@@ -94,9 +85,8 @@ bool has_argument(
 std::string unit_of(const Look& look, std::int64_t pid) {
     std::istringstream lines(look.text(fmt::format("/proc/{}/cgroup", pid)).value_or(""));
     for (std::string line; std::getline(lines, line);) {
-        std::istringstream parts(line);
         std::string unit;
-        for (std::string part; std::getline(parts, part, '/');) {
+        for (const auto& part : split_at(line, '/')) {
             unit = part.ends_with(".service") ? part : unit;
         }
         if (!unit.empty()) {
@@ -133,8 +123,7 @@ SyncSettings sync_settings_of(const Look& look, std::int64_t pid, const fs::path
 
 Variables variables_of_process(const std::string& environ) {
     Variables variables;
-    std::istringstream words(environ);
-    for (std::string word; std::getline(words, word, '\0');) {
+    for (const auto& word : split_at(environ, '\0')) {
         const auto equals = word.find('=');
         if (equals != std::string::npos) {
             take(variables, word.substr(0, equals), std::string_view(word).substr(equals + 1));
@@ -144,13 +133,12 @@ Variables variables_of_process(const std::string& environ) {
 }
 
 Variables variables_of_file(const std::string& text) {
-    constexpr std::string_view exported = "export ";
     Variables variables;
     std::istringstream lines(text);
     for (std::string line; std::getline(lines, line);) {
         auto rest = trimmed(line);
-        if (rest.starts_with(exported)) {
-            rest = trimmed(rest.substr(exported.size()));
+        if (take_prefix(rest, "export ")) {
+            rest = trimmed(rest);
         }
         const auto equals = rest.find('=');
         if (equals != std::string_view::npos && !rest.starts_with('#')) {
@@ -182,7 +170,7 @@ std::optional<std::chrono::seconds> interval_of(const SyncSettings& settings) {
     if (!settings.interval) {
         return std::nullopt;
     }
-    const auto text = trimmed(settings.interval->value);
+    const auto text = trimmed(settings.interval->value, " \t\r\v\f");
     std::int64_t seconds = 0;
     const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), seconds);
     const bool whole = failure == std::errc{} && end == text.data() + text.size();
@@ -248,7 +236,7 @@ std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& jour
         TapProgram one;
         one.pid = pid;
         one.unit = unit_of(look, pid);
-        one.shell = std::find(shells.begin(), shells.end(), program) != shells.end();
+        one.shell = has_item(shells, program);
         one.opened = there && look.has_open(pid, file);
         const bool python_there =
             program.starts_with("python") && directory == journal.parent_path();

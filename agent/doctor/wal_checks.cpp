@@ -12,6 +12,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/counted.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
@@ -42,18 +43,14 @@ std::string lasting_readers(const Look& look, const std::string& shm) {
         return {};
     }
     std::this_thread::sleep_for(between_looks);
-    std::string names;
+    std::vector<std::string> names;
     for (const auto& lock : readers(look, shm)) {
-        if (std::find(before.begin(), before.end(), lock) != before.end()) {
-            names += fmt::format(
-                "{}{}, read mark {}",
-                names.empty() ? "" : "; ",
-                look.process(lock.pid),
-                lock.first - journal::read_mark_bytes.first
-            );
+        if (has_item(before, lock)) {
+            const auto mark = lock.first - journal::read_mark_bytes.first;
+            names.push_back(fmt::format("{}, read mark {}", look.process(lock.pid), mark));
         }
     }
-    return names;
+    return joined(names, "; ");
 }
 
 std::string swapped_advice(const Look& look, const std::filesystem::path& journal) {
@@ -70,39 +67,31 @@ void look_at_wal(const Look& look, const std::string& named, const Tell& tell) {
     const auto pages = journal::wal_position(journal.string() + "-wal").frames;
     const bool large = pages > wal_limit_pages;
     const auto names = lasting_readers(look, journal.string() + "-shm");
-    tell(
-        {"wal_size",
-         large ? Verdict::warn : Verdict::ok,
-         counted(pages, "page"),
-         large ? "The WAL could not be checkpointed. See wal_pinned. If no process pins the WAL, "
-                 "start tapline-agent."
-               : "",
-         ""}
-    );
+    tell(warn_if(
+        large,
+        "wal_size",
+        counted(pages, "page"),
+        "The WAL could not be checkpointed. See wal_pinned. If no process pins the WAL, "
+        "start tapline-agent."
+    ));
     const bool pinned = large && !names.empty();
-    tell(
-        {"wal_pinned",
-         pinned ? Verdict::warn : Verdict::ok,
-         names.empty() ? "by nobody" : names,
-         pinned ? "End that process, or its open transaction; it may be a forgotten sqlite3 shell."
-                : "",
-         ""}
-    );
-    std::string holders;
+    tell(warn_if(
+        pinned,
+        "wal_pinned",
+        names.empty() ? "by nobody" : names,
+        "End that process, or its open transaction; it may be a forgotten sqlite3 shell."
+    ));
+    std::vector<std::string> holders;
     for (const auto* end : {"", "-wal"}) {
         for (const auto pid : look.holders_of_another(journal.string() + end)) {
-            holders += fmt::format(
-                "{}{}{}",
-                holders.empty() ? "" : "; ",
-                look.process(pid),
-                *end == 0 ? "" : " (its -wal)"
-            );
+            holders.push_back(look.process(pid) + (*end == 0 ? "" : " (its -wal)"));
         }
     }
     tell(
         {"journal_swapped",
          holders.empty() ? Verdict::ok : Verdict::fail,
-         holders.empty() ? "no" : "another file of this name is held open by " + holders,
+         holders.empty() ? "no"
+                         : "another file of this name is held open by " + joined(holders, "; "),
          holders.empty() ? "" : swapped_advice(look, journal),
          ""}
     );

@@ -53,24 +53,18 @@ Check sqlite_check(const Look& look, const std::vector<TapProgram>& programs, bo
 /// forgot, or a forwarder that changes `status`, too.
 Check others_check(const std::vector<TapProgram>& programs) {
     Check check{"other_programs", Verdict::ok, "none", "", ""};
-    std::string names;
-    for (const auto& program : programs) {
-        if (program.opened && program.unit != tap_unit) {
-            names += (names.empty() ? "" : "; ") + describe(program);
-        }
-    }
-    const auto open = std::count_if(programs.begin(), programs.end(), [](const auto& program) {
-        return program.opened;
+    auto others = programs;
+    std::erase_if(others, [](const auto& program) {
+        return !program.opened || program.unit == tap_unit;
     });
     const bool shell = std::any_of(programs.begin(), programs.end(), [](const auto& program) {
         return program.opened && program.shell;
     });
-    const bool alone = (programs.size() < 2 && !shell) || open == 0 || names.empty();
-    if (alone) {
+    if (others.empty() || (programs.size() < 2 && !shell)) {
         return check;
     }
     check.verdict = Verdict::warn;
-    check.measured = "apart from the tap's program, the journal is open in " + names;
+    check.measured = "apart from the tap's program, the journal is open in " + describe_all(others);
     check.what_to_do =
         "Stop every such process except the tap's program. It may be a forgotten sqlite3 shell, or "
         "another forwarder, which would change `status` too (journal handover --check detects "

@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <sstream>
 
 #include <fmt/format.h>
+
+#include "common/plain_io.hpp"
 
 namespace fs = std::filesystem;
 
@@ -32,8 +33,7 @@ std::string read_library(const fs::path& file) {
     if (missing || bytes > max_library_bytes || !fs::is_regular_file(file, missing)) {
         return {};
     }
-    std::ifstream stream(file, std::ios::binary);
-    return {std::istreambuf_iterator<char>(stream), {}};
+    return file_text(file);
 }
 
 /// The path is the sixth field, with blanks before it.

@@ -15,6 +15,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::handover {
 
@@ -24,14 +25,13 @@ using doctor::Check;
 using doctor::Report;
 using doctor::Tell;
 using doctor::Verdict;
-using Ids = std::vector<std::string_view>;
 
 constexpr std::chrono::seconds quick_check{4};
 /// Of all looks together, besides the watch.
 constexpr std::chrono::seconds looks_limit{120};
 
 /// Of what the doctor's groups tell, that which matters here.
-constexpr std::array<std::string_view, 13> shown{
+constexpr std::array<std::string_view, 14> shown{
     "identity",
     "certificate_dates",
     "central_reachable",
@@ -44,6 +44,7 @@ constexpr std::array<std::string_view, 13> shown{
     "central_accepts",
     "tap_program",
     "old_loop_settings",
+    "lock",
     "old_loop"};
 // Unless these are ok, nothing is switched on; the others mustn't fail.
 constexpr std::array<std::string_view, 4> must_be_ok{
@@ -129,9 +130,7 @@ class Handover {
     void take(const doctor::Group& group, std::chrono::seconds limit) {
         const auto until = std::chrono::steady_clock::now() + limit;
         for (auto& check : doctor::look_at(group, all_, until)) {
-            const bool matters = std::find(shown.begin(), shown.end(), check.id) != shown.end() ||
-                                 check.id == "lock";
-            if (matters) {
+            if (has_item(shown, check.id)) {
                 add(std::move(check));
             } else {
                 all_.push_back(std::move(check));
@@ -161,14 +160,11 @@ class Handover {
     }
 
     void try_loop() {
-        const auto& adopted = find("journal_adopted");
-        const bool can = adopted && adopted->verdict == Verdict::ok;
-        if (can) {
+        if (is("journal_adopted", Verdict::ok)) {
             waits_();
         }
         take(trial_group({order_.journal, order_.look, order_.wait}), order_.wait + looks_limit);
-        const auto lock = find("lock");
-        if (lock && lock->verdict == Verdict::ok) {
+        if (is("lock", Verdict::ok)) {
             // The watch may have ended by a signal, or the disk.
             take(clean_up_group(order_.journal), looks_limit);
         }
@@ -216,7 +212,7 @@ class Handover {
         const auto failed = [this](std::string_view id) { return is(id, Verdict::fail); };
         const bool marked = served && is("foreign_status", Verdict::warn);
         const bool unknown = !served && bad("old_loop") && !order_.unproven;
-        if (is("journal_integrity", Verdict::fail)) {
+        if (failed("journal_integrity")) {
             end_as("damaged", 5);
         } else if (failed("lock")) {
             end_as("locked", 3);

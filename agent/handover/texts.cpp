@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "common/config.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::handover {
 
@@ -23,10 +24,6 @@ std::vector<std::string> lines_of(const std::string& text) {
         lines.push_back(line.substr(0, line.find_last_not_of(" \t\r") + 1));
     }
     return lines;
-}
-
-bool holds(const std::vector<std::string>& lines, const std::string& line) {
-    return std::find(lines.begin(), lines.end(), line) != lines.end();
 }
 
 /// Between quotes, as TOML's basic strings and systemd both take it.
@@ -119,11 +116,12 @@ NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old
             return refuse_other_user(line, wanted.user);
         }
     }
-    const bool same_owner = holds(lines, user) && holds(lines, group);
+    const bool same_owner = has_item(lines, user) && has_item(lines, group);
     const bool ours = !lines.empty() && lines.front() == marker;
-    const bool opened =
-        std::all_of(open.begin(), open.end(), [&](const auto& line) { return holds(lines, line); });
-    if (same_owner && (opened || (!ours && holds(lines, persons_path)))) {
+    const bool opened = std::all_of(open.begin(), open.end(), [&](const auto& line) {
+        return has_item(lines, line);
+    });
+    if (same_owner && (opened || (!ours && has_item(lines, persons_path)))) {
         return {*old, false, "", "", ""};
     }
     if (!ours || !same_owner) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/doctor/looks.hpp"
 #include "common/log.hpp"
 
 namespace tapline::handover {
@@ -19,14 +20,6 @@ constexpr const char* by_the_program =
     "either change the tap's program so that it doesn't start its sync thread, or make the old "
     "server answer 410 to POST /api/sync/pours. Keep SERVER_URL, because that server authorises "
     "cards.";
-
-std::string names(const std::vector<TapProgram>& programs) {
-    std::string text;
-    for (const auto& program : programs) {
-        text += (text.empty() ? "" : "; ") + describe(program);
-    }
-    return text;
-}
 
 std::string seconds(std::chrono::milliseconds time) {
     return fmt::format("{:.1f} s", static_cast<double>(time.count()) / 1000);
@@ -202,7 +195,10 @@ Check judge(const Evidence& evidence) {
         "old_loop",
         Verdict::ok,
         fmt::format(
-            "off: {} while {} ran and {} answered", quiet, names(evidence.programs), server
+            "off: {} while {} ran and {} answered",
+            quiet,
+            doctor::describe_all(evidence.programs),
+            server
         ),
         "",
         ""};

@@ -1,9 +1,9 @@
 #include "agent/identity/token.hpp"
 
-#include <algorithm>
 #include <string_view>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::identity {
 
@@ -26,12 +26,7 @@ constexpr std::size_t code_chars = 32;
 }  // namespace
 
 Token parse_token(const std::string& text) {
-    const auto first = text.find_first_not_of(" \t\r\n");
-    const auto last = text.find_last_not_of(" \t\r\n");
-    std::string plain = first == std::string::npos ? "" : text.substr(first, last - first + 1);
-    std::transform(plain.begin(), plain.end(), plain.begin(), [](char c) {
-        return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    });
+    const std::string plain = upper_case(trimmed(text, " \t\r\n"));
     if (!plain.starts_with(prefix)) {
         refuse("it doesn't begin with TAP1-");
     }
