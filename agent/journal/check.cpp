@@ -4,6 +4,7 @@
 
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/journal/schema/compare_texts.hpp"
 #include "agent/journal/schema/inspect.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/raise.hpp"
@@ -12,24 +13,6 @@
 namespace tapline::journal {
 
 namespace {
-
-std::vector<Difference> compare_objects(const ObjectMap& expected, const ObjectMap& found) {
-    std::vector<Difference> differences;
-    for (const auto& [name, sql] : expected) {
-        const auto other = found.find(name);
-        if (other == found.end()) {
-            differences.push_back({name, "removed", sql, std::nullopt});
-        } else if (other->second != sql) {
-            differences.push_back({name, "changed", sql, other->second});
-        }
-    }
-    for (const auto& [name, sql] : found) {
-        if (!expected.contains(name)) {
-            differences.push_back({name, "added", std::nullopt, sql});
-        }
-    }
-    return differences;
-}
 
 /// What the tap or the agent then writes fails with the trigger's error.
 void take_broken_triggers(CheckReport& report) {
@@ -113,7 +96,7 @@ CheckReport check(
         report.extras = std::move(inspection.extras);
         if (inspection.adopted) {
             report.differences =
-                compare_objects(expected_objects(report.recognised), inspection.own_objects);
+                compare_texts(expected_objects(report.recognised), inspection.own_objects);
             report.problem = report.differences.empty() ? "" : "drift";
         }
         if (report.problem.empty() && inspection.adopted) {

@@ -12,6 +12,7 @@
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_key.hpp"
 #include "agent/journal/file/file_lock.hpp"
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/kept_frames.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/mount.hpp"
@@ -427,8 +428,7 @@ Counts SqliteJournal::counts() {
 }
 
 std::int64_t SqliteJournal::data_version() {
-    const ResetAtExit at_exit(data_version_);
-    return data_version_.step() ? data_version_.integer(0) : 0;
+    return first_integer(data_version_);
 }
 
 std::optional<wire::Batch> SqliteJournal::next_batch(
@@ -490,13 +490,7 @@ std::optional<RowHash> SqliteJournal::hash_at(Seq seq) {
 }
 
 std::vector<std::int64_t> SqliteJournal::newest_taps() {
-    std::vector<std::int64_t> taps;
-    auto row = database_.prepare(sql_newest_taps);
-    row.bind(1, test_card_uid);
-    while (row.step()) {
-        taps.push_back(row.integer(0));
-    }
-    return taps;
+    return all_integers(database_.prepare(sql_newest_taps).bind(1, test_card_uid));
 }
 
 std::int64_t SqliteJournal::checkpoint() {

@@ -4,6 +4,7 @@
 
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/file_key.hpp"
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/opened_files.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/wal_file.hpp"
@@ -65,9 +66,7 @@ std::int64_t unsent_in(
             return database.integer(unacked_sql);
         }
         const std::int64_t central_has = database.integer(central_has_sql);
-        auto count = database.prepare(unsent_sql);
-        count.bind(1, central_has);
-        return count.step() ? count.integer(0) : 0;
+        return first_integer(database.prepare(unsent_sql).bind(1, central_has));
     } catch (const Error&) {  // a copy that can't be read helps nobody
         return 0;
     }

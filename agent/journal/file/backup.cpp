@@ -135,12 +135,8 @@ std::optional<fs::path> newest_backup(const fs::path& journal) {
 }
 
 std::string utc_stamp() {
-    std::string text;
-    for (const char c : format_utc(SystemClock().now_utc()).substr(0, 19)) {
-        if (c != '-' && c != ':') {
-            text.push_back(c);
-        }
-    }
+    auto text = format_utc(SystemClock().now_utc()).substr(0, 19);
+    std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
     return text + "Z";
 }
 

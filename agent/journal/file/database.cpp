@@ -23,6 +23,7 @@
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -41,9 +42,9 @@ constexpr std::chrono::milliseconds look_for_readers{2};
 /// Virtual machine steps between two looks at the clock; about 0.1 ms on a Pi Zero.
 constexpr int progress_steps = 1000;
 
+constexpr std::string_view sql_journal_mode = "PRAGMA journal_mode";
 // legacy_alter_table: a table that is rebuilt is renamed out of the way first, and other people's
 // foreign keys to it must not follow it (SQLite, ALTER TABLE RENAME).
-constexpr std::string_view sql_journal_mode = "PRAGMA journal_mode";
 constexpr std::string_view connection_pragmas =
     "PRAGMA wal_autocheckpoint=0; PRAGMA mmap_size=0; PRAGMA synchronous=NORMAL; "
     "PRAGMA legacy_alter_table=ON;";
@@ -74,6 +75,16 @@ void add_stand_in_collation(void*, sqlite3* handle, int encoding, const char* na
             ));
     };
     sqlite3_create_collation(handle, name, encoding, nullptr, compare);
+}
+
+/// Runs a call of the library and throws its failure as an Error of ours.
+template <typename Call>
+void translating(const Connection& connection, const Call& call) {
+    try {
+        call();
+    } catch (const SQLite::Exception& error) {
+        connection.raise(error);
+    }
 }
 
 }  // namespace
@@ -236,11 +247,9 @@ void Connection::raise(const SQLite::Exception& error) const {
 
 Statement::Statement(std::shared_ptr<Connection> connection, std::string_view sql)
     : connection_(std::move(connection)) {
-    try {
+    translating(*connection_, [&] {
         statement_ = std::make_unique<SQLite::Statement>(*connection_->database, std::string(sql));
-    } catch (const SQLite::Exception& error) {
-        connection_->raise(error);
-    }
+    });
 }
 
 Statement::~Statement() = default;
@@ -248,31 +257,21 @@ Statement::Statement(Statement&&) noexcept = default;
 Statement& Statement::operator=(Statement&&) noexcept = default;
 
 Statement& Statement::bind(int place, std::int64_t value) {
-    try {
-        statement_->bind(place, value);
-    } catch (const SQLite::Exception& error) {
-        connection_->raise(error);
-    }
+    translating(*connection_, [&] { statement_->bind(place, value); });
     return *this;
 }
 
 Statement& Statement::bind(int place, std::string_view text) {
-    try {
-        statement_->bind(place, std::string(text));
-    } catch (const SQLite::Exception& error) {
-        connection_->raise(error);
-    }
+    translating(*connection_, [&] { statement_->bind(place, std::string(text)); });
     return *this;
 }
 
 Statement& Statement::bind(int place, const Blob& blob) {
-    try {
+    translating(*connection_, [&] {
         statement_->bind(
             place, static_cast<const void*>(blob.bytes.data()), static_cast<int>(blob.bytes.size())
         );
-    } catch (const SQLite::Exception& error) {
-        connection_->raise(error);
-    }
+    });
     return *this;
 }
 
@@ -286,15 +285,13 @@ Statement& Statement::bind(int place, const Value& value) {
     if (const auto* blob = std::get_if<Blob>(&value)) {
         return bind(place, *blob);
     }
-    try {
+    translating(*connection_, [&] {
         if (const auto* real = std::get_if<double>(&value)) {
             statement_->bind(place, *real);
         } else {
             statement_->bind(place);
         }
-    } catch (const SQLite::Exception& error) {
-        connection_->raise(error);
-    }
+    });
     return *this;
 }
 
@@ -370,11 +367,7 @@ Database::Database(Database&&) noexcept = default;
 Database& Database::operator=(Database&&) noexcept = default;
 
 void Database::exec(std::string_view sql) {
-    try {
-        connection_->database->exec(std::string(sql));
-    } catch (const SQLite::Exception& error) {
-        connection_->raise(error);
-    }
+    translating(*connection_, [&] { connection_->database->exec(std::string(sql)); });
 }
 
 Statement Database::prepare(std::string_view sql) {
@@ -392,7 +385,7 @@ std::string Database::text(std::string_view sql) {
 }
 
 bool Database::in_transaction() const noexcept {
-    return sqlite3_get_autocommit(connection_->database->getHandle()) == 0;
+    return sqlite3_get_autocommit(handle()) == 0;
 }
 
 sqlite3* Database::handle() const noexcept {
@@ -405,9 +398,8 @@ const std::filesystem::path& Database::file() const noexcept {
 
 void Database::set_deadline(std::optional<std::chrono::steady_clock::time_point> deadline) {
     connection_->deadline = deadline;
-    auto* const handle = connection_->database->getHandle();
     if (!deadline) {
-        sqlite3_progress_handler(handle, 0, nullptr, nullptr);
+        sqlite3_progress_handler(handle(), 0, nullptr, nullptr);
         return;
     }
     const auto overdue = [](void* context) {
@@ -415,15 +407,15 @@ void Database::set_deadline(std::optional<std::chrono::steady_clock::time_point>
         return connection.deadline && std::chrono::steady_clock::now() > *connection.deadline ? 1
                                                                                               : 0;
     };
-    sqlite3_progress_handler(handle, progress_steps, overdue, connection_.get());
+    sqlite3_progress_handler(handle(), progress_steps, overdue, connection_.get());
 }
 
 void Database::interrupt() noexcept {
-    sqlite3_interrupt(connection_->database->getHandle());
+    sqlite3_interrupt(handle());
 }
 
 void Database::set_busy_timeout(std::chrono::milliseconds timeout) {
-    sqlite3_busy_timeout(connection_->database->getHandle(), static_cast<int>(timeout.count()));
+    sqlite3_busy_timeout(handle(), static_cast<int>(timeout.count()));
 }
 
 bool Database::has_header() {
@@ -593,28 +585,12 @@ void Transaction::commit() {
     done_ = true;
 }
 
-namespace {
-
-std::string quote(std::string_view text, char mark) {
-    std::string quoted(1, mark);
-    for (const char c : text) {
-        quoted.push_back(c);
-        if (c == mark) {
-            quoted.push_back(c);
-        }
-    }
-    quoted.push_back(mark);
-    return quoted;
-}
-
-}  // namespace
-
 std::string quote_name(std::string_view name) {
-    return quote(name, '"');
+    return in_marks(name, '"');
 }
 
 std::string quote_text(std::string_view text) {
-    return quote(text, '\'');
+    return in_marks(text, '\'');
 }
 
 RulesAside::RulesAside(Database& database) : database_(database) {

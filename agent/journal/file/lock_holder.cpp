@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
-#include <fstream>
-#include <iterator>
 #include <map>
 #include <memory>
 #include <string_view>
@@ -17,6 +15,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/plain_io.hpp"
 
 namespace tapline::journal {
 
@@ -47,11 +46,6 @@ std::optional<Pid> lock_holder(int descriptor, short kind, LockedBytes bytes) {
 std::optional<Pid> lock_holder(const std::filesystem::path& file, short kind, LockedBytes bytes) {
     const auto key = key_of(file);
     return key ? lock_holder(own_descriptor(*key), kind, bytes) : std::nullopt;
-}
-
-std::string proc_text(Pid pid, const char* name) {
-    std::ifstream file(fmt::format("/proc/{}/{}", pid, name), std::ios::binary);
-    return {std::istreambuf_iterator<char>(file), {}};
 }
 
 std::filesystem::path shm_of(const std::filesystem::path& journal) {
@@ -206,7 +200,9 @@ std::string describe_process(Pid pid, const std::string& command) {
 }
 
 std::string describe_process(Pid pid) {
-    return describe_process(pid, pid > 0 ? proc_text(pid, "cmdline") : std::string());
+    return describe_process(
+        pid, pid > 0 ? file_text(fmt::format("/proc/{}/cmdline", pid)) : std::string()
+    );
 }
 
 }  // namespace tapline::journal

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <fstream>
-#include <iterator>
 #include <sstream>
 #include <vector>
 
@@ -17,7 +15,9 @@
 #include <fmt/format.h>
 #include <linux/magic.h>
 
+#include "common/plain_io.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -26,18 +26,13 @@ namespace {
 constexpr std::array<std::string_view, 3> stopped{"ro", "emergency_ro", "shutdown"};
 
 bool has_stopped(const std::string& options) {
-    std::istringstream words(options);
-    for (std::string word; std::getline(words, word, ',');) {
-        if (std::find(stopped.begin(), stopped.end(), word) != stopped.end()) {
-            return true;
-        }
-    }
-    return false;
+    const auto words = split_at(options, ',');
+    return std::find_first_of(words.begin(), words.end(), stopped.begin(), stopped.end()) !=
+           words.end();
 }
 
 std::string value_of(const std::string& name, const std::string& options) {
-    std::istringstream words(options);
-    for (std::string word; std::getline(words, word, ',');) {
+    for (const auto& word : split_at(options, ',')) {
         if (word.starts_with(name + "=")) {
             return word.substr(name.size() + 1);
         }
@@ -58,8 +53,7 @@ struct Mount {
 
 std::vector<Mount> mounts_of(std::string_view mountinfo) {
     std::vector<Mount> mounts;
-    std::istringstream lines{std::string(mountinfo)};
-    for (std::string line; std::getline(lines, line);) {
+    for (const auto& line : split_at(mountinfo, '\n')) {
         std::istringstream words(line);
         Mount mount;
         std::string parent;
@@ -74,11 +68,6 @@ std::vector<Mount> mounts_of(std::string_view mountinfo) {
         }
     }
     return mounts;
-}
-
-std::string kernel_text(const char* name) {
-    std::ifstream file(name);
-    return {std::istreambuf_iterator<char>(file), {}};
 }
 
 /// As the kernel writes a path there.
@@ -133,7 +122,7 @@ bool stands_in_its_place(
 }
 
 std::string own_mountinfo() {
-    return kernel_text("/proc/self/mountinfo");
+    return file_text("/proc/self/mountinfo");
 }
 
 /// 0, which no mount has, when the kernel doesn't say.
@@ -155,7 +144,7 @@ std::uint32_t kind_of_system(const std::filesystem::path& path) {
 /// What makes the whole card an overlay in memory: overlayroot (Bookworm), and raspi-config's own
 /// script before that, whose upper directory can't be seen once the system runs.
 bool was_started_in_memory() {
-    const auto words = kernel_text("/proc/cmdline");
+    const auto words = file_text("/proc/cmdline");
     return words.find("overlayroot=tmpfs") != std::string::npos ||
            words.find("boot=overlay") != std::string::npos;
 }
@@ -214,7 +203,7 @@ std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file
         if (read.ec != std::errc() || ++looked_at > most_processes) {
             continue;
         }
-        const auto text = kernel_text((entry.path() / "mountinfo").c_str());
+        const auto text = file_text(entry.path() / "mountinfo");
         const auto places = places_of_file(text, mount->device, path);
         if (!places.empty()) {
             return MountedAlone{pid, places.front()};

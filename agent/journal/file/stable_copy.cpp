@@ -335,9 +335,6 @@ void remove_leftovers(const fs::path& journal, const std::string& prefix) {
 StableCopy::StableCopy(const fs::path& journal) : journal_(journal), directory_(journal) {
     const auto outcome =
         run_child([&] { return copy_in_child(journal.string(), main().string()); });
-    if (outcome == Outcome::copied) {
-        return;
-    }
     switch (outcome) {
         case Outcome::copied:
             break;

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "common/strings.hpp"
+
 namespace tapline::journal {
 
 namespace {
@@ -27,11 +29,11 @@ constexpr std::int64_t unnoticed_us = 2'000'000;
 constexpr std::string_view sql_forget_boot = "DELETE FROM tapline_clock WHERE boot_id = ?1";
 
 std::string steps_text(const std::vector<wire::ClockStep>& steps) {
-    std::string text = "[";
+    std::vector<std::string> pairs;
     for (const auto& step : steps) {
-        text += fmt::format("{}[{},{}]", text.size() > 1 ? "," : "", step.after_seq, step.delta_ms);
+        pairs.push_back(fmt::format("[{},{}]", step.after_seq, step.delta_ms));
     }
-    return text + "]";
+    return "[" + joined(pairs, ",") + "]";
 }
 
 wire::Boot bounded_boot(wire::Boot boot) {
@@ -46,7 +48,7 @@ wire::Boot bounded_boot(wire::Boot boot) {
 wire::Boot merged(wire::Boot known, const wire::Boot& noted) {
     known.synchronized = noted.synchronized;
     for (const auto& step : noted.steps) {
-        if (std::find(known.steps.begin(), known.steps.end(), step) == known.steps.end()) {
+        if (!has_item(known.steps, step)) {
             known.steps.push_back(step);
         }
     }

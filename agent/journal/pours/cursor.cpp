@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/first_column.hpp"
 #include "common/error.hpp"
 
 namespace tapline::journal {
@@ -92,8 +93,7 @@ Identity Cursor::read() {
 }
 
 Seq Cursor::pruned_through() {
-    const ResetAtExit at_exit(pruned_);
-    return pruned_.step() ? pruned_.integer(0) : 0;
+    return first_integer(pruned_);
 }
 
 ChainPoint Cursor::nearest(Seq seq) {
@@ -126,11 +126,7 @@ void Cursor::advance(std::int64_t epoch, Seq first_seq, const ChainPoint& point)
 }
 
 void Cursor::add_hash(std::int64_t epoch, Seq first_seq, const ChainPoint& point) {
-    std::int64_t batch = 1;
-    {
-        const ResetAtExit at_exit(last_batch_);
-        batch = last_batch_.step() ? last_batch_.integer(0) + 1 : 1;
-    }
+    const std::int64_t batch = first_integer(last_batch_) + 1;
     add_hash_.bind(1, batch)
         .bind(2, epoch)
         .bind(3, first_seq)

@@ -15,6 +15,7 @@
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/row_hash.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -40,11 +41,7 @@ std::string network_addresses() {
         addresses.push_back(read_small((entry.path() / "address").c_str()));
     }
     std::sort(addresses.begin(), addresses.end());
-    std::string joined;
-    for (const auto& address : addresses) {
-        joined += address;
-    }
-    return joined;
+    return joined(addresses, "");
 }
 
 }  // namespace

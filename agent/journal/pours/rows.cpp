@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/pours/salvage_notes.hpp"
 
 namespace tapline::journal {
@@ -99,14 +100,11 @@ Rows::Rows(Database& database)
       next_seqs_(database.prepare(sql_next_seqs)) {}
 
 Seq Rows::max_seq() {
-    const ResetAtExit at_exit(max_seq_);
-    return max_seq_.step() ? max_seq_.integer(0) : 0;
+    return first_integer(max_seq_);
 }
 
 std::int64_t Rows::count(Seq after, Seq through) {
-    const ResetAtExit at_exit(count_);
-    count_.bind(1, after).bind(2, through);
-    return count_.step() ? count_.integer(0) : 0;
+    return first_integer(count_.bind(1, after).bind(2, through));
 }
 
 std::optional<std::string> Rows::first_recorded_at(Seq after, Seq through) {
@@ -176,13 +174,7 @@ std::vector<Seq> Rows::find_newest_new(Seq after, Seq through, std::int64_t limi
 }
 
 std::vector<Seq> Rows::seqs_of(Statement& find, Seq after, Seq through, std::int64_t limit) {
-    const ResetAtExit at_exit(find);
-    find.bind(1, after).bind(2, through).bind(3, limit);
-    std::vector<Seq> found;
-    while (find.step()) {
-        found.push_back(find.integer(0));
-    }
-    return found;
+    return all_integers(find.bind(1, after).bind(2, through).bind(3, limit));
 }
 
 Rows::Seqs Rows::next_seqs(Seq after, Seq through, std::int64_t limit) {

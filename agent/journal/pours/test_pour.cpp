@@ -1,7 +1,6 @@
 #include "agent/journal/pours/test_pour.hpp"
 
-#include <vector>
-
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/pours/identity.hpp"
 #include "common/test_pour.hpp"
 
@@ -71,13 +70,11 @@ std::int64_t TestPours::usual_tap() {
 }
 
 std::string TestPours::status(Seq seq) {
-    const ResetAtExit at_exit(status_);
-    return status_.bind(1, seq).step() ? status_.text(0) : std::string();
+    return first_text(status_.bind(1, seq));
 }
 
 bool TestPours::acked(Seq seq) {
-    const ResetAtExit at_exit(acked_);
-    return acked_.bind(1, seq).step() && acked_.integer(0) != 0;
+    return first_integer(acked_.bind(1, seq)) != 0;
 }
 
 bool TestPours::hold(Seq seq) {
@@ -86,13 +83,7 @@ bool TestPours::hold(Seq seq) {
 
 std::int64_t TestPours::hold_leftovers() {
     // Looked for without the write lock: the backlog may be long.
-    std::vector<Seq> found;
-    auto leftovers = database_.prepare(sql_left_test_pours);
-    leftovers.bind(1, test_card_uid);
-    while (leftovers.step()) {
-        found.push_back(leftovers.integer(0));
-    }
-    leftovers.reset();
+    const auto found = all_integers(database_.prepare(sql_left_test_pours).bind(1, test_card_uid));
     std::int64_t held = 0;
     for (const auto seq : found) {
         held += hold(seq) ? 1 : 0;

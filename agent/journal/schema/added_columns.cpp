@@ -4,7 +4,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/extras.hpp"
@@ -15,6 +14,7 @@
 #include "common/log.hpp"
 #include "common/pour.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 #include "common/wire.hpp"
 
 namespace tapline::journal {
@@ -84,8 +84,8 @@ class Keeper {
         if (to.empty()) {
             return;
         }
-        const auto names = fmt::format("{}", fmt::join(to, ", "));
-        const auto values = fmt::format("{}", fmt::join(from, ", "));
+        const auto names = joined(to);
+        const auto values = joined(from);
         const bool left = numbers_anew_ && has_table(database_, left_table.name);
         database_.exec(fmt::format(sql_fill_by_id, names, values));
         database_.exec(fmt::format(sql_pair_nameless, left ? was_never_there : "0"));

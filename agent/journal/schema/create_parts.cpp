@@ -7,6 +7,7 @@
 
 #include "agent/journal/schema/extras.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -14,7 +15,14 @@ namespace {
 
 using revision::is_word;
 using revision::Token;
+using revision::TokenKind;
 using Tokens = std::span<const Token>;
+
+std::vector<Token> tokens_of(std::string_view sql) {
+    auto tokens = revision::tokenize(sql, revision::Dialect::sqlite);
+    std::erase_if(tokens, [](const Token& token) { return token.is_trivia(); });
+    return tokens;
+}
 
 std::string text_of(Tokens tokens) {
     std::string text;
@@ -152,8 +160,7 @@ class Piece {
 
 /// Empty for anything that isn't CREATE TABLE.
 std::vector<Token> tokens_of_table(std::string_view create_sql) {
-    auto tokens = revision::tokenize(create_sql, revision::Dialect::sqlite);
-    std::erase_if(tokens, [](const Token& token) { return token.is_trivia(); });
+    auto tokens = tokens_of(create_sql);
     if (tokens.size() < 3 || !is_word(tokens[0], "CREATE") || !is_word(tokens[1], "TABLE")) {
         tokens.clear();
     }
@@ -186,16 +193,6 @@ std::string written_text(std::string_view create_sql, Tokens piece) {
     return std::string(create_sql.substr(piece.front().offset, end - piece.front().offset));
 }
 
-using revision::is_word;
-using revision::Token;
-using revision::TokenKind;
-
-std::vector<Token> tokens_of(std::string_view sql) {
-    auto tokens = revision::tokenize(sql, revision::Dialect::sqlite);
-    std::erase_if(tokens, [](const Token& token) { return token.is_trivia(); });
-    return tokens;
-}
-
 std::string spell(const Token& token) {
     std::string text(token.text);
     if (token.kind == TokenKind::string || token.kind == TokenKind::number) {
@@ -204,10 +201,7 @@ std::string spell(const Token& token) {
     if (token.kind == TokenKind::quoted_identifier && text.size() >= 2) {
         text = text.substr(1, text.size() - 2);
     }
-    std::transform(text.begin(), text.end(), text.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return text;
+    return lower_case(text);
 }
 
 bool is_glue(std::string_view word) {
@@ -289,13 +283,13 @@ std::vector<ColumnText> columns_of_create(std::string_view create_sql) {
 
 std::string without_columns(std::string_view create_sql, const std::set<std::string>& names) {
     const auto tokens = tokens_of_table(create_sql);
-    std::string kept;
+    std::vector<std::string> kept;
     for (const Tokens piece : pieces_of(tokens)) {
         if (is_table_constraint(piece) || !names.contains(column_name(piece.front()))) {
-            kept += (kept.empty() ? "" : ", ") + written_text(create_sql, piece);
+            kept.push_back(written_text(create_sql, piece));
         }
     }
-    return "CREATE TABLE t (" + kept + ")";
+    return "CREATE TABLE t (" + joined(kept) + ")";
 }
 
 std::set<std::string> rules_of_create(std::string_view create_sql) {

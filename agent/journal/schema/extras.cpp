@@ -9,7 +9,9 @@
 #include <sqlite3.h>
 
 #include "agent/journal/file/difference.hpp"
+#include "agent/journal/file/first_column.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -90,11 +92,7 @@ void refuse_references_to_key(Database& database, const std::vector<Extra>& extr
 }  // namespace
 
 std::string normal_name(std::string_view name) {
-    std::string lower(name);
-    std::transform(lower.begin(), lower.end(), lower.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return lower;
+    return lower_case(name);
 }
 
 std::vector<Extra> read_extras(Database& database, std::string_view found) {
@@ -244,18 +242,14 @@ std::optional<std::string> view_error(Database& database, const std::string& vie
 
 std::optional<std::string> trigger_error(Database& database, const std::string& table) {
     const auto name = quote_name(table);
-    std::string assignments;
-    auto columns = database.prepare(sql_column_names);
-    columns.bind(1, table);
-    while (columns.step()) {
-        const auto column = quote_name(columns.text(0));
-        assignments += fmt::format("{}{} = {}", assignments.empty() ? "" : ", ", column, column);
+    std::vector<std::string> assignments;
+    for (const auto& column : all_texts(database.prepare(sql_column_names).bind(1, table))) {
+        assignments.push_back(fmt::format("{0} = {0}", quote_name(column)));
     }
-    columns.reset();
     for (const auto& sql :
          {fmt::format("INSERT INTO {} DEFAULT VALUES", name),
           fmt::format("DELETE FROM {}", name),
-          fmt::format("UPDATE {} SET {}", name, assignments)}) {
+          fmt::format("UPDATE {} SET {}", name, joined(assignments))}) {
         if (auto error = compile_error(database, sql)) {
             return error;
         }

@@ -4,11 +4,11 @@
 #include <array>
 #include <fstream>
 #include <optional>
-#include <set>
 
 #include <fmt/format.h>
 
 #include "agent/journal/file/file_facts.hpp"
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/schema/damage_check.hpp"
@@ -17,6 +17,7 @@
 #include "agent/journal/schema/rehearse.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -48,13 +49,8 @@ std::string first_bytes(const fs::path& file) {
 
 std::vector<std::string> integrity_findings(Database& database) {
     const RulesAside aside(database);
-    std::vector<std::string> findings;
-    auto row = database.prepare(sql_integrity);
-    while (row.step()) {
-        if (row.text(0) != "ok") {
-            findings.push_back(row.text(0));
-        }
-    }
+    auto findings = all_texts(database.prepare(sql_integrity));
+    std::erase(findings, "ok");
     if (auto silent = findings.empty() ? silent_damage(database) : ""; !silent.empty()) {
         findings.push_back(std::move(silent));
     }
@@ -109,13 +105,8 @@ namespace {
 std::int64_t lost_with_wal(Database& whole, const fs::path& alone) {
     const auto together = read_table(whole, "pours");
     whole.exec(fmt::format("ATTACH {} AS alone", quote_text(alone.string())));
-    std::int64_t lost = 0;
-    std::set<std::string> names;
-    auto columns = whole.prepare("SELECT lower(name) FROM pragma_table_info('pours', 'alone')");
-    while (columns.step()) {
-        names.insert(columns.text(0));
-    }
-    columns.reset();
+    const auto names =
+        all_texts(whole.prepare("SELECT lower(name) FROM pragma_table_info('pours', 'alone')"));
     if (names.empty()) {
         return 0;
     }
@@ -125,14 +116,14 @@ std::int64_t lost_with_wal(Database& whole, const fs::path& alone) {
     std::string same;
     for (const auto column : fixed_columns) {
         const std::string name(column);
-        if (names.contains(name) && together->columns.contains(name)) {
+        if (has_item(names, name) && together->columns.contains(name)) {
             same += fmt::format(" AND m.{0} IS a.{0}", name);
         }
     }
-    const bool pruned = together->columns.contains("seq") && names.contains("seq");
+    const bool pruned = together->columns.contains("seq") && has_item(names, "seq");
     const auto kept =
         pruned ? fmt::format(" AND a.seq > {}", whole.integer(sql_look_prunable)) : std::string{};
-    lost += whole.integer(fmt::format(
+    const auto lost = whole.integer(fmt::format(
         "SELECT count(*) FROM alone.pours AS a WHERE a.client_tx_id IS NOT NULL{} AND NOT EXISTS "
         "(SELECT 1 FROM main.pours AS m WHERE m.client_tx_id = a.client_tx_id{})",
         kept,

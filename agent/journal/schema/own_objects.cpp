@@ -8,6 +8,7 @@
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -23,10 +24,9 @@ constexpr std::string_view drop = "DROP TRIGGER ";
 
 /// The word after `begin`; empty when the statement is another one.
 std::string name_after(std::string_view begin, std::string_view statement) {
-    if (!statement.starts_with(begin)) {
+    if (!take_prefix(statement, begin)) {
         return {};
     }
-    statement.remove_prefix(begin.size());
     return std::string(statement.substr(0, statement.find_first_of(" \n;")));
 }
 

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/schema/added_columns.hpp"
 #include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/extras.hpp"
@@ -122,15 +123,8 @@ std::vector<Part> read_parts(Database& database, const std::string& table) {
 
 /// View -> what is wrong with it; "" where nothing is.
 std::map<std::string, std::string> read_views(Database& database) {
-    std::vector<std::string> names;
-    {
-        auto rows = database.prepare(sql_views);
-        while (rows.step()) {
-            names.push_back(rows.text(0));
-        }
-    }
     std::map<std::string, std::string> views;
-    for (const std::string& name : names) {
+    for (const std::string& name : all_texts(database.prepare(sql_views))) {
         views[name] = view_error(database, name).value_or("");
     }
     return views;
@@ -147,9 +141,8 @@ std::vector<AddedColumn> lost_columns(
     for (const std::string& name : rebuild.drops) {
         gone.insert(normal_name(name));
     }
-    auto create = database.prepare(sql_old_create);
-    create.bind(1, rebuild.table);
-    const auto written = columns_of_create(create.step() ? create.text(0) : std::string());
+    const auto written =
+        columns_of_create(first_text(database.prepare(sql_old_create).bind(1, rebuild.table)));
     std::vector<AddedColumn> lost;
     for (const std::string& column : before.stored) {
         for (const ColumnText& text : written) {
@@ -309,14 +302,9 @@ void rebuild_table(
     const std::vector<Part> parts = read_parts(database, name);
     const auto views = read_views(database);
     const std::int64_t orphans = database.integer(sql_orphans);
-    const std::int64_t sequence = [&] {
-        if (database.integer(sql_has_sequences) == 0) {
-            return std::int64_t{-1};
-        }
-        auto row = database.prepare(sql_sequence);
-        row.bind(1, name);
-        return row.step() ? row.integer(0) : -1;
-    }();
+    const std::int64_t sequence = database.integer(sql_has_sequences) == 0
+                                      ? -1
+                                      : first_integer(database.prepare(sql_sequence).bind(1, name));
     const LegacyAlter legacy(database);
     database.exec(std::string(create).replace(rebuild.name_at, rebuild.name_bytes, new_name));
     OldTable after = read(database, std::string(new_name));

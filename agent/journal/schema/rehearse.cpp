@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/fence.hpp"
@@ -91,12 +92,7 @@ bool selects(const WriterStatement& statement) {
 
 /// Columns as the file has them, for an INSERT that doesn't name them.
 std::vector<std::string> pour_columns_of(Database& database) {
-    std::vector<std::string> columns;
-    auto row = database.prepare("SELECT lower(name) FROM pragma_table_info('pours')");
-    while (row.step()) {
-        columns.push_back(row.text(0));
-    }
-    return columns;
+    return all_texts(database.prepare("SELECT lower(name) FROM pragma_table_info('pours')"));
 }
 
 void bind_parameters(

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/schema/compare_texts.hpp"
 #include "agent/journal/schema/create_parts.hpp"
 
 namespace tapline::journal {
@@ -80,23 +81,8 @@ std::optional<TableShape> read_table(
 std::vector<Difference> compare_tables(
     std::string_view table, const TableShape& expected, const TableShape& found
 ) {
-    std::vector<Difference> differences;
-    const auto column = [&](const std::string& name) {
-        return fmt::format("table {} column {}", table, name);
-    };
-    for (const auto& [name, definition] : expected.columns) {
-        const auto other = found.columns.find(name);
-        if (other == found.columns.end()) {
-            differences.push_back({column(name), "removed", definition, std::nullopt});
-        } else if (other->second != definition) {
-            differences.push_back({column(name), "changed", definition, other->second});
-        }
-    }
-    for (const auto& [name, definition] : found.columns) {
-        if (!expected.columns.contains(name)) {
-            differences.push_back({column(name), "added", std::nullopt, definition});
-        }
-    }
+    auto differences =
+        compare_texts(expected.columns, found.columns, fmt::format("table {} column ", table));
     const auto rule = [&](const std::string& text) {
         return fmt::format("table {} constraint {}", table, text);
     };

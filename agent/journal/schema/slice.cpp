@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/schema/added_columns.hpp"
 #include "agent/journal/schema/entry.hpp"
 #include "common/error.hpp"
@@ -35,17 +36,13 @@ constexpr std::string_view sql_slice_rows = "SELECT rowid FROM pours ORDER BY ro
 constexpr std::array<RowTable, 2> row_tables{pours_table, left_table};
 
 std::string create_of(Database& database, std::string_view table) {
-    auto row = database.prepare(sql_create_of);
-    row.bind(1, table);
-    return row.step() ? row.text(0) : std::string{};
+    return first_text(database.prepare(sql_create_of).bind(1, table));
 }
 
 std::vector<std::string> columns_of(Database& database, std::string_view table) {
     std::vector<std::string> columns;
-    auto row = database.prepare(sql_slice_columns);
-    row.bind(1, table);
-    while (row.step()) {
-        columns.push_back(quote_name(row.text(0)));
+    for (const auto& name : all_texts(database.prepare(sql_slice_columns).bind(1, table))) {
+        columns.push_back(quote_name(name));
     }
     return columns;
 }
@@ -81,15 +78,6 @@ std::string select_of(std::string_view table, const std::vector<std::string>& co
     );
 }
 
-std::vector<std::int64_t> integers(Database& database, std::string_view sql) {
-    std::vector<std::int64_t> values;
-    auto row = database.prepare(sql);
-    while (row.step()) {
-        values.push_back(row.integer(0));
-    }
-    return values;
-}
-
 struct Parts {
     std::vector<std::string> names;
     std::vector<std::string> sql;
@@ -110,11 +98,7 @@ Parts own_parts(Database& database, bool with_indexes) {
 
 Slicer::Slicer(const Run& run, const Work& work) : run_(run), work_(work) {
     auto& live = run.database;
-    auto row = live.prepare(sql_slice_tables);
-    while (row.step()) {
-        tables_.push_back(row.text(0));
-    }
-    row.reset();
+    tables_ = all_texts(live.prepare(sql_slice_tables));
     auto parts = own_parts(live, false);
     trigger_names_ = std::move(parts.names);
     triggers_ = std::move(parts.sql);
@@ -198,10 +182,10 @@ Database Slicer::take(const std::vector<std::int64_t>& rows) const {
             }
         }
     }
-    const auto before = integers(slice, sql_slice_rows);
+    const auto before = all_integers(slice.prepare(sql_slice_rows));
     run(slice);
     slice.exec("COMMIT");
-    const auto after = integers(slice, sql_slice_rows);
+    const auto after = all_integers(slice.prepare(sql_slice_rows));
     if (after.size() != before.size()) {
         throw Error(
             ErrorKind::bug,

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "agent/journal/schema/compare_texts.hpp"
 #include "agent/journal/schema/ledger.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/schema_run.hpp"
@@ -17,22 +18,13 @@ bool may_stay_behind(const std::string& object) {
     return object.starts_with("table ") || object.starts_with("index ");
 }
 
-void add_own_differences(
-    const ObjectMap& expected, const ObjectMap& found, std::vector<Difference>& differences
-) {
-    for (const auto& [object, sql] : expected) {
-        const auto other = found.find(object);
-        if (other == found.end()) {
-            differences.push_back({object, "removed", sql, std::nullopt});
-        } else if (other->second != sql) {
-            differences.push_back({object, "changed", sql, other->second});
-        }
+std::vector<Difference> own_differences(Database& database, const std::string& revision) {
+    const auto expected = expected_objects(revision);
+    auto found = own_objects(database);
+    if (expected.empty()) {
+        std::erase_if(found, [](const auto& object) { return may_stay_behind(object.first); });
     }
-    for (const auto& [object, sql] : found) {
-        if (!expected.contains(object) && !(expected.empty() && may_stay_behind(object))) {
-            differences.push_back({object, "added", std::nullopt, sql});
-        }
-    }
+    return compare_texts(expected, found);
 }
 
 }  // namespace
@@ -50,7 +42,8 @@ MigrateResult stamp(Database& database, std::string_view target) {
         );
     }
     auto differences = differences_of_pours(database, ids.front(), Beside::free_name);
-    add_own_differences(expected_objects(ids.front()), own_objects(database), differences);
+    const auto own = own_differences(database, ids.front());
+    differences.insert(differences.end(), own.begin(), own.end());
     if (!differences.empty()) {
         refuse_unknown(database, {Recognised::Kind::unknown, ids.front(), differences});
     }

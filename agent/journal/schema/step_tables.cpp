@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/first_column.hpp"
 #include "common/test_hook.hpp"
 
 namespace tapline::journal {
@@ -75,9 +76,7 @@ void empty_and_drop(Database& database, std::string_view table, Pace& pace) {
 }  // namespace
 
 bool has_table(Database& database, std::string_view name) {
-    auto row = database.prepare(sql_has_table);
-    row.bind(1, name);
-    return row.step() && row.integer(0) != 0;
+    return first_integer(database.prepare(sql_has_table).bind(1, name)) != 0;
 }
 
 std::optional<StepState> step_state(Database& database) {

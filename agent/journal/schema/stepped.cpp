@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/schema/slice.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/journal/schema/totals.hpp"
@@ -77,9 +78,7 @@ class Stepped {
     [[nodiscard]] const Pace& pace() const noexcept { return pace_; }
 
   private:
-    [[nodiscard]] std::vector<std::int64_t> rows_of(
-        std::string_view sql, std::optional<std::int64_t> after, std::int64_t limit
-    ) const;
+    [[nodiscard]] std::vector<std::int64_t> next_rows(std::int64_t limit) const;
     std::int64_t copy_changed(std::int64_t limit);
     void copy_rest();
     void check_same();
@@ -94,20 +93,8 @@ class Stepped {
     std::int64_t through_ = before_all_rows;
 };
 
-std::vector<std::int64_t> Stepped::rows_of(
-    std::string_view sql, std::optional<std::int64_t> after, std::int64_t limit
-) const {
-    auto select = run_.database.prepare(sql);
-    int place = 1;
-    if (after) {
-        select.bind(place++, *after);
-    }
-    select.bind(place, limit);
-    std::vector<std::int64_t> rows;
-    while (select.step()) {
-        rows.push_back(select.integer(0));
-    }
-    return rows;
+std::vector<std::int64_t> Stepped::next_rows(std::int64_t limit) const {
+    return all_integers(run_.database.prepare(sql_next_rows).bind(1, through_).bind(2, limit));
 }
 
 void Stepped::check_schema() {
@@ -140,7 +127,7 @@ void Stepped::fill() {
     auto& database = run_.database;
     tell(run_.options, "in steps: copy");
     pace_.run([&](std::int64_t limit) {
-        const auto rows = rows_of(sql_next_rows, through_, limit);
+        const auto rows = next_rows(limit);
         if (rows.empty()) {
             return false;
         }
@@ -158,7 +145,7 @@ void Stepped::fill() {
 /// In the caller's transaction: nothing changes between the reading and the writing.
 std::int64_t Stepped::copy_changed(std::int64_t limit) {
     auto& database = run_.database;
-    const auto rows = rows_of(sql_changed, std::nullopt, limit);
+    const auto rows = all_integers(database.prepare(sql_changed).bind(1, limit));
     if (rows.empty()) {
         return 0;
     }
@@ -166,9 +153,7 @@ std::int64_t Stepped::copy_changed(std::int64_t limit) {
     auto settled = database.prepare(sql_copied_again);
     std::vector<std::int64_t> copied;
     for (const auto row : rows) {
-        const ResetAtExit at_exit(exists);
-        exists.bind(1, row);
-        if (row <= through_ && exists.step() && exists.integer(0) != 0) {
+        if (row <= through_ && first_integer(exists.bind(1, row)) != 0) {
             copied.push_back(row);
         }
         settled.bind(1, row).run();
@@ -223,15 +208,12 @@ void Stepped::copy_rest() {
         copied = copy_changed(rest_rows);
     }
     const auto counted = through_;
-    for (std::vector<std::int64_t> tail;
-         !(tail = rows_of(sql_next_rows, through_, rest_rows)).empty();
+    for (std::vector<std::int64_t> tail; !(tail = next_rows(rest_rows)).empty();
          through_ = tail.back()) {
         auto slice = slicer_.take(tail);
         slicer_.put(slice);
     }
-    auto differs = database.prepare(sql_tail_differs);
-    differs.bind(1, counted);
-    if (differs.step() && differs.integer(0) != 0) {
+    if (first_integer(database.prepare(sql_tail_differs).bind(1, counted)) != 0) {
         rows_moved(database, "rows were added or removed without being tracked");
     }
 }

@@ -43,12 +43,7 @@ bool is(const Token& token, std::string_view punctuation) {
 
 TokenList significant(std::string_view sql) {
     TokenList tokens = revision::tokenize(sql, revision::Dialect::sqlite);
-    tokens.erase(
-        std::remove_if(
-            tokens.begin(), tokens.end(), [](const Token& token) { return token.is_trivia(); }
-        ),
-        tokens.end()
-    );
+    std::erase_if(tokens, [](const Token& token) { return token.is_trivia(); });
     while (!tokens.empty() && tokens.back().kind == TokenKind::semicolon) {
         tokens.pop_back();
     }
