@@ -78,7 +78,7 @@ json figures_json(const doctor::CardFigures& figures) {
 
 void print_spread(const char* name, const doctor::Spread& spread) {
     fmt::print(
-        "  {:<26} p50 {:>7.1f} ms   p99 {:>7.1f} ms   max {:>7.1f} ms   of {}\n",
+        "  {:<26} p50 {:>7.1f} ms   p99 {:>7.1f} ms   max {:>7.1f} ms   samples: {}\n",
         name,
         static_cast<double>(spread.p50_us) / 1000,
         static_cast<double>(spread.p99_us) / 1000,
@@ -97,7 +97,7 @@ void print_figures(const doctor::CardFigures& figures) {
     );
     print_spread("fsync of 4 KiB", figures.sync);
     fmt::print(
-        "  {:<26} {:.1f} MiB/s   of {} MiB\n",
+        "  {:<26} {:.1f} MiB/s   {} MiB written\n",
         "writing in sequence",
         static_cast<double>(figures.sequential_kib_per_s) / 1024,
         figures.sequential_bytes / mib

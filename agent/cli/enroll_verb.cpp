@@ -113,8 +113,8 @@ void report_identity(
         return;
     }
     fmt::print(
-        "{} as {} to {}; the certificate is renewed automatically before {}\n",
-        fresh ? "enrolled" : "this device is enrolled already:",
+        "{} as {} at {}; the certificate is renewed automatically before {}\n",
+        fresh ? "enrolled" : "this device is already enrolled",
         identity.name,
         identity.central,
         format_utc(identity.not_after)
@@ -151,7 +151,7 @@ int enroll(const EnrollArguments& arguments) {
         throw Error(
             ErrorKind::refused,
             "enrolled_elsewhere",
-            fmt::format("this device is enrolled as {} to {}", known->name, known->central),
+            fmt::format("this device is enrolled as {} at {}", known->name, known->central),
             "use --again to enrol it again with a new key"
         );
     }

@@ -68,12 +68,13 @@ int run_export(const ExportArguments& arguments) {
     } else if (rows == 0) {
         fmt::print(
             "No pour {}; no file was written.\n",
-            arguments.from > 0 ? fmt::format("has seq {} or a higher one", arguments.from)
-                               : "waits for central"
+            arguments.from > 0 ? fmt::format("has a seq of {} or higher", arguments.from)
+                               : "is waiting to be sent to central"
         );
     } else {
         fmt::print(
-            "{}: {}, {} to {} of journal {}, epoch {}\n  sha256 {}\n  Take it to central and run "
+            "{}: {}, seq {} to {} of journal {}, epoch {}\n  sha256 {}\n  Take it to central and "
+            "run "
             "`tapline-central import {}`; the journal stays as it is.\n",
             arguments.output,
             counted(rows, "pour"),

@@ -69,7 +69,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
         );
     }
     if (report.pages == 0) {
-        fmt::print("The damaged files: {}\n", report.kept->string());
+        fmt::print("The damaged files are kept in {}\n", report.kept->string());
         return;
     }
     fmt::print("{}: damaged; {} of its {} pages are lost\n", file, report.lost_pages, report.pages);
@@ -77,7 +77,7 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
         fmt::print("  {}\n", printable(finding));
     }
     fmt::print(
-        "{:>9} pours are whole, {} of them proven by their hashes\n"
+        "{:>9} pours are intact, {} of them verified by their hashes\n"
         "{:>9} of them will be sent; central already has the pours up to seq {}\n"
         "{:>9} are in doubt: central's operator reviews them\n",
         report.whole,
@@ -95,7 +95,9 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
             report.noted
         );
     }
-    fmt::print("{:>9} seqs after {} are gone\n", report.missing, report.settled_through);
+    fmt::print(
+        "{:>9} sequence numbers after {} are missing\n", report.missing, report.settled_through
+    );
     if (report.new_identity) {
         fmt::print(
             "  The journal's id is lost. The file becomes a new journal unless you give the id "
@@ -106,7 +108,9 @@ void print_salvage(const salvage::SalvageReport& report, const std::string& file
         fmt::print("  not copied, or copied only in part: {}\n", printable(extra));
     }
     if (report.changed) {
-        fmt::print("The journal was rebuilt. The damaged file: {}\n", report.kept->string());
+        fmt::print(
+            "The journal was rebuilt. The damaged file is kept in {}\n", report.kept->string()
+        );
     } else {
         fmt::print("Nothing was changed (--dry-run).\n");
     }

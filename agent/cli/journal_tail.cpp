@@ -187,7 +187,10 @@ void print_pour(const journal::SeenPour& seen, const json& facts, const CardName
     );
     line("row hash", facts.at("row_hash").is_null() ? "unknown" : facts.at("row_hash"));
     line("revision", facts.value("revision", ""));
-    line("adoption", facts.at("there_at_adoption") ? "was there before tapline" : "");
+    line(
+        "adoption",
+        facts.at("there_at_adoption") ? "the pour was in the journal before adoption" : ""
+    );
     if (!facts.at("verdict").is_null()) {
         const auto& verdict = facts.at("verdict");
         line(

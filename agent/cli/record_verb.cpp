@@ -129,7 +129,7 @@ void print_record(const std::string& file, const Outcome& outcome, bool as_json)
         return;
     }
     fmt::print(
-        "{}: test pour {} of tap {} ({}), after {:.1f} s {}\n  {}\n",
+        "{}: test pour {} of tap {} ({}); status after {:.1f} s: {}\n  {}\n",
         file,
         outcome.pour.seq,
         outcome.tap,

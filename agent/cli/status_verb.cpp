@@ -119,7 +119,7 @@ void take_standstill(Line& line) {
     const auto& oldest = line.facts->oldest_recorded_at;
     if (at_work && line.facts->depth > 0 && oldest && *oldest < then && line.told_at < then) {
         line.needs_attention(
-            fmt::format("pours wait, and the agent has done nothing since {}", line.told_at),
+            fmt::format("pours are waiting, and the agent has done nothing since {}", line.told_at),
             "systemctl restart tapline-agent; if that hangs, the SD card is not responding: see "
             "dmesg"
         );
@@ -264,7 +264,7 @@ void take_copies(Line& line) {
     }
     if (const auto copy = journal::find_unsent_copy(real)) {
         line.trouble = fmt::format(
-            "{} in {} only, a copy of a journal that was here before",
+            "{} in {} and nowhere else; that file is a copy of an earlier journal",
             counted(copy->pours, "pour is", "pours are"),
             copy->file.string()
         );

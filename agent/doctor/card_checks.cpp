@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::doctor {
 
@@ -18,7 +19,7 @@ void check_errors(const Look& look, const Tell& tell) {
     tell(
         {"filesystem_errors",
          systems.empty() ? Verdict::skip : seen,
-         fmt::format("{} since the last fsck", errors),
+         counted(errors, "error") + " since the last fsck",
          errors > 0 ? "See dmesg. Copy the journal with its -wal to a safe place, then run fsck at "
                       "the next boot."
                     : "",

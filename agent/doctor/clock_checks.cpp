@@ -81,7 +81,7 @@ void check_rtc(const Look& look, const Tell& tell) {
     tell(warn_if(
         off,
         "rtc_time",
-        fmt::format("{} s from the system's clock", off_s),
+        fmt::format("the clock module differs from the system clock by {} s", off_s),
         "Change the clock module's battery. Once the system time is right, run sudo hwclock "
         "--systohc."
     ));

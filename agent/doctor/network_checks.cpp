@@ -12,6 +12,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/sync/https_transport.hpp"
+#include "common/counted.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::doctor {
@@ -104,7 +105,7 @@ void check_address(const Look& look, const Tell& tell) {
     }
     if (const auto count = global_addresses_v6(list6.value_or("")); count > 0) {
         assigned = true;
-        addresses.push_back(fmt::format("{} of IPv6", count));
+        addresses.push_back(counted(count, "global IPv6 address", "global IPv6 addresses"));
     }
     tell(warn_if(
         !assigned,
@@ -163,7 +164,7 @@ void check_route(const Look& look, bool is_needed, const Tell& tell) {
     tell(warn_if(
         !found,
         "default_route",
-        found ? "there is one" : "none: only the local network can be reached",
+        found ? "a default route is set" : "none: only the local network can be reached",
         "Set the gateway, or check the router's DHCP: ip route."
     ));
 }

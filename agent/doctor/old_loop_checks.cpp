@@ -52,7 +52,7 @@ void look_at_loop(
     auto programs = find_tap_programs(look, journal::real_journal_path(journal));
     std::erase_if(programs, [](const TapProgram& program) { return program.shell; });
     if (programs.empty()) {
-        tell({"tap_program", Verdict::skip, "none was found", "", ""});
+        tell({"tap_program", Verdict::skip, "no tap program was found", "", ""});
         return;
     }
     tell({"tap_program", Verdict::ok, describe_all(programs), "", ""});

@@ -7,6 +7,7 @@
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/child.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::doctor {
@@ -95,7 +96,7 @@ void look_at_service(const Look& look, const Tell& tell) {
     tell(warn_if(
         many,
         "service_restarts",
-        fmt::format("{} since it was started", restarts),
+        counted(restarts, "restart") + " since the service was started",
         "The service keeps exiting. See why: journalctl -u tapline-agent -e."
     ));
 }

@@ -24,7 +24,7 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
     struct statvfs system {};
 
     if (::statvfs(journal.parent_path().c_str(), &system) != 0) {
-        tell({"disk_space", Verdict::unknown, "can't be queried", "", ""});
+        tell({"disk_space", Verdict::unknown, "the free space can't be queried", "", ""});
         return;
     }
     const std::uint64_t free = std::uint64_t{system.f_bavail} * system.f_frsize;
@@ -161,7 +161,7 @@ void look_at_storage(const std::string& named, const Tell& tell) {
     tell(
         {"journal_mounted_alone",
          mounted ? Verdict::fail : Verdict::ok,
-         mounted ? journal::describe(*mounted) : "with its directory",
+         mounted ? journal::describe(*mounted) : "the journal is mounted with its directory",
          mounted ? journal::mount_directory_advice(journal, *mounted) : "",
          ""}
     );

@@ -181,14 +181,15 @@ void look_for_strays(
     tell(warn_if(
         found,
         "stray_journal",
-        found ? search.text()
-              : fmt::format(
-                    "none in {}{}",
-                    counted(search.directories(), "directory", "directories"),
-                    search.adopted().empty()
-                        ? ""
-                        : "; adopted, and not handed over yet: " + printable(search.adopted())
-                ),
+        found
+            ? search.text()
+            : fmt::format(
+                  "none in {}{}",
+                  counted(search.directories(), "directory", "directories"),
+                  search.adopted().empty() ? ""
+                                           : "; this journal is adopted but not handed over yet: " +
+                                                 printable(search.adopted())
+              ),
         "A tap's program may have been started in another directory, and the pours in "
         "that file are not sent. Stop that program, run `tapline-agent journal adopt` on "
         "the file, and add the file to agent.toml (journal = [\"ONE\", \"OTHER\"]). If "
@@ -216,7 +217,7 @@ void look_for_copies(const std::vector<std::string>& journals, const Tell& tell)
                 {"unsent_copy",
                  Verdict::warn,
                  fmt::format(
-                     "{} in {} only",
+                     "{} in {} and nowhere else",
                      counted(copy->pours, "pour is", "pours are"),
                      printable(copy->file.string())
                  ),

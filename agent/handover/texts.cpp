@@ -58,7 +58,7 @@ NewText refuse(const std::string& why, const std::string& to_write) {
 NewText refuse_other_user(const std::string& line, const std::string& user) {
     NewText refused;
     refused.refusal = fmt::format(
-        "it says {} for other journals, but this journal belongs to {}, and one service runs as "
+        "it sets {} for other journals, but this journal belongs to {}, and one service runs as "
         "one user",
         line,
         user

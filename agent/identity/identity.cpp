@@ -68,7 +68,7 @@ std::optional<Identity> load(const std::filesystem::path& directory) {
     }
     const auto end = text->find('\n');
     if (!text->starts_with(first_word) || end == std::string::npos) {
-        broken("its first line is missing");
+        broken("the first line of identity.pem is missing");
     }
     const std::string central = text->substr(first_word.size(), end - first_word.size());
     sync::Credentials credentials;
