@@ -159,10 +159,10 @@ void check_backlog(const service::JournalFacts& facts, const Tell& tell) {
         stuck,
         "backlog",
         fmt::format(
-            "{}{}, the oldest from {}",
+            "{}{}{}",
             facts.depth_exact ? "" : "about ",
             counted(facts.depth, "pour waits", "pours wait"),
-            facts.oldest_recorded_at.value_or("-")
+            facts.oldest_recorded_at ? ", the oldest from " + *facts.oldest_recorded_at : ""
         ),
         "Nothing is lost. See service_state and central_reachable, then run `tapline-agent "
         "status`. To carry the pours to central by hand, use `journal export`."
