@@ -12,12 +12,11 @@ namespace tapline::access {
 namespace {
 
 // A role that may not read it goes by what the server says; it isn't the one that changes schemas.
-constexpr std::string_view has_settings_sql =
-    "SELECT coalesce(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, "
-    "'SELECT'), "
-    "false) FROM (VALUES (1)) one LEFT JOIN (pg_namespace n JOIN pg_class c ON c.relnamespace = "
-    "n.oid "
-    "AND c.relname = 'setting') ON n.nspname = 'tapline'";
+constexpr std::string_view may_read_table_sql = R"sql(
+SELECT coalesce(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), false)
+FROM (VALUES (1)) one
+LEFT JOIN (pg_namespace n JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = $1) ON n.nspname = 'tapline'
+)sql";
 constexpr std::string_view setting_sql =
     "SELECT value FROM tapline.setting WHERE key = 'environment'";
 constexpr std::string_view server_sql = R"sql(
@@ -47,11 +46,6 @@ SELECT NOT EXISTS (
 )sql";
 // A line of the log: what an owner says who may not alter the database (only a superuser may since
 // PostgreSQL 15), in one that has no tapline.setting yet.
-constexpr std::string_view has_log_sql =
-    "SELECT coalesce(has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, "
-    "'SELECT'), "
-    "false) FROM (VALUES (1)) one LEFT JOIN (pg_namespace n JOIN pg_class c ON c.relnamespace = "
-    "n.oid AND c.relname = 'revision_log') ON n.nspname = 'tapline'";
 constexpr std::string_view logged_sql =
     "SELECT revision_id FROM tapline.revision_log WHERE lineage = 'environment' "
     "ORDER BY log_id DESC LIMIT 1";
@@ -65,11 +59,11 @@ constexpr std::string_view alter_sql =
     "SELECT format('ALTER DATABASE %I SET tapline.environment = %L', current_database(), $1::text)";
 
 bool has_settings(pg::Session& session) {
-    return session.run(has_settings_sql)[0].boolean(0);
+    return session.query(may_read_table_sql, "setting")[0].boolean(0);
 }
 
 bool has_log(pg::Session& session) {
-    return session.run(has_log_sql)[0].boolean(0);
+    return session.query(may_read_table_sql, "revision_log")[0].boolean(0);
 }
 
 Environment strict(std::string_view text) noexcept {

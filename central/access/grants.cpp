@@ -1,11 +1,12 @@
 #include "central/access/grants.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/access/maintainers.hpp"
 #include "central/access/role.hpp"
+#include "central/pg/texts.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::access {
 
@@ -75,24 +76,9 @@ std::string with_relations(std::string_view sql) {
     return fmt::format("{}{}", bar_relations, sql);
 }
 
-std::vector<std::string> texts(const pg::Result& rows) {
-    std::vector<std::string> found;
-    for (const pg::Row row : rows) {
-        found.emplace_back(row.text(0));
-    }
-    return found;
-}
-
 std::string some(const std::vector<std::string>& names) {
     constexpr std::size_t shown = 4;
-    if (names.size() <= shown) {
-        return fmt::format("{}", fmt::join(names, ", "));
-    }
-    return fmt::format(
-        "{} and {} more",
-        fmt::join(names.begin(), names.begin() + shown, ", "),
-        names.size() - shown
-    );
+    return first_few(names, shown);
 }
 
 [[noreturn]] void refuse_superuser(const std::string& role, bool bootstrap) {
@@ -161,7 +147,7 @@ Names check_role(pg::Session& session, const std::string& role, std::string_view
     if (rows[0].boolean(0)) {
         refuse_superuser(names.role, rows[0].boolean(2));
     }
-    const auto owned = texts(session.query(with_relations(owned_sql), role));
+    const auto owned = pg::first_column(session.query(with_relations(owned_sql), role));
     if (!owned.empty()) {
         refuse_owner(names.role, names.database, owned, free_owner_name(session));
     }
@@ -284,9 +270,9 @@ void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke) {
         transaction.commit();
         return;
     }
-    const auto places = texts(session.query(still_creates_sql, plan.role));
+    const auto places = pg::first_column(session.query(still_creates_sql, plan.role));
     if (!places.empty()) {
-        const auto groups = texts(session.query(memberships_sql, plan.role));
+        const auto groups = pg::first_column(session.query(memberships_sql, plan.role));
         throw Error(
             ErrorKind::refused,
             "still_creates",

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "central/pg/texts.hpp"
 #include "common/error.hpp"
 
 namespace tapline::access {
@@ -45,9 +46,7 @@ constexpr std::string_view left_to_do_sql =
     "AND has_table_privilege($1, 'public.alembic_version', 'DELETE'))";
 
 bool has_living(const MaintainerList& list) {
-    return std::any_of(list.listed.begin(), list.listed.end(), [](const Maintainer& one) {
-        return one.can_log_in;
-    });
+    return std::ranges::any_of(list.listed, &Maintainer::can_log_in);
 }
 
 void require_list(const MaintainerList& list) {
@@ -146,10 +145,7 @@ Added add_maintainer(pg::Session& session, const std::string& role, const std::s
     Added added;
     added.caller_too = list_first_maintainer(session, who) && role != list.person;
     session.query(add_sql, role, who);
-    const pg::Result rows = session.query(left_to_do_sql, role);
-    for (const pg::Row row : rows) {
-        added.left_to_do.emplace_back(row.text(0));
-    }
+    added.left_to_do = pg::first_column(session.query(left_to_do_sql, role));
     transaction.commit();
     return added;
 }
@@ -160,11 +156,7 @@ void remove_maintainer(
     const MaintainerList list = read_maintainers(session);
     require_list(list);
     require_maintainer(session, "choose the maintainers of");
-    const bool is_listed =
-        std::any_of(list.listed.begin(), list.listed.end(), [&](const Maintainer& one) {
-            return one.role == role;
-        });
-    if (!is_listed) {
+    if (std::ranges::count(list.listed, role, &Maintainer::role) == 0) {
         throw Error(
             ErrorKind::usage,
             "not_listed",

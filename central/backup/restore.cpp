@@ -1,9 +1,5 @@
 #include "central/backup/restore.hpp"
 
-#include <fstream>
-#include <iterator>
-#include <numeric>
-
 #include <fmt/format.h>
 
 #include "central/backup/sums.hpp"
@@ -17,6 +13,8 @@
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/plain_io.hpp"
+#include "common/strings.hpp"
 #include "common/test_hook.hpp"
 
 namespace tapline::backup {
@@ -30,27 +28,19 @@ constexpr std::size_t shown = 5;
 constexpr std::string_view notes_backups_sql =
     "SELECT to_regclass('tapline.backup') IS NOT NULL AND NOT pg_is_in_recovery()";
 
-std::string text_of(const std::filesystem::path& file) {
-    std::ifstream in(file, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
-}
-
 catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
     const auto file = store.catalog(manifest.id);
-    return catalog::parse_snapshot(text_of(file), file.string());
+    return catalog::parse_snapshot(file_text(file), file.string());
 }
 
 [[noreturn]] void differs(const Manifest& manifest, const std::vector<std::string>& lines) {
-    const auto begin = lines.begin();
-    const auto end = begin + static_cast<std::ptrdiff_t>(std::min(lines.size(), shown));
     throw Error(
         ErrorKind::data,
         "backup_differs",
         fmt::format(
-            "backup {}, once restored, differs from the original database: {}{}",
+            "backup {}, once restored, differs from the original database: {}",
             manifest.id,
-            fmt::join(begin, end, "; "),
-            lines.size() > shown ? fmt::format("; and {} more", lines.size() - shown) : ""
+            first_few(lines, shown, "; ")
         ),
         "don't rely on this backup; take another one. This can happen if the schema was changed "
         "while the backup was taken"
@@ -69,15 +59,12 @@ std::unique_ptr<catalog::ScratchDatabase> make_trial_database(
         );
         if (!place.owner.empty()) {
             pg::Session session(place.server);
-            session.run(
-                session
-                    .query(
-                        "SELECT format('ALTER DATABASE %I OWNER TO %I', $1::text, $2::text)",
-                        copy->name(),
-                        place.owner
-                    )[0]
-                    .text(0)
+            const pg::Result alter = session.query(
+                "SELECT format('ALTER DATABASE %I OWNER TO %I', $1::text, $2::text)",
+                copy->name(),
+                place.owner
             );
+            session.run(alter[0].text(0));
         }
         return copy;
     };
@@ -134,12 +121,10 @@ std::chrono::milliseconds restore_into(
     if (purpose == Purpose::elsewhere) {
         child.arguments.emplace_back("--no-tablespaces");
     }
-    const std::int64_t rows = std::accumulate(
-        manifest.tables.begin(),
-        manifest.tables.end(),
-        std::int64_t{0},
-        [](std::int64_t sum, const auto& table) { return sum + table.second.rows; }
-    );
+    std::int64_t rows = 0;
+    for (const auto& [name, sum] : manifest.tables) {
+        rows += sum.rows;
+    }
     test_stop_at("backup.restore");
     run_watched(work, child, rows, "pg_restore");
     // Every new database has one, and a dump doesn't say that it was dropped.

@@ -6,17 +6,19 @@
 
 #include "central/change/carry.hpp"
 #include "central/change/others.hpp"
+#include "central/change/planned.hpp"
 #include "central/change/settings.hpp"
 #include "central/pg/row_copy.hpp"
+#include "central/pg/texts.hpp"
 #include "central/settle/decide.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
 namespace {
 
 constexpr const char* visits = "public.visits";
-constexpr std::string_view has_epochs_sql = "SELECT to_regclass('tapline.epoch_grant') IS NOT NULL";
 
 // $1 transaction_id
 constexpr std::string_view paid_in_sql =
@@ -52,20 +54,12 @@ deep AS (
 SELECT w.name FROM wanted w JOIN deep d USING (oid) GROUP BY w.name ORDER BY max(d.depth), w.name
 )sql";
 
-bool has_table(pg::Session& session, const char* name) {
-    return session.query("SELECT to_regclass($1) IS NOT NULL", name)[0].boolean(0);
-}
-
 std::vector<std::string> in_order(pg::Session& copy, const std::vector<std::string>& tables) {
     pg::ArrayBuilder given;
     for (const std::string& table : tables) {
         given.text(table);
     }
-    std::vector<std::string> names;
-    for (const pg::Row row : copy.query(carried_tables_sql, given)) {
-        names.emplace_back(row.text(0));
-    }
-    return names;
+    return pg::first_column(copy.query(carried_tables_sql, given));
 }
 
 /// Whether the change has made euros cents, or the like: new rows would come along a hundredfold.
@@ -77,7 +71,7 @@ bool has_other_numbers(
     for (const std::string& column : is_written ? table.numbers : table.remade) {
         if (!is_settled(table.name, column)) {
             values.push_back(fmt::format("trim_scale(t.{}::numeric)", column));
-        } else if (std::count(table.remade.begin(), table.remade.end(), column) > 0) {
+        } else if (has_item(table.remade, column)) {
             return true;
         }
     }
@@ -157,7 +151,7 @@ CarriedSince carried_from(const Json& json) {
 void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
     const std::vector<std::string> usual = Settings().carry;
     for (const std::string& table : tables) {
-        if (std::find(usual.begin(), usual.end(), table) != usual.end()) {
+        if (has_item(usual, table)) {
             continue;  // not every bar has all of them
         }
         const auto refuse = [&table](std::string_view why, const std::string& hint) {
@@ -189,7 +183,10 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
 }
 
 std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::Session& copy) {
-    if (!failed.run(has_epochs_sql)[0].boolean(0) || !copy.run(has_epochs_sql)[0].boolean(0)) {
+    const auto in_both = [&](const char* relation) {
+        return has_table(failed, relation) && has_table(copy, relation);
+    };
+    if (!in_both("tapline.epoch_grant")) {
         return std::nullopt;
     }
     std::string snapshot = pg::snapshot_of(failed);
@@ -200,7 +197,7 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
     if (known_tables) {
         settle::drop_open_pours(copy);
     }
-    if (known_tables && has_table(failed, visits) && has_table(copy, visits)) {
+    if (known_tables && in_both(visits)) {
         if (is_written(writes_, visits)) {
             carry_locks(failed, copy, since_);
         } else {
@@ -255,7 +252,7 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
     }
     for (const char* name : histories) {
         // A copy from before t0008 keeps no prices.
-        if (!has_table(failed, name) || !has_table(copy, name)) {
+        if (!in_both(name)) {
             continue;
         }
         static_cast<void>(
@@ -267,7 +264,7 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
         failed, copy, before, known_tables ? pours_ : settle::Pours::sent_again
     );
     for (const char* table : settle::tables_with_states) {
-        const bool there = known_tables && has_table(failed, table) && has_table(copy, table);
+        const bool there = known_tables && in_both(table);
         const std::int64_t rows = !there || is_written(writes_, table)
                                       ? 0
                                       : settle::carry_states(failed, copy, table, since_);

@@ -11,6 +11,7 @@
 #include "central/bar/choose.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -85,28 +86,23 @@ constexpr Account accounts[] = {
     {"public.kegs", "keg_id", "current_volume_ml", "volume_ml"},
 };
 
-bool has(const std::vector<std::string>& columns, std::string_view column) {
-    return std::find(columns.begin(), columns.end(), column) != columns.end();
-}
-
 /// Columns of `pours` that the bar's later revisions add and that settling fills.
 bool is_booked(std::string_view column) {
-    return has(
-        {"visit_id",
-         "sync_status",
-         "short_id",
-         "is_manual_reconcile",
-         "duration_ms",
-         "authorized_at",
-         "synced_at"},
-        column
-    );
+    constexpr std::string_view booked[] = {
+        "visit_id",
+        "sync_status",
+        "short_id",
+        "is_manual_reconcile",
+        "duration_ms",
+        "authorized_at",
+        "synced_at"};
+    return has_item(booked, column);
 }
 
 bool has_account(const Columns& columns, const Account& account) {
     const auto table = columns.find(std::string(account.table));
-    return table != columns.end() && has(table->second, account.key) &&
-           has(table->second, account.column);
+    return table != columns.end() && has_item(table->second, account.key) &&
+           has_item(table->second, account.column);
 }
 
 constexpr std::string_view not_ours =
@@ -134,8 +130,8 @@ std::string prices_of(pg::Session& session) {
 std::string others_rows(
     const std::string& table, const std::vector<std::string>& columns, bool receipts
 ) {
-    return table == "public.pours" && receipts && has(columns, "pour_id")
-               ? fmt::format("{}{}", not_ours, has(columns, "sync_status") ? not_open : "")
+    return table == "public.pours" && receipts && has_item(columns, "pour_id")
+               ? fmt::format("{}{}", not_ours, has_item(columns, "sync_status") ? not_open : "")
                : "";
 }
 
@@ -193,9 +189,8 @@ Split split(
 ) {
     Split parts;
     for (const std::string& column : columns) {
-        const bool known = std::find(base.begin(), base.end(), column) != base.end();
         if (!is_settled(table, column)) {
-            (known ? parts.old : parts.added).push_back(column);
+            (has_item(base, column) ? parts.old : parts.added).push_back(column);
         }
     }
     // In one order, whatever order a restored table has them in.
@@ -212,8 +207,7 @@ bool is_settled(const std::string& table, const std::string& column) {
 
 Columns read_columns(pg::Session& session) {
     Columns columns;
-    const pg::Result rows = session.run(columns_sql);
-    for (const pg::Row row : rows) {
+    for (const pg::Row row : session.run(columns_sql)) {
         columns[std::string(row.text(0))].emplace_back(row.text(1));
     }
     return columns;
@@ -274,7 +268,7 @@ std::optional<Subject> subject_of(
         }
         const std::string column =
             name.starts_with(table + ".") ? name.substr(table.size() + 1) : "";
-        if (!has(columns, column)) {
+        if (!has_item(columns, column)) {
             continue;
         }
         for (const Account& account : accounts) {
@@ -311,8 +305,7 @@ Columns common(const Columns& base, const Columns& now) {
     for (const auto& [table, columns] : base) {
         const auto found = now.find(table);
         for (const std::string& column : columns) {
-            if (found == now.end() ||
-                std::count(found->second.begin(), found->second.end(), column)) {
+            if (found == now.end() || has_item(found->second, column)) {
                 both[table].push_back(column);
             }
         }
@@ -341,10 +334,13 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
         return lines;
     }
     const bool has_cursors = copy.run(has_cursors_sql)[0].boolean(0);
+    const auto journal_of = [](const pg::Row& row) {
+        return fmt::format("{} {}", row.text(0), row.text(1));
+    };
     std::map<std::string, std::int64_t> kept;
     if (has_cursors) {
         for (const pg::Row row : copy.run(cursors_sql)) {
-            kept[fmt::format("{} {}", row.text(0), row.text(1))] = row.integer(2);
+            kept[journal_of(row)] = row.integer(2);
         }
     }
     const pg::Result rows = failed.run(cursors_sql);
@@ -352,12 +348,12 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
     for (const pg::Row row : rows) {
         journals.plain(row.text(0));
         epochs.integer(row.integer(1));
-        cursors.integer(kept[fmt::format("{} {}", row.text(0), row.text(1))]);
+        cursors.integer(kept[journal_of(row)]);
     }
     std::map<std::string, std::int64_t> lacking;
-    const auto count = [&lacking](const pg::Result& found, int sign) {
+    const auto count = [&](const pg::Result& found, int sign) {
         for (const pg::Row row : found) {
-            lacking[fmt::format("{} {}", row.text(0), row.text(1))] += sign * row.integer(2);
+            lacking[journal_of(row)] += sign * row.integer(2);
         }
     };
     count(failed.query(beyond_sql, journals, epochs, cursors), 1);
@@ -365,7 +361,7 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
         count(copy.query(beyond_sql, journals, epochs, cursors), -1);
     }
     for (const pg::Row row : rows) {
-        const std::string journal = fmt::format("{} {}", row.text(0), row.text(1));
+        const std::string journal = journal_of(row);
         const std::int64_t there = kept[journal];
         const std::string pours =
             fmt::format("{} of its pours {} to {}", lacking[journal], there + 1, row.integer(2));

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "central/pg/row_copy.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -24,10 +25,9 @@ std::string checksum_sql(pg::Session& failed, pg::Session& copy, const Columns& 
     }
     pg::SharedTable table = pg::shared_table(failed, copy, pours_table);
     std::erase_if(table.columns, [&](const std::string& column) {
-        return std::ranges::count(old->second, column) == 0 ||
-               std::ranges::count(table.retyped, column) > 0;
+        return !has_item(old->second, column) || has_item(table.retyped, column);
     });
-    if (std::ranges::count(table.columns, "pour_id") == 0) {
+    if (!has_item(table.columns, "pour_id")) {
         return {};
     }
     return fmt::format("hashtextextended(ROW(t.{})::text, 0)", fmt::join(table.columns, ", t."));

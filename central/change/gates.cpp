@@ -20,6 +20,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -58,13 +59,7 @@ constexpr std::string_view may_create_sql =
     "SELECT rolcreatedb OR rolsuper FROM pg_roles WHERE rolname = current_user";
 
 std::string few(const std::vector<std::string>& lines) {
-    std::string text;
-    for (std::size_t i = 0; i < std::min(lines.size(), shown_tables); ++i) {
-        text += (i == 0 ? "" : "; ") + lines[i];
-    }
-    return lines.size() > shown_tables
-               ? fmt::format("{}; and {} more", text, lines.size() - shown_tables)
-               : text;
+    return first_few(lines, shown_tables, "; ");
 }
 
 /// step: of preflight::dry_run_json.
@@ -77,6 +72,20 @@ void add_tables_that_vacuum_blocks(const Json& step, pg::ArrayBuilder& tables) {
             }
         }
     }
+}
+
+/// The open gate, or the same gate closed if the attempt is refused.
+template <typename Check>
+Gate unless_refused(const Gate& passed, const Check& attempt) {
+    try {
+        attempt();
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::refused) {
+            throw;
+        }
+        return {passed.name, false, printable_message(error.what()), error.hint()};
+    }
+    return passed;
 }
 
 class Measuring {
@@ -202,11 +211,12 @@ class Measuring {
 
     Gate roles() {
         const auto missing = input_.change.missing_roles();
-        std::string named;
-        for (const auto& [role, person] : input_.change.people) {
-            named += fmt::format("{}{} {}", named.empty() ? "" : ", ", role, person.who);
-        }
         const auto& people = input_.change.people;
+        std::vector<std::string> holders;
+        for (const auto& [role, person] : people) {
+            holders.push_back(role + " " + person.who);
+        }
+        const std::string named = joined(holders);
         if (missing.empty() && !settings_.one_person &&
             person_of(people.at("author").who) == person_of(people.at("reviewer").who)) {
             return {
@@ -404,17 +414,11 @@ class Measuring {
 
     Gate fleet() {
         const auto steps = steps_to_do(plan_, input_.set, stamped_heads());
-        try {
+        return unless_refused({"fleet", true, "no journal blocks this change", ""}, [&] {
             if (steps) {
                 revision::check_contracts(session_, input_.set, *steps);
             }
-        } catch (const Error& error) {
-            if (error.kind() != ErrorKind::refused) {
-                throw;
-            }
-            return {"fleet", false, printable_message(error.what()), error.hint()};
-        }
-        return {"fleet", true, "no journal blocks this change", ""};
+        });
     }
 
     /// The hold would end under the steps.
@@ -441,9 +445,7 @@ class Measuring {
     }
 
     Gate room() {
-        if (!session_.run("SELECT to_regprocedure('tapline.hold_reason()') IS NOT NULL")[0].boolean(
-                0
-            )) {
+        if (!has_holds(session_)) {
             return {"room", true, no_holds_yet, ""};
         }
         const std::string held(session_.run("SELECT tapline.hold_reason()")[0].text(0));
@@ -454,9 +456,8 @@ class Measuring {
         if (const Gate time = enough_time(); !time.open) {
             return time;
         }
-        const auto full = hold::short_of_space(session_, input_.hold);
         std::vector<std::string> names;
-        for (const hold::Keeper& each : full) {
+        for (const hold::Keeper& each : hold::short_of_space(session_, input_.hold)) {
             names.push_back(each.controller);
         }
         return {
@@ -474,16 +475,14 @@ class Measuring {
             "SELECT current_user, rolsuper OR pg_has_role('pg_signal_backend', 'USAGE') AND "
             "pg_has_role('pg_read_all_stats', 'USAGE') FROM pg_roles WHERE rolname = current_user"
         );
+        const std::string user(role[0].text(0));
         if (!role[0].boolean(1)) {
             return {
                 "sessions",
                 false,
+                fmt::format("{} can't end other roles' sessions, which a rollback requires", user),
                 fmt::format(
-                    "{} can't end other roles' sessions, which a rollback requires", role[0].text(0)
-                ),
-                fmt::format(
-                    "as a superuser: GRANT pg_signal_backend, pg_read_all_stats TO \"{}\"",
-                    role[0].text(0)
+                    "as a superuser: GRANT pg_signal_backend, pg_read_all_stats TO \"{}\"", user
                 )};
         }
         if (const std::string staying = who_stays(session_); !staying.empty()) {
@@ -491,9 +490,7 @@ class Measuring {
                 "sessions",
                 false,
                 fmt::format(
-                    "{} can't end a superuser's sessions for a rollback: {}",
-                    role[0].text(0),
-                    staying
+                    "{} can't end a superuser's sessions for a rollback: {}", user, staying
                 ),
                 "close those sessions, or run the change as a superuser"};
         }
@@ -501,21 +498,23 @@ class Measuring {
             return {
                 "sessions",
                 false,
-                fmt::format(
-                    "{} may not create the database that a rollback needs", role[0].text(0)
-                ),
-                fmt::format("as a superuser: ALTER ROLE \"{}\" CREATEDB", role[0].text(0))};
+                fmt::format("{} may not create the database that a rollback needs", user),
+                fmt::format("as a superuser: ALTER ROLE \"{}\" CREATEDB", user)};
         }
         if (auto shut = route_of_restore()) {
             return *shut;
         }
-        std::string measured =
-            fmt::format("{} may end other roles' sessions for a rollback", role[0].text(0));
+        std::string measured = fmt::format("{} may end other roles' sessions for a rollback", user);
         // A warning only: managed servers let their administrator's role create these.
         if (const auto names = session_.run(superuser_extensions_sql)[0].optional_text(0)) {
             measured += "; a restore needs a role that may create these extensions: " + *names;
         }
-        return frozen_role().value_or(Gate{"sessions", true, measured, ""});
+        // The role of the other writers is frozen only after the typed word, so it is tried here.
+        return unless_refused({"sessions", true, measured, ""}, [this] {
+            if (!plan_.settings.freeze_role.empty()) {
+                static_cast<void>(hold::plan_freeze(session_, plan_.settings.freeze_role));
+            }
+        });
     }
 
     /// A restore renames databases from a session in the database `postgres`.
@@ -533,22 +532,6 @@ class Measuring {
                 false,
                 "a restore needs a session in the database postgres: " + without_rows(refusal),
                 "GRANT CONNECT ON DATABASE postgres to this role, and allow it in pg_hba.conf"};
-        }
-        return std::nullopt;
-    }
-
-    /// Closed where the role of the other writers can't be frozen: that comes after the typed word.
-    std::optional<Gate> frozen_role() {
-        const std::string& role = plan_.settings.freeze_role;
-        try {
-            if (!role.empty()) {
-                static_cast<void>(hold::plan_freeze(session_, role));
-            }
-        } catch (const Error& error) {
-            if (error.kind() != ErrorKind::refused) {
-                throw;
-            }
-            return Gate{"sessions", false, printable_message(error.what()), error.hint()};
         }
         return std::nullopt;
     }

@@ -7,7 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "central/pg/texts.hpp"
 #include "common/counted.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -56,13 +58,6 @@ FROM pg_constraint k
 WHERE k.contype = 'f' AND k.conparentid = 0 AND (NOT k.convalidated OR EXISTS (
     SELECT FROM pg_trigger t WHERE t.tgconstraint = k.oid AND t.tgenabled = 'D'))
 )sql";
-
-void add_lines(pg::Session& session, std::string_view sql, std::vector<std::string>& lines) {
-    const pg::Result rows = session.run(sql);
-    for (const pg::Row row : rows) {
-        lines.emplace_back(row.text(0));
-    }
-}
 
 std::optional<double> number(std::string_view text) {
     double value = 0;
@@ -162,10 +157,7 @@ class Judging {
 }  // namespace
 
 void read_metrics(const std::string& text, Health& health) {
-    for (std::size_t at = 0; at < text.size();) {
-        const std::size_t end = std::min(text.find('\n', at), text.size());
-        const std::string_view line = std::string_view(text).substr(at, end - at);
-        at = end + 1;
+    for (const std::string_view line : split_at(text, '\n')) {
         const auto value = number(line.substr(std::min(line.rfind(' ') + 1, line.size())));
         if (!value || !std::isfinite(*value)) {
             continue;
@@ -200,8 +192,8 @@ Health measure_counters(pg::Session& session, const std::string& metrics) {
 
 Health measure_health(pg::Session& session, const std::string& metrics) {
     Health health = measure_counters(session, metrics);
-    add_lines(session, invalid_sql, health.broken);
-    add_lines(session, unproven_sql, health.unproven);
+    health.broken = pg::first_column(session.run(invalid_sql));
+    health.unproven = pg::first_column(session.run(unproven_sql));
     const pg::Result keys = session.run(doubtful_keys_sql);
     for (const pg::Row key : keys) {
         const std::int64_t orphans = session.run(key.text(0))[0].integer(0);
@@ -222,16 +214,13 @@ Judgement judge(
     const WatchPolicy& policy
 ) {
     Judging judging(policy);
-    const auto is_new = [](const std::vector<std::string>& old, const std::string& line) {
-        return std::find(old.begin(), old.end(), line) == old.end();
-    };
     for (const std::string& line : now.broken) {
-        if (is_new(before.broken, line)) {
+        if (!has_item(before.broken, line)) {
             judging.say(Advice::recover, line);
         }
     }
     for (const std::string& line : now.unproven) {
-        if (is_new(before.unproven, line)) {
+        if (!has_item(before.unproven, line)) {
             judging.say(Advice::warn, line);
         }
     }

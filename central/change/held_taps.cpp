@@ -13,8 +13,6 @@ namespace tapline::change {
 
 namespace {
 
-constexpr std::string_view settles_sql =
-    "SELECT to_regprocedure('tapline.hold_reason()') IS NOT NULL";
 /// A restored database that has taken the name has no hold.
 constexpr std::string_view lost_sql =
     "SELECT oid::bigint = $1 AND tapline.hold_reason() IS DISTINCT FROM $2 FROM pg_database "
@@ -28,7 +26,7 @@ constexpr std::chrono::seconds more_time{60};
 
 void end_hold(const pg::ConnectOptions& connect, const std::string& reason) {
     pg::Session session(connect);
-    if (!session.run(settles_sql)[0].boolean(0)) {
+    if (!has_holds(session)) {
         return;
     }
     if (const auto open = hold::current(session);
@@ -43,8 +41,7 @@ bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& cha
         return false;
     }
     pg::Session session(connect);
-    const auto open =
-        session.run(settles_sql)[0].boolean(0) ? hold::current(session) : std::nullopt;
+    const auto open = has_holds(session) ? hold::current(session) : std::nullopt;
     return open && open->reason == "change " + change.id;
 }
 
@@ -56,7 +53,7 @@ ChangeHold::ChangeHold(
 )
     : connect_(connect), record_(record), reason_("change " + record.id()) {
     pg::Session session(connect_);
-    if (!session.run(settles_sql)[0].boolean(0)) {
+    if (!has_holds(session)) {
         record_.add("held", {{"note", no_holds_yet}});
         return;
     }

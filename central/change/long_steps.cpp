@@ -9,6 +9,7 @@
 #include "central/revision/alone.hpp"
 #include "central/revision/rules_table.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -53,13 +54,6 @@ std::string why_indivisible(revision::LineageName lineage, const revision::Revis
     return breaks || revision.phase == revision::Phase::contract
                ? revision.id + " removes, renames or converts something that is in use"
                : "";
-}
-
-std::string lower_case(std::string text) {
-    std::ranges::transform(text, text.begin(), [](unsigned char c) {
-        return static_cast<char>(std::tolower(c));
-    });
-    return text;
 }
 
 std::string bare_name(const std::string& table) {

@@ -15,6 +15,7 @@
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -300,8 +301,8 @@ void Losses::refuse(const std::vector<Loss>& lost) {
     for (const Loss& loss : lost) {
         show(loss);
         const std::string word = loss.rows ? word_for(*loss.rows) : "";
-        const bool signed_off = std::ranges::count(signed_off_, loss.name) > 0 ||
-                                (!word.empty() && std::ranges::count(signed_off_, word) > 0);
+        const bool signed_off =
+            has_item(signed_off_, loss.name) || (!word.empty() && has_item(signed_off_, word));
         const std::string what =
             loss.remark.empty() ? loss.name : fmt::format("{} ({})", loss.name, loss.remark);
         if (told_.insert(what).second) {

@@ -9,6 +9,7 @@
 #include "central/change/planned.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -105,9 +106,7 @@ void RowsAtRisk::describe(pg::Session& session, pg::Session& other) {
     sequences_sql_ = other.query(advance_sequences_sql, table_.name)[0].text(0);
     if (subject_.kind == Subject::Kind::table) {
         const auto& old = base_.at(subject_.table);
-        std::erase_if(table_.columns, [&](const auto& column) {
-            return std::ranges::count(old, column) == 0;
-        });
+        std::erase_if(table_.columns, [&](const auto& column) { return !has_item(old, column); });
     } else if (!subject_.column.empty()) {
         table_.columns = {subject_.column};
     }

@@ -19,6 +19,7 @@
 #include "central/pg/row_copy.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -414,8 +415,7 @@ class Migration final : private revision::Company {
         const auto drift = drift_of(set_, change_.planned(), run_.connect);
         auto asked = settings_.smoke;
         std::erase_if(asked, [this](const std::string& statement) {
-            const auto& all = options_.despite;
-            return std::find(all.begin(), all.end(), statement) != all.end();
+            return has_item(options_.despite, statement);
         });
         const auto smoke = smoke_failures(asked, run_.connect);
         const Judgement health = watch_.look();

@@ -69,9 +69,7 @@ void notify(
     const auto own = settings.texts.find(event);
     const std::string text =
         notice_text(own == settings.texts.end() ? default_texts().at(event) : own->second, words);
-    const std::string slack =
-        Json{{"text", text}}.dump(-1, ' ', false, Json::error_handler_t::replace);
-    const std::string whole = Json{
+    const Json details{
         {"event", event},
         {"text", text},
         {"change", words.at("change")},
@@ -79,28 +77,28 @@ void notify(
         {"database", words.at("database")},
         {"who", words.at("who")},
         {"detail", detail},
-        {"window",
-         found.planned().window}}.dump(-1, ' ', false, Json::error_handler_t::replace);
+        {"window", found.planned().window}};
     Json told = Json::array();
-    const auto tell = [&](const std::string& url, const std::string& body) {
-        const std::string why = post_json(url, body);
+    const auto tell = [&](const std::string& url, const Json& body) {
+        const std::string why =
+            post_json(url, body.dump(-1, ' ', false, Json::error_handler_t::replace));
         told.push_back({{"host", host_of(url)}, {"failed", why}});
         if (!why.empty()) {
             std::cerr << fmt::format("notice to {} failed: {}\n", host_of(url), why);
         }
     };
     for (const std::string& url : settings.webhooks) {
-        tell(url, whole);
+        tell(url, details);
     }
     for (const std::string& url : settings.slack_webhooks) {
-        tell(url, slack);
+        tell(url, Json{{"text", text}});
     }
     record.add("notice", {{"about", event}, {"text", text}, {"told", told}});
 }
 
 void announce(const pg::ConnectOptions& connect, const Record& record) {
     pg::Session session(connect);
-    if (!session.run("SELECT to_regclass('tapline.setting') IS NOT NULL")[0].boolean(0)) {
+    if (!has_table(session, "tapline.setting")) {
         return;
     }
     const Change found = fold(record.id(), record.events());

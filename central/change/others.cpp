@@ -108,8 +108,7 @@ void OthersWatch::inside(pg::Session& session, const std::string& step, bool don
         return;
     }
     std::set<std::string> ours;
-    const pg::Result locked = session.run(own_tables_sql);
-    for (const pg::Row row : locked) {
+    for (const pg::Row row : session.run(own_tables_sql)) {
         ours.emplace(row.text(0));
     }
     for (const auto& [name, sum] : fingerprint(session, base_, wanted)) {

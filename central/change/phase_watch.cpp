@@ -9,6 +9,7 @@
 #include "central/change/web.hpp"
 #include "central/rekey/retreat.hpp"
 #include "central/rekey/verify.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -140,7 +141,7 @@ void PhaseWatch::look(Moment moment) {
     told_.insert(verdict_.subjects.begin(), verdict_.subjects.end());
     if (halt_ || told_.size() > known) {
         const char* word = reaction_words[static_cast<int>(verdict_.reaction)];
-        const std::string text = fmt::format("{}: {}", word, rekey::joined(verdict_.reasons, "; "));
+        const std::string text = fmt::format("{}: {}", word, joined(verdict_.reasons, "; "));
         record_.add("watched", {{"advice", word}, {"reasons", verdict_.reasons}});
         std::cerr << text + "\n";
         notify(site_.settings, record_, "watch", text);
@@ -211,7 +212,7 @@ std::optional<Error> PhaseWatch::objection() const {
     return Error(
         ErrorKind::data,
         asks ? "decide" : "taken_back",
-        "the watch stopped the conversion: " + rekey::joined(verdict_.reasons, "; "),
+        "the watch stopped the conversion: " + joined(verdict_.reasons, "; "),
         asks ? "`change run` resumes the conversion, and `change recover --phases current` rolls "
                "the phase back"
              : "the conversion is being rolled back; `tapline-central rekey status` shows the "
@@ -227,10 +228,7 @@ void PhaseWatch::react(std::chrono::seconds patience) {
     if (const auto position = rekey::find_position(session)) {
         const std::size_t phases = verdict_.reaction == Reaction::back_all ? position->whole : 1;
         take_phases_back(
-            site_,
-            record_,
-            rekey::step_before(*position, phases),
-            rekey::joined(verdict_.reasons, "; ")
+            site_, record_, rekey::step_before(*position, phases), joined(verdict_.reasons, "; ")
         );
     }
 }

@@ -9,6 +9,7 @@
 #include "central/rekey/files.hpp"
 #include "central/rekey/retreat.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -91,7 +92,7 @@ void take_conversion_back(
     pg::Session session(site.connect);
     const rekey::Conversion conversion = rekey::position_of(session).conversion;
     if (const std::string maps = conversion.steps().front();
-        has_step(plan, maps) && !rekey::has(lose, conversion.schema())) {
+        has_step(plan, maps) && !has_item(lose, conversion.schema())) {
         refuse_to_lose_keys(session, conversion);
         retreat_to(site, plan, maps);
         refuse_to_lose_keys(session, conversion);  // only now can no program add one
@@ -143,7 +144,7 @@ PhasesBack find_phases(pg::Session& session, const Record& record, std::size_t c
     // A repeated command must end where the killed one would have, and not further down.
     std::string begun;
     for (const Event& event : record.events()) {
-        if (rekey::has({"recovering", "stepped_back", "started"}, event.kind)) {
+        if (event.kind == "recovering" || event.kind == "stepped_back" || event.kind == "started") {
             begun = event.kind == "recovering" ? event.data.value("to", "") : "";
         }
     }
@@ -157,13 +158,10 @@ PhasesBack find_phases(pg::Session& session, const Record& record, std::size_t c
     if (has_step(plan, target) || target == start_of(plan)) {
         return {target, ""};
     }
-    const auto directory = record.directory().parent_path();
-    for (const std::string& id : list_changes(directory)) {
-        const Change other = fold(id, Record(directory, id, {}, Record::Trust::any).events());
-        if (other.state == State::closed && is_of_one_database(other, plan) &&
-            other.planned().conversion == plan.conversion &&
+    for (const Change& other : changes_of_database(record.directory().parent_path(), plan)) {
+        if (other.state == State::closed && other.planned().conversion == plan.conversion &&
             has_step(other.planned(), start_of(plan))) {
-            return {target, id};
+            return {target, other.id};
         }
     }
     throw refuse("the previous change doesn't consist of phases of this conversion");

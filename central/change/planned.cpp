@@ -15,6 +15,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -47,6 +48,25 @@ DatabaseIdentity identify(pg::Session& session) {
 bool is_of_one_database(const Change& change, const Plan& plan) {
     return change.plan && change.plan->cluster == plan.cluster &&
            change.plan->database == plan.database;
+}
+
+std::vector<Change> changes_of_database(const std::filesystem::path& directory, const Plan& plan) {
+    std::vector<Change> changes;
+    for (const std::string& id : list_changes(directory)) {
+        Change one = fold(id, Record(directory, id, {}, Record::Trust::any).events());
+        if (is_of_one_database(one, plan)) {
+            changes.push_back(std::move(one));
+        }
+    }
+    return changes;
+}
+
+bool has_table(pg::Session& session, const std::string& name) {
+    return session.query("SELECT to_regclass($1) IS NOT NULL", name)[0].boolean(0);
+}
+
+bool has_holds(pg::Session& session) {
+    return session.run("SELECT to_regprocedure('tapline.hold_reason()') IS NOT NULL")[0].boolean(0);
 }
 
 void require_planned_database(pg::Session& session, const Plan& plan) {
@@ -86,14 +106,11 @@ bool DatabaseLock::is_held(pg::Session& session) {
 }
 
 std::string half_done_step(pg::Session& session) {
-    if (!session.run("SELECT to_regclass('tapline.revision_progress') IS NOT NULL")[0].boolean(0)) {
-        return {};
-    }
-    return std::string(
-        session.run("SELECT coalesce(min(revision_id), '') FROM tapline.revision_progress")[0].text(
-            0
-        )
-    );
+    constexpr std::string_view step_sql =
+        "SELECT coalesce(min(revision_id), '') FROM tapline.revision_progress";
+    return has_table(session, "tapline.revision_progress")
+               ? std::string(session.run(step_sql)[0].text(0))
+               : std::string();
 }
 
 LineageSet planned_files(const Plan& plan) {
@@ -148,7 +165,7 @@ std::optional<std::vector<PartStep>> steps_to_do(
     const auto& all = plan.steps;
     if (newer == NewerFiles::left_out) {
         std::erase_if(steps, [&](const PartStep& step) {
-            return std::find(all.begin(), all.end(), step_keys(set, {step}).front()) == all.end();
+            return !has_item(all, step_keys(set, {step}).front());
         });
     }
     const auto left = step_keys(set, steps);

@@ -28,6 +28,16 @@ struct DatabaseIdentity {
 /// False too where the change's record is damaged.
 [[nodiscard]] bool is_of_one_database(const Change& change, const Plan& plan);
 
+/// The recorded changes that were planned for the same database, the oldest first.
+[[nodiscard]] std::vector<Change> changes_of_database(
+    const std::filesystem::path& directory, const Plan& plan
+);
+
+[[nodiscard]] bool has_table(pg::Session& session, const std::string& name);
+
+/// False before t0004_holds.
+[[nodiscard]] bool has_holds(pg::Session& session);
+
 /// Throws Error{refused, "other_database"} unless it is the one that the change was planned for.
 void require_planned_database(pg::Session& session, const Plan& plan);
 

@@ -33,10 +33,8 @@ namespace {
 
 /// One at a time on a database.
 void refuse_open_change(const std::string& directory, const Plan& plan) {
-    for (const std::string& id : list_changes(directory)) {
-        const Record record(directory, id, {}, Record::Trust::any);
-        const Change found = fold(id, record.events());
-        if (is_over(found.state) || !is_of_one_database(found, plan)) {
+    for (const Change& found : changes_of_database(directory, plan)) {
+        if (is_over(found.state)) {
             continue;
         }
         throw Error(

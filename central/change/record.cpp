@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <iterator>
 #include <set>
 #include <utility>
 
@@ -17,6 +16,7 @@
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/plain_io.hpp"
 #include "common/row_hash.hpp"
 #include "common/secret_file.hpp"
 #include "common/test_hook.hpp"
@@ -36,11 +36,6 @@ constexpr std::size_t most_ends = 10;
 
 std::string no_hash() {
     return std::string(hash_digits, '0');
-}
-
-std::string read_all(const fs::path& file) {
-    std::ifstream in(file, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
 }
 
 std::string digest_of(std::string_view text) {
@@ -104,7 +99,7 @@ Event parse_event(const Json& json) {
 Reading read_events(const fs::path& directory, const std::string& id) {
     Reading reading;
     std::string prev;
-    const std::string text = read_all(directory / id / events_name);
+    const std::string text = file_text(directory / id / events_name);
     std::int64_t number = 0;
     const auto wrong = [&](const std::string& what) {
         reading.broken.push_back({id, events_name, number, what});
@@ -147,7 +142,10 @@ Reading read_events(const fs::path& directory, const std::string& id) {
     return reading;
 }
 
-void check_named_files(const fs::path& directory, const std::string& id, Reading& reading) {
+/// -> the files that the events name, with their last digests
+std::map<std::string, std::string> check_named_files(
+    const fs::path& directory, const std::string& id, Reading& reading
+) {
     std::map<std::string, std::string> named;
     for (const Event& event : reading.events) {
         for (const auto& [name, digest] : event.files) {
@@ -159,20 +157,15 @@ void check_named_files(const fs::path& directory, const std::string& id, Reading
         std::error_code ignored;
         if (!fs::exists(file, ignored)) {
             reading.broken.push_back({id, name, 0, "is gone"});
-        } else if (digest_of(read_all(file)) != digest) {
+        } else if (digest_of(file_text(file)) != digest) {
             reading.broken.push_back({id, name, 0, "was changed after it was written"});
         }
     }
+    return named;
 }
 
 void check_files(const fs::path& directory, const std::string& id, Reading& reading) {
-    check_named_files(directory, id, reading);
-    std::set<std::string> named;
-    for (const Event& event : reading.events) {
-        for (const auto& [name, digest] : event.files) {
-            named.insert(name);
-        }
-    }
+    const auto named = check_named_files(directory, id, reading);
     for (const fs::directory_entry& entry : fs::directory_iterator(directory / id)) {
         const std::string name = entry.path().filename().string();
         // One that a kill left before its line was written.

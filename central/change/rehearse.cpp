@@ -59,23 +59,20 @@ struct Before {
     std::string rules;
 };
 
-bool has(const pg::ConnectOptions& connect, const std::string& table) {
-    return !pg::Session(connect).query("SELECT to_regclass($1)", table)[0].is_null(0);
-}
-
 /// Those that revisions have brought.
 std::string settling_rules(const pg::ConnectOptions& connect) {
     constexpr std::string_view all_sql =
         "SELECT string_agg(name || ':' || body, ';' ORDER BY name) FROM tapline.settling_rules";
-    return has(connect, "tapline.settling_rules")
-               ? std::string(pg::Session(connect).run(all_sql)[0].text(0))
+    pg::Session session(connect);
+    return has_table(session, "tapline.settling_rules")
+               ? std::string(session.run(all_sql)[0].text(0))
                : std::string();
 }
 
 /// Throws where no rules fit the tables, or their role lacks a right.
 void must_settle(const pg::ConnectOptions& connect) {
-    if (has(connect, "tapline.receipt")) {
-        pg::Session session(connect);
+    pg::Session session(connect);
+    if (has_table(session, "tapline.receipt")) {
         bar::forget_rules();
         static_cast<void>(bar::choose_rules(session));
     }
@@ -155,10 +152,7 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     result.way_back_proven = result.why_no_way_back.empty();
     // Last, because it leaves pours.
     result.replayed = replay(copy.run.connect);
-    const bool served =
-        std::none_of(result.replayed.begin(), result.replayed.end(), [](const ReplayedPours& each) {
-            return each.broken;
-        });
+    const bool served = std::ranges::none_of(result.replayed, &ReplayedPours::broken);
     result.passed = served && result.drift.empty() && result.smoke.empty();
     return result;
 }

@@ -27,6 +27,8 @@ namespace tapline::change {
 namespace {
 
 constexpr int most_tries = 5;
+constexpr std::string_view named_database_sql =
+    "SELECT oid::bigint FROM pg_database WHERE datname = $1";
 
 /// At most 63 bytes, which is what PostgreSQL keeps of a name; never through a character.
 std::string name_with(const std::string& database, const std::string& end) {
@@ -200,7 +202,7 @@ class Restoring {
         record_.add(
             "swapping",
             {{"failed_is_kept_as", kept},
-             {"restored_oid", oid_of(failed, copy_)},
+             {"restored_oid", failed.query(named_database_sql, copy_)[0].integer(0)},
              {"carried", to_json(carrier_->carried())},
              {"settings_left", settings_left_}}
         );
@@ -209,20 +211,9 @@ class Restoring {
         copy.reset();
         const auto begun = std::chrono::steady_clock::now();
         swap_databases(elsewhere, live_, copy_, kept, failed.backend_pid());
-        record_.add(
-            "swapped",
-            {{"ms",
-              std::chrono::duration_cast<std::chrono::milliseconds>(
-                  std::chrono::steady_clock::now() - begun
-              )
-                  .count()}}
-        );
+        const auto took = std::chrono::steady_clock::now() - begun;
+        record_.add("swapped", {{"ms", took / std::chrono::milliseconds(1)}});
         return {kept, carrier_->carried(), settings_left_};
-    }
-
-    static std::int64_t oid_of(pg::Session& session, const std::string& name) {
-        return session.query("SELECT oid::bigint FROM pg_database WHERE datname = $1", name)[0]
-            .integer(0);
     }
 
     /// "bar_failed_2026_12_18_c0007"; another record's change of the same day may have it.
@@ -239,7 +230,7 @@ class Restoring {
                     number == 1 ? "" : fmt::format("_{}", number)
                 )
             );
-            if (session.query("SELECT 1 FROM pg_database WHERE datname = $1", name).empty()) {
+            if (session.query(named_database_sql, name).empty()) {
                 return name;
             }
         }
@@ -257,7 +248,7 @@ class Restoring {
             );
         }
         pg::Session session(connect_);
-        if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", copy_).empty()) {
+        if (!session.query(named_database_sql, copy_).empty()) {
             if (is_copy_of(change_.backup)) {
                 std::cerr << fmt::format("reusing {}, which an earlier attempt restored\n", copy_);
                 return;

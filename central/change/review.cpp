@@ -1,8 +1,6 @@
 #include "central/change/review.hpp"
 
 #include <algorithm>
-#include <fstream>
-#include <iterator>
 #include <map>
 #include <set>
 #include <sstream>
@@ -13,15 +11,11 @@
 
 #include "common/log.hpp"
 #include "common/one_line.hpp"
+#include "common/plain_io.hpp"
 
 namespace tapline::change {
 
 namespace {
-
-std::string file_text(const Record& record, const char* name) {
-    std::ifstream in(record.directory() / name, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
-}
 
 /// What others can't do until the statements that commit together are through (PostgreSQL
 /// 15, 13.3).
@@ -210,7 +204,8 @@ std::string fenced_section(const char* title, const char* language, const std::s
 }  // namespace
 
 std::string review_text(const Record& record, const Change& found) {
-    const Json planned = Json::parse(file_text(record, "statements.json"), nullptr, false);
+    const Json planned =
+        Json::parse(file_text(record.directory() / "statements.json"), nullptr, false);
     if (planned.is_discarded() || !planned.contains("steps")) {
         return {};
     }
@@ -243,13 +238,14 @@ std::string review_text(const Record& record, const Change& found) {
     for (const std::string& line : found.planned().kept_in_hold) {
         text += printable(line) + "\n";
     }
-    return text + allowed(bars_sql(file_text(record, "plan.sql"), planned.at("steps"))) +
+    return text +
+           allowed(bars_sql(file_text(record.directory() / "plan.sql"), planned.at("steps"))) +
            way_back_text(found) + found.several_roles();
 }
 
 std::string review_sections(const Record& record, const Change& found) {
     return fenced_section("Locks and rollback", "", review_text(record, found)) +
-           fenced_section("SQL", "sql", file_text(record, "plan.sql"));
+           fenced_section("SQL", "sql", file_text(record.directory() / "plan.sql"));
 }
 
 }  // namespace tapline::change

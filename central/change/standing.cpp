@@ -76,8 +76,7 @@ std::string activity_text(const Record& record) {
 std::string hold_of(const Connect& connect) {
     try {
         pg::Session session(connect());
-        if (!session.run("SELECT to_regprocedure('tapline.hold_reason()') IS NOT NULL")[0].boolean(0
-            )) {
+        if (!has_holds(session)) {
             return {};
         }
         const std::string reason(session.run("SELECT tapline.hold_reason()")[0].text(0));
@@ -143,12 +142,6 @@ void add_kept_databases(const Connect& connect, const Plan& plan, Standing& stan
         return;
     }
     standing.json["kept_databases"] = kept;
-}
-
-/// The terminal that named them may be gone.
-void add_lost_files(const Record& record, Standing& standing) {
-    standing.json["lost_rows_files"] = lost_files_of(record);
-    standing.text += lost_files_text(record);
 }
 
 /// Some of these scripts wait for a later change, and after that nobody asks about theirs.
@@ -425,7 +418,9 @@ Standing standing_of(
         add_lost_files_of_others(record, standing);
     }
     if (found.state == State::recovered || !found.rollback.is_null()) {
-        add_lost_files(record, standing);
+        // The terminal that named them may be gone.
+        standing.json["lost_rows_files"] = lost_files_of(record);
+        standing.text += lost_files_text(record);
     }
     std::string next = next_among(directory, found, cut);
     if (next.starts_with("`change rehearse") && lacks_backup(backups, plan)) {

@@ -75,12 +75,9 @@ WayBack choose(pg::Session& session, const Change& found) {
 
 std::string newest_begun(const std::string& directory, const Plan& plan) {
     std::string newest;
-    for (const std::string& id : list_changes(directory)) {
-        const Record record(directory, id, {}, Record::Trust::any);
-        const Change one = fold(id, record.events());
-        if (is_of_one_database(one, plan) && one.state >= State::running &&
-            one.state < State::recovered) {
-            newest = id;
+    for (const Change& one : changes_of_database(directory, plan)) {
+        if (one.state >= State::running && one.state < State::recovered) {
+            newest = one.id;
         }
     }
     return newest;

@@ -11,6 +11,7 @@
 #include "central/hold/buffer.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::hold {
 
@@ -243,11 +244,11 @@ std::string names_of(const std::vector<Keeper>& full) {
         const auto [place, fresh] = least.emplace(one.controller, seconds);
         place->second = std::min(place->second, seconds);
     }
-    std::string names;
+    std::vector<std::string> names;
     for (const auto& [controller, seconds] : least) {
-        names += fmt::format("{}{} ({} min)", names.empty() ? "" : ", ", controller, seconds / 60);
+        names.push_back(fmt::format("{} ({} min)", controller, seconds / 60));
     }
-    return names;
+    return joined(names);
 }
 
 /// Tried, and taken back.

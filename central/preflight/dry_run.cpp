@@ -45,8 +45,7 @@ Facts facts_of(pg::Session& session, const std::vector<std::string>& tables) {
     for (const std::string& table : tables) {
         names.text(std::string_view(table));
     }
-    const pg::Result rows = session.query(counted_tables_sql, names);
-    for (const pg::Row row : rows) {
+    for (const pg::Row row : session.query(counted_tables_sql, names)) {
         facts[std::string(row.text(0))] = {row.integer(1), row.integer(2), row.integer(3)};
     }
     return facts;

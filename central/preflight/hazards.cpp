@@ -104,11 +104,8 @@ void refuse_hazards(
     if (!report.blocks()) {
         return;
     }
-    const auto blocking = std::count_if(
-        report.findings.begin(),
-        report.findings.end(),
-        [](const lint::Finding& each) { return each.severity == lint::Severity::block; }
-    );
+    const auto blocking =
+        std::ranges::count(report.findings, lint::Severity::block, &lint::Finding::severity);
     throw Error(
         ErrorKind::refused,
         "lint",

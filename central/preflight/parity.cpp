@@ -12,6 +12,7 @@
 #include "central/draft/repair.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::preflight {
 
@@ -21,9 +22,9 @@ std::map<std::string, std::string> read_accept(const std::vector<std::string>& a
     std::map<std::string, std::string> reasons;
     for (const std::string& one : accept) {
         const std::size_t at = one.find('=');
-        const bool reasoned = at != std::string::npos && at > 0 &&
-                              one.find_first_not_of(" \t", at + 1) != std::string::npos;
-        if (!reasoned) {
+        const std::string reason = at == std::string::npos ? "" : one.substr(at + 1);
+        const std::string_view words = trimmed(reason, " \t");
+        if (at == 0 || words.empty()) {
             throw Error(
                 ErrorKind::usage,
                 "accept",
@@ -31,9 +32,7 @@ std::map<std::string, std::string> read_accept(const std::vector<std::string>& a
                 "write --accept 'table pours column note=added by hand for the pilot'"
             );
         }
-        const std::size_t begin = one.find_first_not_of(" \t", at + 1);
-        const std::size_t end = one.find_last_not_of(" \t");
-        if (one.substr(begin, end + 1 - begin) == "WHY") {
+        if (words == "WHY") {
             throw Error(
                 ErrorKind::usage,
                 "accept",
@@ -42,7 +41,7 @@ std::map<std::string, std::string> read_accept(const std::vector<std::string>& a
                 "your name"
             );
         }
-        reasons[one.substr(0, at)] = one.substr(at + 1);
+        reasons[one.substr(0, at)] = reason;
     }
     return reasons;
 }
