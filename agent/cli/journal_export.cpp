@@ -73,9 +73,9 @@ int run_export(const ExportArguments& arguments) {
         );
     } else {
         fmt::print(
-            "{}: {}, seq {} to {} of journal {}, epoch {}\n  sha256 {}\n  Take it to central and "
-            "run "
-            "`tapline-central import {}`; the journal stays as it is.\n",
+            "{}: {}, seq {} to {} of journal {}, epoch {}\n  sha256 {}\n"
+            "  Take it to central and run `tapline-central import {}`; the journal stays as it "
+            "is.\n",
             arguments.output,
             counted(rows, "pour"),
             said.at("first_seq").get<std::int64_t>(),
