@@ -1,12 +1,12 @@
 #include "central/compat/contract.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "central/compat/lock.hpp"
 #include "common/counted.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::compat {
 
@@ -32,16 +32,11 @@ constexpr std::string_view give_back_sql =
 constexpr std::size_t shown_blockers = 5;
 
 std::string some(const std::vector<Blocker>& blockers) {
-    std::string text;
-    for (std::size_t i = 0; i < std::min(blockers.size(), shown_blockers); ++i) {
-        text += fmt::format(
-            "{}{} ({})", text.empty() ? "" : ", ", blockers[i].controller, why(blockers[i])
-        );
+    std::vector<std::string> parts;
+    for (const Blocker& blocker : blockers) {
+        parts.push_back(fmt::format("{} ({})", blocker.controller, why(blocker)));
     }
-    if (blockers.size() > shown_blockers) {
-        text += fmt::format(" and {} more", blockers.size() - shown_blockers);
-    }
-    return text;
+    return first_few(parts, shown_blockers);
 }
 
 bool has_tables(pg::Session& session) {

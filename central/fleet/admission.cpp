@@ -3,6 +3,7 @@
 #include <chrono>
 #include <string>
 
+#include "central/settle/stored_hash.hpp"
 #include "common/error.hpp"
 
 namespace tapline::fleet {
@@ -56,7 +57,7 @@ Standing standing_of(const pg::Row& row) {
 }  // namespace
 
 Standing admit(pg::Session& session, const Caller& caller) {
-    const std::string fingerprint = "\\x" + to_hex(caller.fingerprint);
+    const std::string fingerprint = settle::bytea_of(caller.fingerprint);
     const auto known = session.exec(find_standing, fingerprint, caller.name);
     if (!known.empty()) {
         return standing_of(known[0]);
@@ -70,7 +71,7 @@ Standing admit(pg::Session& session, const Caller& caller) {
         fingerprint,
         caller.name,
         caller.serial,
-        "\\x" + to_hex(caller.key_hash),
+        settle::bytea_of(caller.key_hash),
         until_ms
     );
     session.exec(note_seen, caller.name, "certificate " + caller.serial);

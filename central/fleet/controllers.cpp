@@ -6,6 +6,8 @@
 #include <fmt/ranges.h>
 
 #include "central/fleet/code.hpp"
+#include "central/fleet/controller_rows.hpp"
+#include "central/settle/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/pki.hpp"
@@ -19,8 +21,6 @@ constexpr std::size_t max_name_chars = 64;
 constexpr std::string_view add_controller_sql =
     "INSERT INTO tapline.controller (name, status, status_reason, status_by, status_at) "
     "VALUES ($1, 'pending', 'invited', $2, now()) ON CONFLICT (name) DO NOTHING";
-constexpr std::string_view controller_status_sql =
-    "SELECT status FROM tapline.controller WHERE name = $1 FOR UPDATE";
 constexpr std::string_view cancel_codes_sql =
     "UPDATE tapline.enrollment SET cancelled_at = now() "
     "WHERE controller = $1 AND used_at IS NULL AND cancelled_at IS NULL";
@@ -46,9 +46,6 @@ constexpr std::string_view approve_certificates_sql =
 constexpr std::string_view set_status_sql =
     "UPDATE tapline.controller SET status = $2, status_reason = $3, status_by = $4, "
     "status_at = now() WHERE name = $1";
-constexpr std::string_view note_event_sql =
-    "INSERT INTO tapline.controller_event (controller, action, who, detail) "
-    "VALUES ($1, $2, $3, $4)";
 constexpr std::string_view list_controllers_sql = R"sql(
 SELECT c.name, c.status, coalesce(c.status_reason, ''), coalesce(c.status_by, ''),
     coalesce(c.agent_version, ''),
@@ -96,29 +93,6 @@ std::string array_of(const std::vector<std::int64_t>& taps) {
     return fmt::format("{{{}}}", fmt::join(taps, ","));
 }
 
-std::string must_find(pg::Session& session, const std::string& name) {
-    const auto found = session.query(controller_status_sql, name);
-    if (found.empty()) {
-        throw Error(
-            ErrorKind::usage,
-            "unknown_controller",
-            fmt::format("there is no controller {}", printable(name, 80)),
-            "`tapline-central controllers list` lists the controllers"
-        );
-    }
-    return std::string(found[0].text(0));
-}
-
-void note_controller_event(
-    pg::Session& session,
-    const std::string& name,
-    const char* action,
-    const std::string& who,
-    const std::string& detail
-) {
-    session.query(note_event_sql, name, action, who, printable(detail, 1'000));
-}
-
 void write_taps(
     pg::Session& session, const std::string& name, const std::vector<std::int64_t>& taps
 ) {
@@ -139,7 +113,7 @@ Invitation invite(
     check_name(name);
     pg::Transaction transaction(session);
     session.query(add_controller_sql, name, who);
-    if (must_find(session, name) == "retired") {
+    if (lock_controller(session, name) == "retired") {
         throw Error(
             ErrorKind::refused,
             "retired",
@@ -160,7 +134,7 @@ Invitation invite(
     const auto row = session.query(
         add_code_sql,
         code_id(made.code),
-        "\\x" + to_hex(code_hash(made.code)),
+        settle::bytea_of(code_hash(made.code)),
         name,
         who,
         seconds,
@@ -206,7 +180,7 @@ bool revoke(
     pg::Session& session, const std::string& name, const std::string& reason, const std::string& who
 ) {
     pg::Transaction transaction(session);
-    const std::string status = must_find(session, name);
+    const std::string status = lock_controller(session, name);
     const bool fresh = status != "revoked";
     const std::string why = printable(reason, 1'000);
     // Written off is for good; its certificates are shut out all the same.
@@ -225,7 +199,7 @@ bool revoke(
 
 void approve(pg::Session& session, const std::string& name, const std::string& who) {
     pg::Transaction transaction(session);
-    const std::string status = must_find(session, name);
+    const std::string status = lock_controller(session, name);
     const auto changed = session.query(approve_certificates_sql, name);
     const bool open = status == "pending" || status == "enrolled";
     if (changed.affected() == 0 || !open) {
@@ -250,7 +224,7 @@ void set_taps(
     const std::string& who
 ) {
     pg::Transaction transaction(session);
-    static_cast<void>(must_find(session, name));
+    lock_controller(session, name);
     write_taps(session, name, taps);
     note_controller_event(session, name, "taps", who, array_of(taps));
     transaction.commit();

@@ -8,6 +8,7 @@
 #include "central/fleet/admission.hpp"
 #include "central/fleet/code.hpp"
 #include "central/fleet/problems.hpp"
+#include "central/settle/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
@@ -66,10 +67,6 @@ constexpr pg::Statement find_taps{
     "SELECT tap_id FROM tapline.controller_tap WHERE controller = $1::text ORDER BY tap_id"
     " LIMIT 500"};
 
-std::string bytea(const RowHash& hash) {
-    return "\\x" + to_hex(hash);
-}
-
 std::optional<pki::Request> read_request(const std::string& pem) {
     try {
         return pki::Request::from_pem(pem);
@@ -109,10 +106,10 @@ pki::Certificate issue(
     const std::int64_t until_ms = made.not_after().time_since_epoch().count();
     session.exec(
         add_enrolled_certificate,
-        bytea(made.fingerprint()),
+        settle::bytea_of(made.fingerprint()),
         name,
         made.serial(),
-        bytea(made.public_hash()),
+        settle::bytea_of(made.public_hash()),
         until_ms,
         origin,
         made.pem()
@@ -189,8 +186,8 @@ EnrollOutcome enroll(
         return enrolled;
     }
     const auto made = issue(session, issuer, *csr, name, "enrolled");
-    session.exec(supersede, name, bytea(key));
-    session.exec(use_code, id, bytea(key), bytea(made.fingerprint()));
+    session.exec(supersede, name, settle::bytea_of(key));
+    session.exec(use_code, id, settle::bytea_of(key), settle::bytea_of(made.fingerprint()));
     session.exec(set_enrolled, name, from, printable(request.agent_version, 200));
     session.exec(note_enrollment, name, "enrolled", from, "certificate " + made.serial());
     auto enrolled = answer(session, issuer, name, made.pem());

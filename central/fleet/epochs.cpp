@@ -12,8 +12,10 @@
 #include "central/settle/prepare.hpp"
 #include "central/settle/problems.hpp"
 #include "central/settle/rows.hpp"
+#include "central/settle/stored_hash.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 #include "common/test_hook.hpp"
 
 namespace tapline::fleet {
@@ -97,26 +99,9 @@ constexpr pg::Statement note_epoch{
     "INSERT INTO tapline.controller_event (controller, action, who, detail)"
     " VALUES ($1::text, 'epoch', 'central', $2::text)"};
 
-std::optional<wire::Problem> check_request(
-    const std::string& journal_id, const wire::EpochRequest& request
-) {
-    const bool known =
-        request.reason == "fork" || request.reason == "restored" || request.reason == "salvage";
-    if (!is_uuid(journal_id) || !known) {
-        return problems::malformed_epoch_request();
-    }
-    return std::nullopt;
-}
-
-std::string bytea_of_hash(const RowHash& hash) {
-    return "\\x" + to_hex(hash);
-}
-
-RowHash hash_of(const pg::Row& row, int column) {
-    RowHash hash{};
-    const auto bytes = row.bytes(column);
-    std::copy_n(bytes.begin(), std::min(bytes.size(), hash.size()), hash.begin());
-    return hash;
+bool is_well_formed(const std::string& journal_id, const wire::EpochRequest& request) {
+    return is_uuid(journal_id) && (request.reason == "fork" || request.reason == "restored" ||
+                                   request.reason == "salvage");
 }
 
 std::vector<wire::ChainPoint> points_of(const wire::EpochRequest& request) {
@@ -140,12 +125,10 @@ std::optional<wire::EpochGrant> granted_before(
     wire::EpochGrant grant;
     grant.epoch = found[0].integer(0);
     grant.cursor = found[0].integer(1);
-    grant.hash = hash_of(found[0], 2);
+    grant.hash = settle::hash_in(found[0], 2);
     grant.prunable_through = found[0].integer(3);
-    const auto points = points_of(request);
     const wire::ChainPoint start{grant.cursor, grant.hash};
-    const bool own =
-        grant.cursor == 0 || std::find(points.begin(), points.end(), start) != points.end();
+    const bool own = grant.cursor == 0 || has_item(points_of(request), start);
     return own ? std::optional(grant) : std::nullopt;
 }
 
@@ -167,7 +150,7 @@ Start find_start(
     Start start;
     for (const auto row : session.exec(find_common, journal_id, seqs, hashes)) {
         start.grant.cursor = row.integer(0);
-        start.grant.hash = hash_of(row, 1);
+        start.grant.hash = settle::hash_in(row, 1);
         start.parent_epoch = row.integer(2);
         start.grant.prunable_through = row.integer(3);
     }
@@ -185,7 +168,7 @@ wire::EpochGrant grant_new(
     auto& grant = start.grant;
     const std::int64_t asked = std::min(request.epoch, highest_epoch);
     grant.epoch = session.exec(find_next, journal_id, asked)[0].integer(0);
-    const std::string hash = bytea_of_hash(grant.hash);
+    const std::string hash = settle::bytea_of(grant.hash);
     session.exec(
         add_epoch_cursor, journal_id, grant.epoch, grant.cursor, hash, grant.prunable_through
     );
@@ -272,8 +255,8 @@ EpochOutcome ask_epoch(
     const std::string& journal_id,
     const wire::EpochRequest& request
 ) {
-    if (auto problem = check_request(journal_id, request)) {
-        return std::move(*problem);
+    if (!is_well_formed(journal_id, request)) {
+        return problems::malformed_epoch_request();
     }
     pg::Transaction transaction(session, durable_epoch_sql);
     session.set_local_timeouts(epoch_lock_timeout, epoch_statement_timeout);

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "central/fleet/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -100,9 +101,6 @@ constexpr std::string_view move_journal_sql =
     "UPDATE tapline.journal SET controller = $2, contested_at = NULL WHERE journal_id = $1::uuid";
 constexpr std::string_view forget_sides_sql =
     "DELETE FROM tapline.journal_side WHERE journal_id = $1::uuid";
-constexpr std::string_view note_fork_sql =
-    "INSERT INTO tapline.controller_event (controller, action, who, detail) "
-    "VALUES ($1, $2, $3, $4)";
 
 ListedSide read_side(const pg::Row& row) {
     ListedSide side;
@@ -146,16 +144,6 @@ pg::Result lock_journal(pg::Session& session, const std::string& journal_id) {
         );
     }
     return found;
-}
-
-void note_fork_event(
-    pg::Session& session,
-    const std::string& controller,
-    const char* action,
-    const std::string& who,
-    const std::string& detail
-) {
-    session.query(note_fork_sql, controller, action, who, printable(detail, 1'000));
 }
 
 }  // namespace
@@ -246,7 +234,7 @@ Decided decide_fork(
         decided.closed_epochs = session.query(close_epochs_sql, journal_id).affected();
         session.query(end_contest_sql, journal_id);
     }
-    note_fork_event(
+    note_controller_event(
         session,
         controller,
         "fork_decided",
@@ -268,16 +256,7 @@ std::string move_journal(
     session.set_local_timeouts(fork_lock_timeout, fork_statement_timeout);
     const auto journal = lock_journal(session, journal_id);
     const std::string from(journal[0].text(0));
-    const auto target = session.query(find_status_sql, to);
-    if (target.empty()) {
-        throw Error(
-            ErrorKind::usage,
-            "unknown_controller",
-            fmt::format("there is no controller {}", printable(to, 80)),
-            "`tapline-central controllers list` lists the controllers"
-        );
-    }
-    const auto status = target[0].text(0);
+    const std::string status = lock_controller(session, to, find_status_sql);
     if (status == "revoked" || status == "retired") {
         throw Error(
             ErrorKind::refused,
@@ -296,10 +275,10 @@ std::string move_journal(
     }
     session.query(move_journal_sql, journal_id, to);
     session.query(forget_sides_sql, journal_id);
-    note_fork_event(
+    note_controller_event(
         session, from, "journal_moved", who, fmt::format("{} to {}: {}", journal_id, to, reason)
     );
-    note_fork_event(
+    note_controller_event(
         session, to, "journal_moved", who, fmt::format("{} from {}: {}", journal_id, from, reason)
     );
     transaction.commit();

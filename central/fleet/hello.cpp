@@ -15,6 +15,7 @@
 #include "central/settle/problems.hpp"
 #include "central/settle/rows.hpp"
 #include "central/settle/statements.hpp"
+#include "central/settle/stored_hash.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -147,12 +148,7 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
     const auto row = cursor[0];
     wire::HelloReply reply;
     reply.cursor = row.integer(0);
-    const auto hash = row.bytes(1);
-    std::copy_n(
-        hash.begin(),
-        std::min(hash.size(), reply.hash_at_cursor.size()),
-        reply.hash_at_cursor.begin()
-    );
+    reply.hash_at_cursor = settle::hash_in(row, 1);
     reply.prunable_through = row.integer(2);
     reply.central_revision = row.text(3);
     if (const auto reason = row.optional_text(4)) {

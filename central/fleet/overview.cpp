@@ -1,5 +1,7 @@
 #include "central/fleet/overview.hpp"
 
+#include "central/pg/texts.hpp"
+
 namespace tapline::fleet {
 
 namespace {
@@ -47,10 +49,7 @@ std::vector<FleetLine> overview(pg::Session& session) {
 
 JournalTerms journal_terms(pg::Session& session) {
     JournalTerms terms;
-    const pg::Result known = session.run(known_sql);
-    for (const pg::Row row : known) {
-        terms.known.emplace_back(row.text(0));
-    }
+    terms.known = pg::first_column(session.run(known_sql));
     const pg::Result minimum = session.run(minimum_sql);
     if (!minimum.empty()) {
         terms.minimum = minimum[0].text(0);

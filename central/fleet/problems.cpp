@@ -14,9 +14,9 @@ constexpr std::chrono::seconds ask_again_contested{15};
 constexpr const char* new_code =
     "ask an operator for a new code: tapline-central controllers enroll";
 
-wire::Problem refusal(const char* code, const char* title, std::string detail) {
+wire::Problem refusal(const char* code, const char* title, std::string detail, int status = 403) {
     wire::Problem made;
-    made.status = 403;
+    made.status = status;
     made.code = code;
     made.title = title;
     made.detail = std::move(detail);
@@ -51,23 +51,21 @@ wire::Problem code_used() {
 }
 
 wire::Problem malformed_request() {
-    auto made = refusal(
+    return refusal(
         "bad_request",
         "The certificate request can't be used",
-        "the request must be PKCS #10, use a P-256 key and be signed by that key"
+        "the request must be PKCS #10, use a P-256 key and be signed by that key",
+        400
     );
-    made.status = 400;
-    return made;
 }
 
 wire::Problem malformed_epoch_request() {
-    auto made = refusal(
+    return refusal(
         "bad_request",
         "The request for an epoch can't be used",
-        "the journal's id must be a UUID, and `reason` must be fork, restored or salvage"
+        "the journal's id must be a UUID, and `reason` must be fork, restored or salvage",
+        400
     );
-    made.status = 400;
-    return made;
 }
 
 wire::Problem revoked(const std::string& name) {
@@ -105,25 +103,24 @@ wire::Problem another_alive(const std::string& journal_id, std::chrono::seconds 
             "an operator decides",
             journal_id,
             until.count()
-        )
+        ),
+        409
     );
-    made.status = 409;
     made.retry_after = std::min(until + std::chrono::seconds(1), ask_again_contested);
     return made;
 }
 
 wire::Problem not_chosen(const std::string& journal_id) {
-    auto made = refusal(
+    return refusal(
         "not_chosen",
         "An operator chose another device",
         fmt::format(
             "journal {}: keep the file. An operator can admit this device too with "
             "`tapline-central controllers forks`",
             journal_id
-        )
+        ),
+        409
     );
-    made.status = 409;
-    return made;
 }
 
 wire::Problem too_many_epochs(const std::string& journal_id) {
@@ -133,9 +130,9 @@ wire::Problem too_many_epochs(const std::string& journal_id) {
         fmt::format(
             "journal {}: check the SD card, and check whether two devices use the same journal",
             journal_id
-        )
+        ),
+        409
     );
-    made.status = 409;
     made.retry_after = std::chrono::minutes(10);
     return made;
 }
@@ -150,9 +147,8 @@ std::string pending_words(const std::string& name) {
 
 wire::Problem pending(const std::string& name) {
     auto made = refusal(
-        "pending", "This device is waiting for an operator's approval", pending_words(name)
+        "pending", "This device is waiting for an operator's approval", pending_words(name), 503
     );
-    made.status = 503;
     made.action = "hold";
     made.retry_after = ask_again_pending;
     return made;

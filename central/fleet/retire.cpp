@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/fleet/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -11,8 +12,6 @@ namespace {
 
 constexpr std::size_t max_reason_bytes = 1'000;
 
-constexpr std::string_view retired_status_sql =
-    "SELECT status FROM tapline.controller WHERE name = $1 FOR UPDATE";
 constexpr std::string_view retire_sql =
     "UPDATE tapline.controller SET status = 'retired', status_reason = $2, status_by = $3, "
     "status_at = now() WHERE name = $1";
@@ -32,16 +31,7 @@ void retire(
     pg::Session& session, const std::string& name, const std::string& reason, const std::string& who
 ) {
     pg::Transaction transaction(session);
-    const auto found = session.query(retired_status_sql, name);
-    if (found.empty()) {
-        throw Error(
-            ErrorKind::usage,
-            "unknown_controller",
-            fmt::format("there is no controller {}", printable(name, 80)),
-            "`tapline-central controllers list` lists the controllers"
-        );
-    }
-    const std::string status(found[0].text(0));
+    const std::string status = lock_controller(session, name);
     if (status == "retired" || status == "revoked") {
         throw Error(
             ErrorKind::refused,

@@ -12,6 +12,7 @@
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/run_on.hpp"
+#include "common/strings.hpp"
 
 namespace asio = boost::asio;
 
@@ -62,7 +63,6 @@ bool is_name(std::string_view name) {
            std::all_of(name.begin(), name.end(), fits);
 }
 
-/// Lower case, as agents write it: one journal has one spelling.
 std::optional<std::int64_t> positive(std::string_view text) {
     std::int64_t value = 0;
     const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);
@@ -74,39 +74,13 @@ std::optional<std::int64_t> positive(std::string_view text) {
 
 /// "application/json", with or without parameters.
 bool is_json(std::string_view content_type) {
-    const std::string_view wanted = "application/json";
     const auto type = content_type.substr(0, content_type.find(';'));
-    const auto end = type.find_last_not_of(" \t");
-    const auto trimmed = type.substr(0, end == std::string_view::npos ? 0 : end + 1);
-    return std::equal(
-        trimmed.begin(),
-        trimmed.end(),
-        wanted.begin(),
-        wanted.end(),
-        [](char a, char b) {
-            return (a >= 'A' && a <= 'Z' ? static_cast<char>(a - 'A' + 'a') : a) == b;
-        }
-    );
+    return lower_case(trimmed(type, " \t")) == "application/json";
 }
 
 std::vector<std::string> split_path(std::string_view target) {
     const auto path = target.substr(0, target.find('?'));
-    std::vector<std::string> parts;
-    std::size_t start = 1;
-    while (start <= path.size()) {
-        const auto slash = std::min(path.find('/', start), path.size());
-        parts.emplace_back(path.substr(start, slash - start));
-        start = slash + 1;
-    }
-    return parts;
-}
-
-/// What every request with a body must have; nullopt when it has it.
-std::optional<wire::Problem> check_post(const http::Request& request) {
-    if (!is_json(http::find(request.headers, "Content-Type"))) {
-        return unsupported_media_type();
-    }
-    return std::nullopt;
+    return path.empty() ? std::vector<std::string>() : split_at(path.substr(1), '/');
 }
 
 /// What a TLS connection lacks for anything but enrolling; nullopt when it has a certificate that
@@ -219,8 +193,8 @@ asio::awaitable<http::Response> Routes::handle(http::Request request) {
 asio::awaitable<http::Response> Routes::post(
     http::Request request, std::vector<std::string> parts
 ) {
-    if (const auto problem = check_post(request)) {
-        co_return to_response(*problem);
+    if (!is_json(http::find(request.headers, "Content-Type"))) {
+        co_return to_response(unsupported_media_type());
     }
     if (parts[1] == "hello") {
         co_return co_await hello(std::move(request));

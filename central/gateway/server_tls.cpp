@@ -19,10 +19,6 @@ constexpr const char* ciphers_of_1_2 =
 constexpr int max_chain_depth = 3;
 constexpr long max_chain_bytes = 16 * 1024;
 
-asio::const_buffer bytes_of(const std::string& text) {
-    return asio::buffer(text.data(), text.size());
-}
-
 }  // namespace
 
 TlsContext make_context(const ServerTls& tls) {
@@ -38,13 +34,13 @@ TlsContext make_context(const ServerTls& tls) {
         SSL_CTX_set_session_cache_mode(raw, SSL_SESS_CACHE_OFF);
         SSL_CTX_set_max_cert_list(raw, max_chain_bytes);
         SSL_CTX_set_mode(raw, SSL_MODE_RELEASE_BUFFERS);
-        context->use_certificate_chain(bytes_of(tls.chain));
-        context->use_private_key(bytes_of(tls.key), asio::ssl::context::pem);
+        context->use_certificate_chain(asio::buffer(tls.chain));
+        context->use_private_key(asio::buffer(tls.key), asio::ssl::context::pem);
         if (tls.roots.empty()) {
             // A browser that is asked for a certificate asks its user.
             return context;
         }
-        context->add_certificate_authority(bytes_of(tls.roots));
+        context->add_certificate_authority(asio::buffer(tls.roots));
         for (const auto& root : pki::Certificate::all_from_pem(tls.roots)) {
             SSL_CTX_add_client_CA(raw, root.handle());
         }

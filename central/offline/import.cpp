@@ -20,6 +20,7 @@
 #include "central/settle/rows.hpp"
 #include "central/settle/settler.hpp"
 #include "central/settle/statements.hpp"
+#include "central/settle/stored_hash.hpp"
 #include "common/error.hpp"
 
 namespace asio = boost::asio;
@@ -127,8 +128,7 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
         );
     }
     place.cursor = row.integer(1);
-    const auto hash = row.bytes(2);
-    std::copy_n(hash.begin(), std::min(hash.size(), place.hash.size()), place.hash.begin());
+    place.hash = settle::hash_in(row, 2);
     return place;
 }
 

@@ -133,10 +133,8 @@ std::vector<Replayed> replay_samples(pg::Session& copy) {
         Replayed replayed{revision, batch.last_seq, 0, {}, {}};
         const std::string journal_id = batch.journal_id;
         fleet::register_journal(copy, controller, journal_id, batch.epoch);
-        const std::int64_t now_us = std::chrono::duration_cast<std::chrono::microseconds>(
-                                        system_clock().now_utc().time_since_epoch()
-        )
-                                        .count();
+        const std::int64_t now_us =
+            std::chrono::microseconds(system_clock().now_utc().time_since_epoch()).count();
         const auto prepared = settle::prepare(controller, std::move(batch), now_us);
         if (const auto* problem = std::get_if<wire::Problem>(&prepared)) {
             replayed.refused = problem->code;

@@ -1,7 +1,6 @@
 #include "central/offline/rules_trial.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -42,8 +41,7 @@ constexpr std::string_view inserted_sql =
     "SELECT coalesce(pg_stat_get_xact_tuples_inserted(to_regclass($1)), 0)";
 
 std::int64_t now_ms() {
-    const auto now = system_clock().now_utc().time_since_epoch();
-    return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+    return system_clock().now_utc().time_since_epoch().count();
 }
 
 /// Pours of now, as a tap would write them: two that are settled, and one that only asks what the
@@ -90,23 +88,20 @@ std::vector<SettleRow> rows_of(const settle::Prepared& prepared) {
 /// Each alone, so that a mistake is told with its section.
 void check_texts(pg::Session& session, const bar::Rules& rules, Trial& trial) {
     for (const bar::Text* text : bar::texts_of(rules)) {
+        const auto section = text->name.substr(0, text->name.rfind(' '));
         pg::Savepoint savepoint(session);
         try {
             session.run("PREPARE tapline_trial AS " + text->sql);
             const auto parameters = static_cast<int>(session.run(parameters_sql)[0].integer(0));
             session.run("DEALLOCATE tapline_trial");
             if (const auto wrong = bar::wrong_parameters(*text, parameters); !wrong.empty()) {
-                trial.faults.push_back(fmt::format(
-                    "section `{}`: {}", text->name.substr(0, text->name.rfind(' ')), wrong
-                ));
+                trial.faults.push_back(fmt::format("section `{}`: {}", section, wrong));
             }
         } catch (const Error& error) {
             if (error.kind() == ErrorKind::unreachable) {
                 throw;
             }
-            trial.faults.push_back(fmt::format(
-                "section `{}`: {}", text->name.substr(0, text->name.rfind(' ')), error.what()
-            ));
+            trial.faults.push_back(fmt::format("section `{}`: {}", section, error.what()));
         }
     }
 }

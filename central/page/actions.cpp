@@ -11,6 +11,7 @@
 #include "central/page/views.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -30,7 +31,7 @@ http::Response approve_change(Action& action) {
     const std::string id = action.fields.text("id");
     // Before the lock, which would create the directory on a central that has only copies.
     const auto [summary, details] = read_change(action.session, settings.directory, id);
-    if (role == "author" || std::ranges::count(change::roles, role) == 0 || !summary.here) {
+    if (role == "author" || !has_item(change::roles, role) || !summary.here) {
         refuse("not_found");
     }
     if (details.clipped) {
@@ -99,7 +100,7 @@ constexpr Route routes[] = {
 
 /// Only fields that are named here, so that no secret gets into the record.
 std::string recorded_fields(const Fields& fields) {
-    std::string text;
+    std::vector<std::string> parts;
     for (const std::string name :
          {"id",
           "code",
@@ -114,10 +115,10 @@ std::string recorded_fields(const Fields& fields) {
           "volume",
           "reason"}) {
         if (const std::string value = fields.text(name); !value.empty()) {
-            text += (text.empty() ? "" : "; ") + name + ": " + value;
+            parts.push_back(name + ": " + value);
         }
     }
-    return text;
+    return joined(parts, "; ");
 }
 
 }  // namespace

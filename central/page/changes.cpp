@@ -1,7 +1,6 @@
 #include "central/page/changes.hpp"
 
 #include <algorithm>
-#include <fstream>
 
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
@@ -9,6 +8,7 @@
 #include "central/page/read.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/plain_io.hpp"
 
 namespace tapline::page {
 
@@ -132,8 +132,7 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
     details.review = change::review_text(record, found);
     details.report = change::report_markdown(found, events, cut, details.next, recovering) +
                      change::review_sections(record, found);
-    std::ifstream file(record.directory() / "plan.sql", std::ios::binary);
-    details.sql.assign(std::istreambuf_iterator<char>(file), {});
+    details.sql = file_text(record.directory() / "plan.sql");
     details.clipped = clip(details.sql);
     details.clipped |= clip(details.review);
     clip(details.report);

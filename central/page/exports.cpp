@@ -1,7 +1,5 @@
 #include "central/page/exports.hpp"
 
-#include <cctype>
-
 #include <fmt/format.h>
 
 namespace tapline::page {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 
 #include <sodium.h>
 
@@ -12,6 +11,7 @@
 #include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -178,10 +178,7 @@ bool is_password(const std::string& hash, const std::string& password) {
 }
 
 std::string account_name(std::string_view typed) {
-    std::string name;
-    for (const char c : typed) {
-        name += static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    }
+    const std::string name = lower_case(typed);
     const bool fits =
         name.size() <= max_name_bytes && !name.starts_with('@') &&
         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-+@") == std::string::npos;

@@ -2,6 +2,7 @@
 #include <set>
 
 #include "central/page/views.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -53,8 +54,8 @@ Html review_warnings(const View& view, const ChangeDetails& details) {
         for (std::string_view rest = details.review; !rest.empty();) {
             std::string_view line = rest.substr(0, rest.find('\n'));
             rest.remove_prefix(std::min(line.size() + 1, rest.size()));
-            if (line.starts_with(start)) {
-                for (line.remove_prefix(start.size()); !line.empty();) {
+            if (take_prefix(line, start)) {
+                while (!line.empty()) {
                     tables.insert(take_until(line, ','));
                 }
             }

@@ -9,6 +9,7 @@
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/pour.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -20,11 +21,7 @@ namespace {
     );
 }
 
-std::string_view without_spaces(std::string_view text) {
-    constexpr std::string_view spaces = " \t\r\n";
-    text.remove_prefix(std::min(text.find_first_not_of(spaces), text.size()));
-    return text.substr(0, text.find_last_not_of(spaces) + 1);
-}
+constexpr std::string_view form_blanks = " \t\r\n";
 
 std::string url_decoded(std::string_view encoded) {
     std::string text;
@@ -53,7 +50,7 @@ std::string url_decoded(std::string_view encoded) {
 std::string_view take_until(std::string_view& text, char separator) {
     const std::string_view part = text.substr(0, text.find(separator));
     text.remove_prefix(std::min(part.size() + 1, text.size()));
-    return without_spaces(part);
+    return trimmed(part, form_blanks);
 }
 
 Fields::Fields(std::string_view encoded) {
@@ -72,7 +69,7 @@ std::string Fields::text(const std::string& name) const {
 }
 
 std::string Fields::trimmed(const std::string& name) const {
-    return std::string(without_spaces(text(name)));
+    return std::string(tapline::trimmed(text(name), form_blanks));
 }
 
 std::optional<std::int64_t> Fields::number(const std::string& name, std::int64_t most) const {

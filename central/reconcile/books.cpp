@@ -6,6 +6,7 @@
 
 #include "central/bar/choose.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::reconcile {
 
@@ -94,10 +95,8 @@ Books::Books(pg::Session& session)
 }
 
 std::string Books::with_tables(std::string_view sql) const {
-    constexpr std::string_view with = "WITH ";
     sql.remove_prefix(std::min(sql.find_first_not_of(" \n"), sql.size()));
-    const bool has_with = sql.starts_with(with);
-    sql.remove_prefix(has_with ? with.size() : 0);
+    const bool has_with = take_prefix(sql, "WITH ");
     return fmt::format("{}{}{}", tables_, has_with ? ",\n" : "\n", typed(std::string(sql), key_));
 }
 

@@ -123,16 +123,14 @@ void add_waiting(
     const std::optional<std::int64_t>& wanted,
     std::map<std::int64_t, TapDay>& days
 ) {
-    const auto* tap = row.find("tap_id");
-    const auto* tap_id = tap == nullptr ? nullptr : std::get_if<std::int64_t>(tap);
+    const auto* tap_id = std::get_if<std::int64_t>(row.find("tap_id"));
     if (tap_id == nullptr || (wanted && *wanted != *tap_id)) {
         return;
     }
     TapDay& day = days[*tap_id];
     day.tap_id = *tap_id;
     ++day.waiting;
-    const auto* volume = row.find("volume_ml");
-    const auto* ml = volume == nullptr ? nullptr : std::get_if<std::int64_t>(volume);
+    const auto* ml = std::get_if<std::int64_t>(row.find("volume_ml"));
     constexpr std::int64_t most_ml = 1'000'000;
     if (ml != nullptr && *ml >= 0 && *ml <= most_ml) {
         day.waiting_ml += *ml;

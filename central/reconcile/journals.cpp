@@ -135,15 +135,14 @@ std::vector<JournalState> read_journals(
         state.holes.push_back({row.integer(3), row.integer(4)});
     }
     for (const pg::Row row : books.query(journal_faults_sql, journal_id, max_named)) {
-        const auto place = places.find({std::string(row.text(0)), row.integer(1)});
-        if (place == places.end()) {
+        const Key key{row.text(0), row.integer(1)};
+        if (places.try_emplace(key, journals.size()).second) {
             // Receipts of a journal that cursor doesn't know: its own line, or nobody would see it.
             JournalState& lost = journals.emplace_back();
-            lost.journal_id = row.text(0);
-            lost.epoch = row.integer(1);
-            places[{lost.journal_id, lost.epoch}] = journals.size() - 1;
+            lost.journal_id = key.first;
+            lost.epoch = key.second;
         }
-        JournalState& state = journals[places.at({std::string(row.text(0)), row.integer(1)})];
+        JournalState& state = journals[places.at(key)];
         state.fault_count = row.integer(2);
         state.faults.push_back({std::string(row.text(4)), row.integer(3), std::string(row.text(5))}
         );

@@ -6,11 +6,11 @@
 #include <unordered_set>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/bar/choose.hpp"
 #include "central/pg/row_copy.hpp"
 #include "central/settle/charge.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::settle {
 
@@ -88,15 +88,11 @@ void keep_known(
     changes = std::move(known);
 }
 
-bool has(const std::vector<std::string>& columns, std::string_view column) {
-    return std::find(columns.begin(), columns.end(), column) != columns.end();
-}
-
 /// Empty: the change has made something else of the bar's pours, or they are in a table of its own.
 /// None of them fits then, and all are sent again.
 std::string insert_sql(pg::Session& from, pg::Session& to) {
     const pg::SharedTable pours = pg::shared_table(from, to, "public.pours");
-    if (!has(pours.columns, "pour_id")) {
+    if (!has_item(pours.columns, "pour_id")) {
         return {};
     }
     return fmt::format(
@@ -166,9 +162,10 @@ class Carrying {
     void leave_rows_of_bar(const pg::Params& cursors) {
         const pg::SharedTable pours = pg::shared_table(from_, to_, "public.pours");
         bool comparable = true;
-        for (const char* column :
+        for (const std::string_view column :
              {"pour_id", "guest_id", "keg_id", "volume_ml", "amount_charged"}) {
-            comparable = comparable && has(pours.columns, column) && !has(pours.retyped, column);
+            comparable =
+                comparable && has_item(pours.columns, column) && !has_item(pours.retyped, column);
         }
         const pg::Result journals = from_.exec_params(booked_by_bar_sql, cursors);
         const auto count = [](pg::Session& session) {
@@ -306,7 +303,7 @@ std::int64_t carry_states(
     const pg::SharedTable shared = pg::shared_table(from, to, table);
     // A column that the change has made another type may have other words in it.
     const auto is_same = [&shared](std::string_view column) {
-        return has(shared.columns, column) && !has(shared.retyped, column);
+        return has_item(shared.columns, column) && !has_item(shared.retyped, column);
     };
     std::vector<std::string> set, where;
     for (const std::string_view column : columns.at(table)) {
@@ -318,8 +315,8 @@ std::int64_t carry_states(
     if (set.empty()) {
         return 0;
     }
-    const std::string all = fmt::format("{}", fmt::join(set, ", "));
-    const std::string differs = fmt::format("({})", fmt::join(where, " OR "));
+    const std::string all = joined(set);
+    const std::string differs = "(" + joined(where, " OR ") + ")";
     std::int64_t changed = 0;
     if (table == "public.taps" && is_same("keg_id")) {
         // Two taps may have exchanged their kegs, and no keg is on two.

@@ -1,12 +1,12 @@
 #include "central/settle/claims.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <chrono>
 #include <set>
 
 #include "central/pg/array.hpp"
 #include "common/clock.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::settle {
 
@@ -14,21 +14,12 @@ namespace {
 
 constexpr std::size_t short_id_length = 8;
 
-char upper(char letter) {
-    return static_cast<char>(std::toupper(static_cast<unsigned char>(letter)));
-}
-
-bool same_letters(std::string_view left, std::string_view right) {
-    return std::equal(left.begin(), left.end(), right.begin(), right.end(), [](char a, char b) {
-        return upper(a) == upper(b);
-    });
-}
-
 }  // namespace
 
 const OpenPour* OpenPours::by_hand(std::string_view visit_id, std::string_view short_id) const {
     const auto found = std::find_if(pours_.begin(), pours_.end(), [&](const OpenPour& pour) {
-        return pour.by_hand && pour.visit_id == visit_id && same_letters(pour.short_id, short_id);
+        return pour.by_hand && pour.visit_id == visit_id &&
+               upper_case(pour.short_id) == upper_case(short_id);
     });
     return found == pours_.end() ? nullptr : &*found;
 }
@@ -88,10 +79,8 @@ std::optional<std::int64_t> ended_us(const CleanPour& pour, const PourTime& time
         return *started_us + length_us;
     }
     // A clock that was never set is behind; one that is ahead says nothing.
-    const auto now_us = std::chrono::duration_cast<std::chrono::microseconds>(
-                            system_clock().now_utc().time_since_epoch()
-    )
-                            .count();
+    const auto now_us =
+        std::chrono::microseconds(system_clock().now_utc().time_since_epoch()).count();
     const bool behind = time.recorded_us && *time.recorded_us + length_us <= now_us;
     return behind ? std::optional(*time.recorded_us + length_us) : std::nullopt;
 }
@@ -109,9 +98,7 @@ std::string short_id_of(const CleanPour& pour) {
     if (pour.short_id && !pour.short_id->empty() && pour.short_id->size() <= short_id_length) {
         return *pour.short_id;
     }
-    std::string id = pour.client_tx_id.substr(0, short_id_length);
-    std::transform(id.begin(), id.end(), id.begin(), upper);
-    return id;
+    return upper_case(pour.client_tx_id.substr(0, short_id_length));
 }
 
 }  // namespace tapline::settle

@@ -94,6 +94,7 @@ bool look_up(
     pg::ArrayBuilder times;
     for (const auto& want : wanted) {
         const auto& row = rows[want.row];
+        times.timestamp_us(row.time->assignment_us());
         const auto* clean = std::get_if<CleanPour>(row.pour);
         if (clean == nullptr) {
             const auto id = storable_id(*row.raw);
@@ -101,13 +102,11 @@ bool look_up(
             const auto place = place_of_refused(row);
             place ? cards.text(place->card_uid) : cards.null();
             place ? taps.integer(place->tap_id) : taps.null();
-            times.timestamp_us(row.time->assignment_us());
             continue;
         }
         ids.text(clean->client_tx_id);
         cards.text(want.card_uid.empty() ? clean->card_uid : want.card_uid);
         taps.integer(clean->tap_id);
-        times.timestamp_us(row.time->assignment_us());
     }
     const bar::Text& text = chosen.rules->facts;
     const auto found = bar::ask(session, text, facts_columns, ids, cards, taps, times);
@@ -180,15 +179,9 @@ void look_up_respelled(
 }  // namespace
 
 std::optional<CleanPour> readable_part(const RawPour& raw) {
-    const auto* card = raw.find("card_uid");
-    const auto* tap = raw.find("tap_id");
-    const auto* volume = raw.find("volume_ml");
-    if (card == nullptr || tap == nullptr || volume == nullptr) {
-        return std::nullopt;
-    }
-    const auto* card_text = std::get_if<Text>(card);
-    const auto* tap_id = std::get_if<std::int64_t>(tap);
-    const auto* volume_ml = std::get_if<std::int64_t>(volume);
+    const auto* card_text = std::get_if<Text>(raw.find("card_uid"));
+    const auto* tap_id = std::get_if<std::int64_t>(raw.find("tap_id"));
+    const auto* volume_ml = std::get_if<std::int64_t>(raw.find("volume_ml"));
     if (card_text == nullptr || tap_id == nullptr || volume_ml == nullptr) {
         return std::nullopt;
     }
@@ -203,10 +196,8 @@ std::optional<CleanPour> readable_part(const RawPour& raw) {
 std::optional<CleanPour> place_of_refused(const SettleRow& row) {
     RawPour scratch;
     const RawPour& raw = translated(*row.revision, *row.raw, scratch);
-    const auto* card = raw.find("card_uid");
-    const auto* tap = raw.find("tap_id");
-    const auto* text = card == nullptr ? nullptr : std::get_if<Text>(card);
-    const auto* tap_id = tap == nullptr ? nullptr : std::get_if<std::int64_t>(tap);
+    const auto* text = std::get_if<Text>(raw.find("card_uid"));
+    const auto* tap_id = std::get_if<std::int64_t>(raw.find("tap_id"));
     if (text == nullptr || tap_id == nullptr) {
         return std::nullopt;
     }

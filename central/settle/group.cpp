@@ -61,17 +61,13 @@ void note_rejections(
     }
 }
 
-DecideOptions decide_options(const GroupOptions& options) {
-    DecideOptions made;
-    made.price_from_journal = options.price_from_journal;
-    return made;
-}
-
 /// Settles or keeps them; gives how many weren't here before.
 std::int64_t take_rows(
     pg::Session& session, std::vector<SettleRow>& rows, const GroupOptions& options
 ) {
-    settle_rows(session, rows, decide_options(options));
+    DecideOptions deciding;
+    deciding.price_from_journal = options.price_from_journal;
+    settle_rows(session, rows, deciding);
     const auto charged = std::count_if(rows.begin(), rows.end(), [](const SettleRow& row) {
         return std::holds_alternative<Charge>(*row.decision);
     });

@@ -1,7 +1,8 @@
 #include "central/settle/ladder.hpp"
 
-#include <algorithm>
 #include <array>
+
+#include "common/strings.hpp"
 
 namespace tapline::settle {
 
@@ -14,13 +15,12 @@ Fault classify(std::string_view sqlstate) noexcept {
         return Fault::session;
     }
     const auto state_class = sqlstate.substr(0, 2);
-    if (std::find(row_classes.begin(), row_classes.end(), state_class) != row_classes.end()) {
+    if (has_item(row_classes, state_class)) {
         return Fault::row;
     }
     // 57P01–57P05: the server is going away. 57014, a cancelled statement, only waits.
     const bool going_away = sqlstate.substr(0, 3) == "57P";
-    if (going_away || std::find(session_classes.begin(), session_classes.end(), state_class) !=
-                          session_classes.end()) {
+    if (going_away || has_item(session_classes, state_class)) {
         return Fault::session;
     }
     return Fault::wait;

@@ -24,10 +24,6 @@ constexpr std::chrono::milliseconds first_pause{200};
 constexpr std::chrono::milliseconds longest_pause{2'000};
 constexpr int pause_doublings = 4;
 
-void answer(Job& job, const Outcome& outcome) {
-    job.done(outcome);
-}
-
 }  // namespace
 
 void Penalties::add(const std::string& journal_id) {
@@ -60,7 +56,7 @@ void Lane::push(JobPtr job) {
         }
     }
     if (job) {
-        answer(*job, problems::try_later("stopping", "central is shutting down"));
+        job->done(problems::try_later("stopping", "central is shutting down"));
         return;
     }
     wake_.notify_one();
@@ -95,7 +91,7 @@ void Lane::refuse_queued(const std::string& code, const std::string& detail) {
         refused.swap(queue_);
     }
     for (const auto& job : refused) {
-        answer(*job, problems::try_later(code, detail));
+        job->done(problems::try_later(code, detail));
     }
 }
 

@@ -10,6 +10,7 @@
 #include "central/settle/problems.hpp"
 #include "central/settle/shape_gate.hpp"
 #include "central/settle/statements.hpp"
+#include "central/settle/stored_hash.hpp"
 #include "common/test_hook.hpp"
 
 namespace tapline::settle {
@@ -32,8 +33,7 @@ std::map<JournalKey, Cursor> lock_cursors(
         Cursor& cursor = cursors[{std::string(row.text(0)), row.integer(1)}];
         cursor.controller = row.text(2);
         cursor.cursor = row.integer(3);
-        const auto hash = row.bytes(4);
-        std::copy_n(hash.begin(), std::min(hash.size(), cursor.hash.size()), cursor.hash.begin());
+        cursor.hash = hash_in(row, 4);
         cursor.prunable_through = row.integer(5);
         cursor.last_release = row.integer(6);
         cursor.contested = row.boolean(7);
@@ -86,7 +86,7 @@ std::optional<wire::Problem> check_behind(
     for (std::size_t i = 0; i < batch.rows.size(); ++i) {
         const auto& hash = prepared.rows[i].hash;
         const auto found = kept.find(batch.rows[i].seq);
-        if (found != kept.end() && found->second != std::string(hash.begin(), hash.end())) {
+        if (found != kept.end() && found->second != hash_bytes(hash)) {
             return problems::fork(batch.rows[i].seq);
         }
     }

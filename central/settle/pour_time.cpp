@@ -131,7 +131,7 @@ PourTime pour_time(const CleanPour& pour, const ClockView& clock) {
     if (!time.recorded_us) {
         return time;
     }
-    if (time.recorded_us && *time.recorded_us < us_of(std::chrono::year(1) / 1 / 1)) {
+    if (*time.recorded_us < us_of(std::chrono::year(1) / 1 / 1)) {
         time.recorded_us.reset();  // duration_ms reached back before year 1: no timestamptz of ours
         return time;
     }

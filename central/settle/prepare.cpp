@@ -114,8 +114,7 @@ bool columns_ascend(const RawPour& row) noexcept {
 }
 
 std::optional<std::int64_t> readable_time(const RawPour& row, std::string_view column) {
-    const auto* value = row.find(column);
-    const auto* text = value == nullptr ? nullptr : std::get_if<Text>(value);
+    const auto* text = std::get_if<Text>(row.find(column));
     return text == nullptr ? std::nullopt : parse_timestamp_us(text->bytes);
 }
 
@@ -126,8 +125,7 @@ PourTime time_of_refused(const RawPour& row, const ClockView& clock) {
     part.seq = row.seq;
     part.start_us = readable_time(row, "start_ts");
     part.recorded_us = readable_time(row, "recorded_at");
-    const auto* value = row.find("duration_ms");
-    const auto* duration_ms = value == nullptr ? nullptr : std::get_if<std::int64_t>(value);
+    const auto* duration_ms = std::get_if<std::int64_t>(row.find("duration_ms"));
     if (duration_ms != nullptr && *duration_ms >= 0 && *duration_ms <= day_ms) {
         part.duration_ms = *duration_ms;
     }
@@ -178,8 +176,7 @@ Verdict fill_rows(Prepared& prepared, std::int64_t received_us) {
 }  // namespace
 
 std::string storable_id(const RawPour& row) {
-    const auto* value = row.find("client_tx_id");
-    const auto* text = value == nullptr ? nullptr : std::get_if<Text>(value);
+    const auto* text = std::get_if<Text>(row.find("client_tx_id"));
     // Bytes, not characters: a longer id can't be in pours, and the raw row keeps it whole.
     const bool fits = text != nullptr && !text->bytes.empty() &&
                       text->bytes.size() <= 4 * max_client_tx_id_chars &&

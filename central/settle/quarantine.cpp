@@ -14,6 +14,7 @@
 #include "central/settle/rows.hpp"
 #include "central/settle/salvaged_twin.hpp"
 #include "central/settle/statements.hpp"
+#include "central/settle/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
@@ -180,8 +181,7 @@ Item lock(pg::Session& session, std::int64_t id) {
     item.id = id;
     item.journal_id = row.text(0);
     item.epoch = row.integer(1);
-    const auto hash = row.bytes(3);
-    std::copy_n(hash.begin(), std::min(hash.size(), item.hash.size()), item.hash.begin());
+    item.hash = hash_in(row, 3);
     item.revision = row.text(4);
     item.raw_bytes = row.bytes(5);
     item.raw = wire::decode_row(item.raw_bytes);
@@ -189,10 +189,6 @@ Item lock(pg::Session& session, std::int64_t id) {
     item.time = stored_time(row);
     item.received_us = row.integer(11);
     return item;
-}
-
-std::string hex_literal(std::string_view bytes) {
-    return "\\x" + hex_of(bytes);
 }
 
 void log(
@@ -212,8 +208,8 @@ void log(
         item.journal_id,
         item.epoch,
         item.raw.seq,
-        hex_literal(hash_bytes(item.hash)),
-        hex_literal(item.raw_bytes),
+        bytea_of(item.hash),
+        "\\x" + hex_of(item.raw_bytes),
         item.code,
         action,
         word.who,

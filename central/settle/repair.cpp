@@ -1,11 +1,12 @@
 #include "central/settle/repair.hpp"
 
 #include <algorithm>
-#include <array>
+#include <initializer_list>
 #include <string_view>
 #include <utility>
 
 #include "common/salvage_note.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::settle {
 
@@ -32,14 +33,12 @@ bool storable(const Value& value) {
 }
 
 /// Drops the one of `names` that the validator stumbles over; true when something was dropped.
-template <std::size_t count, typename Bad>
-bool drop(RawPour& row, const std::array<std::string_view, count>& names, Bad bad) {
-    const auto before = row.columns.size();
-    std::erase_if(row.columns, [&](const Column& column) {
-        return std::find(names.begin(), names.end(), column.name) != names.end() &&
-               bad(column.value);
-    });
-    return row.columns.size() != before;
+template <typename Bad>
+bool drop(RawPour& row, std::initializer_list<std::string_view> names, Bad bad) {
+    const auto is_dropped = [&](const Column& column) {
+        return has_item(names, column.name) && bad(column.value);
+    };
+    return std::erase_if(row.columns, is_dropped) > 0;
 }
 
 bool is_no_time(const Value& value) {
@@ -49,39 +48,32 @@ bool is_no_time(const Value& value) {
 
 /// True when the row was changed and is worth another look.
 bool mend(RawPour& row, const std::string& code, const RowHash& hash) {
-    static constexpr std::array<std::string_view, 3> times{"start_ts", "end_ts", "recorded_at"};
-    static constexpr std::array<std::string_view, 1> durations{"duration_ms"};
-    static constexpr std::array<std::string_view, 1> prices{"price_cents"};
-    static constexpr std::array<std::string_view, 1> tails{"tail_volume_ml"};
-    static constexpr std::array<std::string_view, 1> notes{"short_id"};
-    static constexpr std::array<std::string_view, 1> ids{"client_tx_id"};
-    static constexpr std::array<std::string_view, 1> salvage_notes{salvage_column};
     const auto always = [](const Value&) { return true; };
     const auto unstorable = [](const Value& value) { return !storable(value); };
     const auto no_text = [](const Value& value) { return !std::holds_alternative<Text>(value); };
     if (code == salvaged_code) {
-        return drop(row, salvage_notes, always);
+        return drop(row, {salvage_column}, always);
     }
     if (code == "timestamp_invalid") {
-        return drop(row, times, is_no_time);
+        return drop(row, {"start_ts", "end_ts", "recorded_at"}, is_no_time);
     }
     if (code == "duration_invalid") {
-        return drop(row, durations, always);
+        return drop(row, {"duration_ms"}, always);
     }
     if (code.starts_with("price_")) {
-        return drop(row, prices, always);
+        return drop(row, {"price_cents"}, always);
     }
     if (code.starts_with("tail_")) {
-        return drop(row, tails, always);
+        return drop(row, {"tail_volume_ml"}, always);
     }
     if (code == "short_id_not_text") {
-        return drop(row, notes, no_text);
+        return drop(row, {"short_id"}, no_text);
     }
     const bool unreadable = code == "invalid_utf8" || code == "nul_byte";
-    if (unreadable && drop(row, notes, unstorable)) {
+    if (unreadable && drop(row, {"short_id"}, unstorable)) {
         return true;
     }
-    if (code.starts_with("id_") || (unreadable && drop(row, ids, unstorable))) {
+    if (code.starts_with("id_") || (unreadable && drop(row, {"client_tx_id"}, unstorable))) {
         put(row, "client_tx_id", Text{made_id(hash)});
         return true;
     }

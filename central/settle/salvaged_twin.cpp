@@ -12,14 +12,13 @@
 namespace tapline::settle {
 
 std::optional<std::string> id_in_index(const RawPour& row) {
-    const auto* value = row.find(salvage_column);
-    const auto* note = value == nullptr ? nullptr : std::get_if<Text>(value);
+    const auto* note = std::get_if<Text>(row.find(salvage_column));
     if (note == nullptr) {
         return std::nullopt;
     }
     const auto json = nlohmann::json::parse(note->bytes, nullptr, false);
-    const auto found = json.is_object() ? json.find("id_in_index") : json.end();
-    if (!json.is_object() || found == json.end() || !found->is_string()) {
+    const auto found = json.find("id_in_index");  // end() for anything but an object
+    if (found == json.end() || !found->is_string()) {
         return std::nullopt;
     }
     return found->get<std::string>();

@@ -1,9 +1,7 @@
 #include "central/trust/authority.hpp"
 
 #include <algorithm>
-#include <array>
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <openssl/bn.h>
 #include <openssl/rand.h>
@@ -11,6 +9,7 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::trust {
 
@@ -78,12 +77,6 @@ pki::Certificate sign_leaf(X509* certificate, const Authority& authority, const 
     return pki::Certificate(certificate);
 }
 
-bool is_address(const std::string& name) {
-    std::array<unsigned char, sizeof(in6_addr)> bytes{};
-    return ::inet_pton(AF_INET, name.c_str(), bytes.data()) == 1 ||
-           ::inet_pton(AF_INET6, name.c_str(), bytes.data()) == 1;
-}
-
 bool is_host(const std::string& name) {
     const auto plain = name.starts_with("*.") ? name.substr(2) : name;
     const auto fits = [](char c) {
@@ -97,9 +90,9 @@ bool is_host(const std::string& name) {
 
 /// "DNS:a,IP:b"; the names hold neither ',' nor ':' but in an IPv6 address, which OpenSSL expects.
 std::string alternative_names(const std::vector<std::string>& names) {
-    std::string text;
+    std::vector<std::string> parts;
     for (const auto& name : names) {
-        const bool address = is_address(name);
+        const bool address = is_ip_address(name);
         if (!address && !is_host(name)) {
             throw Error(
                 ErrorKind::usage,
@@ -108,7 +101,7 @@ std::string alternative_names(const std::vector<std::string>& names) {
                 "give the name that agents connect to: --name central.example --name 10.0.0.5"
             );
         }
-        text += fmt::format("{}{}:{}", text.empty() ? "" : ",", address ? "IP" : "DNS", name);
+        parts.push_back((address ? "IP:" : "DNS:") + name);
     }
     if (names.empty() || names.size() > max_names) {
         throw Error(
@@ -118,7 +111,7 @@ std::string alternative_names(const std::vector<std::string>& names) {
             fmt::format("give --name, at least once and at most {} times", max_names)
         );
     }
-    return text;
+    return joined(parts, ",");
 }
 
 }  // namespace
