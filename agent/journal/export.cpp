@@ -21,7 +21,9 @@ RowHash chain_before(JournalReader& journal, Seq first, const Identity& identity
             ErrorKind::usage,
             "chain_unknown",
             fmt::format(
-                "the export can't start at {}: the pour before it is not in this journal", first
+                "the export can't start at pour {}, because the previous pour is not in this "
+                "journal",
+                first
             ),
             fmt::format(
                 "pours up to {} may have been pruned, and the newest pour is {}: give a --from "

@@ -279,8 +279,8 @@ class SqliteJournal final : public Journal {
         }
         if (!all_sent && !std::exchange(link_told_, true)) {
             spdlog::error(
-                "{} leads to another journal now. The agent opens it once central has the waiting "
-                "pours of {}",
+                "{} now points to another journal. The agent switches to that journal once central "
+                "has all pours of {}",
                 name_.string(),
                 database_.file().string()
             );
@@ -299,9 +299,9 @@ class SqliteJournal final : public Journal {
     void tell_left_out(const LeftOut& cell) {
         if (!std::exchange(left_out_told_, true)) {
             spdlog::warn(
-                "{}: pour {} goes to central without its {}, a column that somebody added, because "
-                "that column's {} bytes make the row too large. The same applies to every such "
-                "pour",
+                "{}: pour {} goes to central without its added column {}, whose {} bytes make the "
+                "row too large. Later pours that are too large are treated the same way, without a "
+                "warning",
                 database_.file().string(),
                 cell.seq,
                 printable(quote_name(cell.column)),

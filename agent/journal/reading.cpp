@@ -30,14 +30,13 @@ constexpr std::string_view central_has_sql =
 constexpr std::string_view unsent_sql =
     "SELECT count(*) FROM main.pours AS c WHERE c.seq > ?1 AND CASE WHEN c.client_tx_id IS NULL "
     "THEN c.data IS NOT NULL AND c.data NOT IN (SELECT p.data FROM live.pours AS p WHERE p.data IS "
-    "NOT NULL) ELSE NOT "
-    "EXISTS (SELECT 1 FROM live.pours AS p WHERE p.client_tx_id = c.client_tx_id) END";
+    "NOT NULL) ELSE NOT EXISTS (SELECT 1 FROM live.pours AS p WHERE p.client_tx_id = "
+    "c.client_tx_id) END";
 constexpr std::string_view live_is_ours_sql =
     "SELECT count(*) FROM live.sqlite_schema WHERE name = 'tapline_journal'";
 constexpr std::string_view unacked_sql =
     "SELECT count(*) FROM main.pours WHERE coalesce(client_tx_id, data) IS NOT NULL AND seq > "
-    "(SELECT "
-    "acked_through FROM main.tapline_journal)";
+    "(SELECT acked_through FROM main.tapline_journal)";
 
 /// Whether an ATTACH leaves the journal's files as they are. SQLite deletes the -wal beside an
 /// empty journal, and replaces a removed -wal or -shm even while the tap still uses the old one.
@@ -167,7 +166,7 @@ Error not_ours(const std::filesystem::path& real_journal, const std::string& sha
     return {
         ErrorKind::refused,
         "not_adopted",
-        fmt::format("{} isn't adopted; its shape is {}", real_journal.string(), shape),
+        fmt::format("{} isn't adopted; its table layout is {}", real_journal.string(), shape),
         fmt::format(
             "Run `tapline-agent journal adopt {}`.{}", name, advice_without_journal(real_journal)
         )};

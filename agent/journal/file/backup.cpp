@@ -16,6 +16,7 @@
 #include "agent/journal/file/disk_use.hpp"
 #include "agent/journal/file/probe.hpp"
 #include "common/clock.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::journal {
@@ -75,7 +76,14 @@ void verify(const fs::path& partial, std::int64_t rows_before) {
         fail(partial, "the backup is damaged: " + verdict);
     }
     if (const auto rows = rows_of(copy); rows < rows_before) {
-        fail(partial, fmt::format("the backup holds {} pours, the journal {}", rows, rows_before));
+        fail(
+            partial,
+            fmt::format(
+                "the backup holds only {}, but the journal has {}",
+                counted(rows, "pour"),
+                rows_before
+            )
+        );
     }
 }
 

@@ -153,8 +153,8 @@ Error damaged_error(const std::string& what) {
         ErrorKind::storage_corrupt,
         "damaged",
         what,
-        "The running agent salvages it by itself. If no agent is running, run `tapline-agent "
-        "journal salvage`."};
+        "The running agent salvages the journal by itself. If no agent is running, run "
+        "`tapline-agent journal salvage`."};
 }
 
 /// Names who is in the way, while he still is.
@@ -511,8 +511,8 @@ void Database::let_readers_end() {
             return;
         case Courtesy::Answer::give_up:
             spdlog::warn(
-                "{}: {} has had a read transaction open for {} s; if it writes next, SQLite says "
-                "\"database is locked\" at once ({})",
+                "{}: {} has had a read transaction open for {} s; if that transaction then writes, "
+                "it fails at once with \"database is locked\" ({})",
                 file().string(),
                 describe_process(reader),
                 Courtesy::patience.count(),

@@ -52,7 +52,7 @@ int sync(sqlite3_file* file, int flags) {
 }
 
 /// The same ones when there are more kinds than we know of; such a file isn't counted.
-const sqlite3_io_methods* counted(const sqlite3_io_methods* system) {
+const sqlite3_io_methods* with_counting(const sqlite3_io_methods* system) {
     const std::lock_guard lock(counting().guard);
     for (auto& methods : counting().known) {
         if (methods.system == nullptr) {
@@ -72,7 +72,7 @@ int open(sqlite3_vfs*, const char* path, sqlite3_file* file, int flags, int* out
     auto* const system = counting().system;
     const int result = system->xOpen(system, path, file, flags, out);
     if (file->pMethods != nullptr) {
-        file->pMethods = counted(file->pMethods);
+        file->pMethods = with_counting(file->pMethods);
     }
     return result;
 }

@@ -214,8 +214,8 @@ std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file
 
 std::string describe(const MountedAlone& mounted) {
     return fmt::format(
-        "is mounted as a single file at {} for process {}: each pour written there goes into a "
-        "-wal beside that name and never reaches this journal",
+        "is mounted as a single file at {} for process {}: the pours of that process go into a "
+        "separate -wal there and never reach this journal",
         mounted.place,
         mounted.pid
     );

@@ -132,7 +132,7 @@ void check_companions(const std::filesystem::path& file, uid_t owner) {
             user,
             user_name(owner)
         ),
-        "Give it back: " + give_back_command(file.string(), owner, strange)
+        "Correct the ownership: " + give_back_command(file.string(), owner, strange)
     );
 }
 

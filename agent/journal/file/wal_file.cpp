@@ -124,7 +124,7 @@ WalReport read_wal(const std::filesystem::path& wal, std::int64_t page_size) {
             stranger = foreign(
                 wal,
                 fmt::format(
-                    "WAL salts that all belong to one file ({:08x} or a little less)", salt1
+                    "frames that all belong to one -wal (salt {:08x} or slightly lower)", salt1
                 ),
                 fmt::format("frame {} with salt {:08x}", number, found1)
             );

@@ -41,7 +41,9 @@ RowHash hash_of(const Statement& row, int column) {
     RowHash hash{};
     const auto bytes = row.text(column);
     if (bytes.size() != hash.size()) {
-        throw damaged_error(fmt::format("a hash of its chain has {} bytes", bytes.size()));
+        throw damaged_error(fmt::format(
+            "a hash stored in the journal has the wrong length ({} bytes)", bytes.size()
+        ));
     }
     std::transform(bytes.begin(), bytes.end(), hash.begin(), [](char c) {
         return static_cast<std::uint8_t>(c);

@@ -18,7 +18,10 @@ Ages read_ages(const std::filesystem::path& file, const std::string& journal_id)
     try {
         return Ages::decode(read_small_file(file).value_or(""), journal_id);
     } catch (const Error& failure) {
-        spdlog::warn("the ages of pours could not be read: {}", printable(failure.what()));
+        spdlog::warn(
+            "the file that tracks when pours may be pruned could not be read: {}",
+            printable(failure.what())
+        );
         return Ages(journal_id);
     }
 }
@@ -73,7 +76,10 @@ void Retention::write() {
         write_secret_file(file_, ages_.encode());
         written_ = ages_.uptime();
     } catch (const Error& failure) {
-        spdlog::warn("the ages of pours could not be saved: {}", printable(failure.what()));
+        spdlog::warn(
+            "the file that tracks when pours may be pruned could not be saved: {}",
+            printable(failure.what())
+        );
     }
 }
 

@@ -142,9 +142,8 @@ std::vector<std::string> columns_to_send(Database& database, const std::string& 
     }
     if (!others.empty()) {
         spdlog::warn(
-            "{}: {} of the columns that somebody added to the table pours stay on this device, "
-            "starting with {}. Pours are sent without them, because central accepts at most {} "
-            "columns with names of at most {} bytes",
+            "{}: pours are sent without {} of the columns that somebody added to the table pours, "
+            "starting with {}. Central accepts at most {} columns with names of at most {} bytes",
             database.file().string(),
             others.size(),
             printable(quote_name(others.front())),

@@ -10,6 +10,7 @@
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/step_tables.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/row_hash.hpp"
 
@@ -94,7 +95,7 @@ std::string quick_finding(Database& database) {
     }
     const auto rows = database.integer(sql_difference);
     return rows == 0 ? std::string()
-                     : fmt::format("table pours and its index differ by {} rows", rows);
+                     : fmt::format("table pours and its index differ by {}", counted(rows, "row"));
 }
 
 /// Interrupts the connection from the end of the time, or the stop, on until it is destroyed.

@@ -26,8 +26,7 @@ constexpr std::string_view sql_seq =
 /// As j0001 makes it when there is none.
 constexpr std::string_view sql_left =
     "CREATE TABLE tapline_left (seq INTEGER PRIMARY KEY, client_tx_id TEXT UNIQUE, data TEXT, "
-    "recorded_at TEXT, "
-    "legacy_status TEXT, status TEXT)";
+    "recorded_at TEXT, legacy_status TEXT, status TEXT)";
 
 std::string gen8_create() {
     auto scratch = Database::scratch();

@@ -18,11 +18,10 @@ namespace tapline::journal {
 namespace {
 
 constexpr std::string_view sql_extras =
-    "SELECT type, name, tbl_name, sql FROM sqlite_schema "
-    "WHERE name NOT LIKE 'sqlite~_%' ESCAPE '~' AND name NOT LIKE 'tapline~_%' ESCAPE '~' AND sql "
-    "IS NOT NULL "
-    "AND NOT (type = 'table' AND name = 'pours' COLLATE NOCASE) "
-    "AND NOT (?1 AND type = 'table' AND name = 'events' COLLATE NOCASE) ORDER BY rowid";
+    "SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE name NOT LIKE 'sqlite~_%' ESCAPE "
+    "'~' AND name NOT LIKE 'tapline~_%' ESCAPE '~' AND sql IS NOT NULL AND NOT (type = 'table' AND "
+    "name = 'pours' COLLATE NOCASE) AND NOT (?1 AND type = 'table' AND name = 'events' COLLATE "
+    "NOCASE) ORDER BY rowid";
 
 bool is_pours(std::string_view table) {
     return normal_name(table) == "pours";
@@ -175,7 +174,7 @@ void put_back(Database& database, const std::vector<Extra>& extras) {
         throw FileError(
             "unknown_shape",
             fmt::format(
-                "{}: {} doesn't work on the new table",
+                "{}: {} wouldn't work after the migration",
                 database.file().string(),
                 lost.front().object
             ),

@@ -29,12 +29,10 @@ constexpr std::string_view sql_named_pours =
 // Two prototypes that no later release ever upgraded to anything else.
 constexpr std::string_view sql_gen2 =
     "CREATE TABLE pours (pour_id INTEGER PRIMARY KEY AUTOINCREMENT, client_tx_id TEXT NOT NULL "
-    "UNIQUE, "
-    "card_uid TEXT NOT NULL, tap_id INTEGER NOT NULL, start_ts TEXT NOT NULL, end_ts TEXT NOT "
-    "NULL, "
-    "volume_ml INTEGER NOT NULL, price_cents INTEGER NOT NULL, "
-    "status TEXT NOT NULL DEFAULT 'new' CHECK (status IN ('new', 'sent', 'confirmed', 'failed')), "
-    "attempts INTEGER NOT NULL DEFAULT 0)";
+    "UNIQUE, card_uid TEXT NOT NULL, tap_id INTEGER NOT NULL, start_ts TEXT NOT NULL, end_ts TEXT "
+    "NOT NULL, volume_ml INTEGER NOT NULL, price_cents INTEGER NOT NULL, status TEXT NOT NULL "
+    "DEFAULT 'new' CHECK (status IN ('new', 'sent', 'confirmed', 'failed')), attempts INTEGER NOT "
+    "NULL DEFAULT 0)";
 constexpr std::string_view sql_gen3 =
     "CREATE TABLE pours (id INTEGER PRIMARY KEY AUTOINCREMENT, data TEXT NOT NULL, "
     "status TEXT NOT NULL DEFAULT 'new', client_tx_id TEXT)";

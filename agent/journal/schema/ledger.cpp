@@ -5,23 +5,20 @@ namespace tapline::journal {
 namespace {
 
 constexpr std::string_view sql_create_ledger =
-    "CREATE TABLE IF NOT EXISTS tapline_revision ("
-    "id INTEGER PRIMARY KEY, revision TEXT NOT NULL, revises TEXT NOT NULL, direction TEXT NOT "
-    "NULL, "
-    "found TEXT NOT NULL, current_after TEXT NOT NULL, digest TEXT NOT NULL, "
-    "applied_at TEXT NOT NULL DEFAULT (strftime('%Y-%m-%dT%H:%M:%fZ', 'now')), first_seq INTEGER "
-    "NOT NULL, "
-    "duration_ms INTEGER NOT NULL, agent_version TEXT NOT NULL, downgrade_sql TEXT NOT NULL)";
+    "CREATE TABLE IF NOT EXISTS tapline_revision (id INTEGER PRIMARY KEY, revision TEXT NOT NULL, "
+    "revises TEXT NOT NULL, direction TEXT NOT NULL, found TEXT NOT NULL, current_after TEXT NOT "
+    "NULL, digest TEXT NOT NULL, applied_at TEXT NOT NULL DEFAULT (strftime('%Y-%m-%dT%H:%M:%fZ', "
+    "'now')), first_seq INTEGER NOT NULL, duration_ms INTEGER NOT NULL, agent_version TEXT NOT "
+    "NULL, downgrade_sql TEXT NOT NULL)";
 constexpr std::string_view sql_ledger_exists =
     "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'tapline_revision'";
 constexpr std::string_view sql_append =
     "INSERT INTO tapline_revision (revision, revises, direction, found, current_after, digest, "
-    "first_seq, "
-    "duration_ms, agent_version, downgrade_sql) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)";
+    "first_seq, duration_ms, agent_version, downgrade_sql) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, "
+    "?9, ?10)";
 constexpr std::string_view sql_read_ledger =
     "SELECT revision, revises, direction, found, current_after, digest, applied_at, first_seq, "
-    "duration_ms, "
-    "agent_version, downgrade_sql FROM tapline_revision ORDER BY id";
+    "duration_ms, agent_version, downgrade_sql FROM tapline_revision ORDER BY id";
 constexpr std::string_view sql_current =
     "SELECT current_after FROM tapline_revision ORDER BY id DESC LIMIT 1";
 

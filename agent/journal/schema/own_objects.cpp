@@ -78,7 +78,7 @@ void put_back_guards(Database& database, const std::string& revision) {
             "{}: trigger {} was {}; it was recreated",
             database.file().string(),
             name,
-            there == found.end() ? "gone" : "changed"
+            there == found.end() ? "missing" : "changed"
         );
     }
 }

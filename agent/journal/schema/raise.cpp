@@ -80,7 +80,7 @@ void refuse_early(
                 ErrorKind::refused,
                 "central_not_ready",
                 fmt::format(
-                    "{} needs a central at {}; {}",
+                    "journal revision {} requires central to be at revision {} or later; {}",
                     step.id,
                     required,
                     word.revision.empty() ? "this journal's central has never reported its revision"

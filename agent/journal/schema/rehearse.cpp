@@ -22,9 +22,8 @@ namespace {
 
 constexpr std::string_view sql_try_insert =
     "INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml, "
-    "tail_volume_ml, price_cents, "
-    "status, attempts, price_per_ml_at_pour) "
-    "VALUES ('tapline-rehearsal', 'TAPLINE', '00', 1, 1000, 100, 1, 150, 'new', 0, 1.5)";
+    "tail_volume_ml, price_cents, status, attempts, price_per_ml_at_pour) VALUES "
+    "('tapline-rehearsal', 'TAPLINE', '00', 1, 1000, 100, 1, 150, 'new', 0, 1.5)";
 constexpr std::string_view sql_try_update =
     "UPDATE pours SET status = 'confirmed', attempts = attempts + 1 WHERE client_tx_id = "
     "'tapline-rehearsal'";
@@ -236,7 +235,7 @@ void try_writer(Database& database) {
         }
         database.exec(sql_try_update);
         if (!failure && database.text(sql_tried) != "confirmed") {
-            failure = "a pour keeps its status when it is marked";
+            failure = "an UPDATE of a pour's status has no effect";
         }
     } catch (const Error& error) {
         failure = error.what();
@@ -388,7 +387,9 @@ void refuse_broken(
         if (after[i].failed_with(ErrorKind::storage_full) || is_io_error(after[i])) {
             throw Error(*after[i].error);
         }
-        auto why = fmt::format("{} before, none after", counted(before[i].rows, "row"));
+        auto why = fmt::format(
+            "it matches {} before the upgrade and none after it", counted(before[i].rows, "row")
+        );
         if (fails_again) {
             why = fmt::format(
                 "it fails when it is sent again with a pour that is already in the journal: {}",
@@ -401,7 +402,7 @@ void refuse_broken(
             ErrorKind::refused,
             "breaks_writer",
             fmt::format(
-                "{}: {} works now and wouldn't after the upgrade: {}\n  {}",
+                "{}: {} works now but wouldn't work after the upgrade: {}\n  {}",
                 database.file().string(),
                 statements[i].name,
                 why,

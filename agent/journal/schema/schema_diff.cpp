@@ -34,8 +34,7 @@ constexpr std::string_view sql_diff_keys =
     "FROM pragma_index_list(?1) AS l WHERE l.origin IN ('pk', 'u')";
 constexpr std::string_view sql_foreign_keys =
     "SELECT group_concat(lower(\"from\"), ','), lower(\"table\"), group_concat(lower(\"to\"), "
-    "','), "
-    "lower(on_update), lower(on_delete), lower(\"match\") FROM (SELECT * FROM "
+    "','), lower(on_update), lower(on_delete), lower(\"match\") FROM (SELECT * FROM "
     "pragma_foreign_key_list(?1) ORDER BY id, seq) GROUP BY id";
 
 struct Table {
