@@ -19,6 +19,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -94,9 +95,7 @@ void take(const Context& context, const BackupFileOptions& options) {
     Json json = manifest_json(made);
     json["removed"] = old;
     print(
-        context,
-        json,
-        manifest_line(made) + (old.empty() ? "" : fmt::format("removed {}\n", fmt::join(old, ", ")))
+        context, json, manifest_line(made) + (old.empty() ? "" : "removed " + joined(old) + "\n")
     );
 }
 

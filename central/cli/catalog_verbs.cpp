@@ -22,6 +22,7 @@
 #include "central/preflight/parity.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -37,20 +38,13 @@ struct CatalogOptions {
     std::string to;
     RevisionOptions files;
     bool sql = false;
-
-    [[nodiscard]] std::optional<revision::LineageName> only() const {
-        return files.lineage.empty() ? std::nullopt
-                                     : std::optional(revision::parse_lineage_name(files.lineage));
-    }
 };
 
-using SharedCatalogOptions = std::shared_ptr<CatalogOptions>;
-
-void add_lineage_options(CLI::App& verb, const SharedCatalogOptions& options) {
-    verb.add_option("--lineage", options->files.lineage, "only this lineage: app or tapline");
+void add_lineage_options(CLI::App& verb, RevisionOptions& files) {
+    verb.add_option("--lineage", files.lineage, "only this lineage: app or tapline");
     verb.add_option(
             "--dir",
-            options->files.directory,
+            files.directory,
             "directory of revision files and their snapshots, instead of the built-in ones"
     )
         ->type_name("DIR");
@@ -100,7 +94,7 @@ void run_diff(Context& context, const CatalogOptions& options) {
 }
 
 void tell_about_comments(const std::vector<catalog::Finding>& findings) {
-    const auto comments = std::count_if(findings.begin(), findings.end(), catalog::is_comment_only);
+    const auto comments = std::ranges::count_if(findings, catalog::is_comment_only);
     if (comments > 0) {
         std::cerr << fmt::format(
             "{} of {} comments only, which doesn't count as drift\n",
@@ -112,11 +106,11 @@ void tell_about_comments(const std::vector<catalog::Finding>& findings) {
 
 /// An ORM makes tables at the application's start, and nothing in the schema says so.
 void tell_about_tables(const std::vector<catalog::Finding>& findings) {
-    std::string tables;
+    std::vector<std::string> tables;
     for (const catalog::Finding& finding : findings) {
         if (finding.change == catalog::Change::added && finding.object.starts_with("table ") &&
             finding.object.find(' ', 6) == std::string::npos) {
-            tables += (tables.empty() ? "" : ", ") + finding.object.substr(6);
+            tables.push_back(finding.object.substr(6));
         }
     }
     if (!tables.empty()) {
@@ -124,7 +118,7 @@ void tell_about_tables(const std::vector<catalog::Finding>& findings) {
             "no revision made {}: was it the application's create_all? Revoke CREATE from the "
             "application's role (`tapline-central grants --app-role ROLE`), and create the tables "
             "in a revision\n",
-            tables
+            joined(tables)
         );
     }
 }
@@ -157,10 +151,8 @@ void tell_about_owners(
 void run_check(Context& context, const CatalogOptions& options) {
     catalog::CheckOptions check;
     check.connect = context.connect_options();
-    check.only = options.only();
-    if (!options.files.directory.empty()) {
-        check.directory = options.files.directory;
-    }
+    check.only = options.files.only();
+    check.directory = options.files.root();
     std::size_t stand = 0;
     check.stands = [&](const catalog::Finding&) { ++stand; };
     preflight::RepairSql sql;
@@ -186,7 +178,7 @@ void run_check(Context& context, const CatalogOptions& options) {
     } else {
         report_findings(context, findings, stand);
     }
-    if (std::all_of(findings.begin(), findings.end(), catalog::is_comment_only)) {
+    if (std::ranges::all_of(findings, catalog::is_comment_only)) {
         context.exit_code = 0;
     }
     tell_about_comments(findings);
@@ -213,7 +205,7 @@ void run_snapshot(Context& context, CatalogOptions options) {
         );
     }
     const revision::LineageSet set = load_needed(context, options.files);
-    const std::optional<revision::LineageName> only = options.only();
+    const std::optional<revision::LineageName> only = options.files.only();
     std::optional<PrivateServer> server;
     const pg::ConnectOptions connect = server_or_private(context, server);
     nlohmann::ordered_json written = nlohmann::ordered_json::array();
@@ -249,7 +241,7 @@ void add_catalog_verbs(CLI::App& app, Context& context) {
     CLI::App* check = add_verb(
         app, context, "check", "compare the database with its revisions; exit 1 if it differs"
     );
-    add_lineage_options(*check, options);
+    add_lineage_options(*check, options->files);
     check->footer("Example:\n  tapline-central check --json");
     check->add_flag("--sql", options->sql, "print the SQL that would remove the differences");
     check->callback([&context, options] { run_check(context, *options); });
@@ -274,7 +266,7 @@ void add_catalog_verbs(CLI::App& app, Context& context) {
         "snapshot",
         "run the revisions in a scratch database and save the resulting schema"
     );
-    add_lineage_options(*snapshot, options);
+    add_lineage_options(*snapshot, options->files);
     snapshot->footer(
         "Examples:\n"
         "  tapline-central snapshot --dir migrations/postgres\n"

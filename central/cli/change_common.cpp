@@ -103,6 +103,19 @@ change::Site ChangeOptions::site(const Context& context) const {
     return site;
 }
 
+void refuse_finished_change(const change::Change& found, std::string_view wanted) {
+    if (change::is_over(found.state)) {
+        throw Error(
+            ErrorKind::refused,
+            "wrong_state",
+            fmt::format(
+                "{} is {}, so it can't be {}", found.id, change::to_string(found.state), wanted
+            ),
+            "start a new change with `tapline-central change plan`"
+        );
+    }
+}
+
 void add_hold_options(CLI::App& verb, change::HoldTimes& times) {
     constexpr int longest_minutes = 24 * 60;
     verb.add_option(

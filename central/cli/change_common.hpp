@@ -29,6 +29,10 @@ struct ChangeOptions {
     [[nodiscard]] change::Site site(const Context& context) const;
 };
 
+/// Throws Error{refused, "wrong_state"} for a change that is over. `wanted` is "run" or
+/// "rehearsed".
+void refuse_finished_change(const change::Change& found, std::string_view wanted);
+
 /// --hold and --spread
 void add_hold_options(CLI::App& verb, change::HoldTimes& times);
 

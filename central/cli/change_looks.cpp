@@ -16,6 +16,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -62,8 +63,7 @@ void approve_change(const Context& context, const LookOptions& options) {
             me.who,
             found.id,
             options.role,
-            missing.empty() ? "all roles are named"
-                            : fmt::format("missing: {}", fmt::join(missing, ", "))
+            missing.empty() ? "all roles are named" : "missing: " + joined(missing)
         ) + too_few_people(context, found)
     );
 }
@@ -231,60 +231,31 @@ void audit(Context& context, const LookOptions& options) {
     );
 }
 
-CLI::App* add_look(
-    CLI::App& family,
-    Context& context,
-    const std::shared_ptr<LookOptions>& options,
-    const char* name,
-    const char* help
-) {
-    CLI::App* verb = add_verb(family, context, name, help);
-    options->common.add_to(*verb);
-    return verb;
-}
-
 }  // namespace
 
 void add_change_looks(CLI::App& family, Context& context) {
     const auto options = std::make_shared<LookOptions>();
-    CLI::App* verb = add_look(
-        family, context, options, "approve", "approve a change in one of its roles, under your name"
-    );
-    verb->add_option("--as", options->role, "reviewer, operator, incident-owner")
+    const auto add = [&](const char* name, const char* help, auto run) {
+        CLI::App* verb = add_verb(family, context, name, help);
+        options->common.add_to(*verb, verb->get_name() != "list");
+        verb->callback([&context, options, run] { run(context, *options); });
+        return verb;
+    };
+    add("approve", "approve a change in one of its roles, under your name", approve_change)
+        ->add_option("--as", options->role, "reviewer, operator, incident-owner")
         ->required()
         ->check(CLI::IsMember({"reviewer", "operator", "incident-owner"}));
-    verb->callback([&context, options] { approve_change(context, *options); });
-
-    const auto left = std::make_shared<LookOptions>();
-    verb = add_look(family, context, left, "abandon", "cancel a change that hasn't started");
-    verb->add_option("--reason", left->reason, "the reason to record")->required();
-    verb->callback([&context, left] { abandon(context, *left); });
-
-    const auto reminded = std::make_shared<LookOptions>();
-    verb = add_look(
-        family,
-        context,
-        reminded,
-        "remind",
+    add("abandon", "cancel a change that hasn't started", abandon)
+        ->add_option("--reason", options->reason, "the reason to record")
+        ->required();
+    add("remind",
         "send a notice if the change's window opens within a day; for a key conversion, also a "
-        "week ahead"
-    );
-    verb->callback([&context, reminded] { remind(context, *reminded); });
-
-    const auto asked = std::make_shared<LookOptions>();
-    verb = add_look(family, context, asked, "status", "show a change's state and what to do next");
-    verb->callback([&context, asked] { status(context, *asked); });
-
-    const auto listed = std::make_shared<LookOptions>();
-    verb = add_verb(family, context, "list", "list all changes");
-    listed->common.add_to(*verb, false);
-    verb->callback([&context, listed] { print_changes(context, *listed); });
-
-    const auto told = std::make_shared<LookOptions>();
-    verb =
-        add_look(family, context, told, "report", "print the full history of a change as Markdown");
-    verb->add_flag("--html", told->html, "print one self-contained HTML page");
-    verb->callback([&context, told] { report_change(context, *told); });
+        "week ahead",
+        remind);
+    add("status", "show a change's state and what to do next", status);
+    add("list", "list all changes", print_changes);
+    add("report", "print the full history of a change as Markdown", report_change)
+        ->add_flag("--html", options->html, "print one self-contained HTML page");
 }
 
 void add_audit_verbs(CLI::App& app, Context& context) {

@@ -62,16 +62,7 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     const change::Lock lock(options.changes(context), "rehearse", change::change_author().who);
     change::Record record = options.record(context);
     const change::Change found = change::fold(record.id(), record.events());
-    if (change::is_over(found.state)) {
-        throw Error(
-            ErrorKind::refused,
-            "wrong_state",
-            fmt::format(
-                "{} is {}, so it can't be rehearsed", found.id, change::to_string(found.state)
-            ),
-            "start a new change with `tapline-central change plan`"
-        );
-    }
+    refuse_finished_change(found, "rehearsed");
     const change::Plan& plan = found.planned();
     const revision::LineageSet set = change::planned_files(plan);
     if (!change::steps_to_do(plan, set, plan.begins_at)) {

@@ -18,6 +18,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -45,35 +46,21 @@ struct RunOptions {
     }
 };
 
-void require_runnable(const change::Change& found) {
-    if (change::is_over(found.state)) {
-        throw Error(
-            ErrorKind::refused,
-            "wrong_state",
-            fmt::format("{} is {}, so it can't be run", found.id, change::to_string(found.state)),
-            "start a new change with `tapline-central change plan`"
-        );
-    }
-}
-
 bool all_open(const std::vector<change::Gate>& gates) {
-    return std::all_of(gates.begin(), gates.end(), [](const change::Gate& gate) {
-        return gate.open;
-    });
+    return std::ranges::all_of(gates, &change::Gate::open);
 }
 
 /// What would be noticed only behind the steps.
 void check_options(const change::Change& found, const RunOptions& options) {
     const std::vector<std::string>& smoke = found.planned().settings.smoke;
     for (const std::string& statement : options.despite) {
-        if (std::find(smoke.begin(), smoke.end(), statement) == smoke.end()) {
+        if (!has_item(smoke, statement)) {
             throw Error(
                 ErrorKind::usage,
                 "unknown_check",
                 fmt::format("{} has no smoke check '{}'", found.id, printable(statement, 200)),
-                smoke.empty()
-                    ? "the plan has no smoke checks"
-                    : fmt::format("the plan has these smoke checks: {}", fmt::join(smoke, " | "))
+                smoke.empty() ? "the plan has no smoke checks"
+                              : "the plan has these smoke checks: " + joined(smoke, " | ")
             );
         }
     }
@@ -99,7 +86,7 @@ void run_change(Context& context, const RunOptions& options) {
     change::Lock lock(options.common.changes(context), "run", change::change_author().who);
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record.id(), record.events());
-    require_runnable(found);
+    refuse_finished_change(found, "run");
     const change::MigrateOptions how = options.read();
     check_options(found, options);
     const change::Plan& plan = found.planned();
@@ -109,7 +96,7 @@ void run_change(Context& context, const RunOptions& options) {
     const change::GateInput input{
         site, found, set, std::chrono::minutes(options.hold.minutes), options.hold_all};
     auto gates = change::measure_gates(input);
-    bool open = all_open(gates);
+    const bool open = all_open(gates);
     const Json json{{"change", found.id}, {"gates", change::gates_json(gates)}, {"open", open}};
     if (!open || options.gates_only) {
         print(
@@ -135,8 +122,7 @@ void run_change(Context& context, const RunOptions& options) {
     );
     // Hours may have passed at the prompt.
     gates = change::measure_gates(input);
-    open = all_open(gates);
-    if (!open) {
+    if (!all_open(gates)) {
         std::cerr << change::gates_text(gates);
         throw Error(
             ErrorKind::refused,

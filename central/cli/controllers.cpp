@@ -34,7 +34,9 @@ struct ControllerFlags {
     std::int64_t minutes = default_minutes;
 };
 
-using SharedControllerFlags = std::shared_ptr<ControllerFlags>;
+std::string taps_text(const std::vector<std::int64_t>& taps) {
+    return taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(taps, ", "));
+}
 
 /// The root that agents shall pin: the one that central sends along with its certificate.
 pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
@@ -70,7 +72,7 @@ void enroll(const Context& context, const ControllerFlags& flags) {
             "On the device, run `tapline-agent enroll https://HOST:PORT` and paste the token.\n",
             token,
             flags.name,
-            made.taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(made.taps, ", ")),
+            taps_text(made.taps),
             made.expires_at
         )
     );
@@ -107,7 +109,7 @@ void print_controllers(const Context& context) {
     print(context, {{"controllers", json}}, text.empty() ? "no controllers\n" : text);
 }
 
-void revoke(const Context& context, const ControllerFlags& flags) {
+void revoke_controller(const Context& context, const ControllerFlags& flags) {
     pg::Session session(context.connect_options());
     const bool fresh = fleet::revoke(session, flags.name, flags.reason, revision::who());
     print(
@@ -168,42 +170,25 @@ void set_taps(const Context& context, const ControllerFlags& flags) {
             "To settle pours that are in quarantine as tap_not_yours, run `tapline-central "
             "quarantine retry --all`.\n",
             flags.name,
-            flags.taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(flags.taps, ", "))
+            taps_text(flags.taps)
         )
     );
 }
 
-CLI::App* add_controller_verb(
-    CLI::App& family,
-    Context& context,
-    const char* name,
-    const char* help,
-    const SharedControllerFlags& flags
-) {
-    CLI::App* verb = add_verb(family, context, name, help);
-    verb->add_option("name", flags->name, "the controller")->required();
-    return verb;
-}
-
-void add_taps(CLI::App& verb, const SharedControllerFlags& flags) {
-    verb.add_option("--tap", flags->taps, "a tap that the device may report for; repeatable")
+void add_taps(CLI::App& verb, ControllerFlags& flags) {
+    verb.add_option("--tap", flags.taps, "a tap that the device may report for; repeatable")
         ->check(CLI::Range(std::int64_t{1}, std::int64_t{INT32_MAX}))
         ->type_name("N");
 }
 
-void add_enroll(CLI::App& family, Context& context) {
-    const auto flags = std::make_shared<ControllerFlags>();
-    CLI::App* verb = add_controller_verb(
-        family, context, "enroll", "print an enrolment token for one device", flags
-    );
-    add_taps(*verb, flags);
-    verb->add_option("--minutes", flags->minutes, "how long the token can be used")
+void add_enroll_options(CLI::App& verb, ControllerFlags& flags) {
+    add_taps(verb, flags);
+    verb.add_option("--minutes", flags.minutes, "how long the token can be used")
         ->check(CLI::Range(std::int64_t{1}, max_minutes))
         ->capture_default_str();
-    verb->add_option("--tls", flags->tls_directory, "the directory that `tls init` wrote")
+    verb.add_option("--tls", flags.tls_directory, "the directory that `tls init` wrote")
         ->type_name("DIR");
-    verb->add_option("--tls-ca", flags->ca, "the CA certificate")->type_name("FILE");
-    verb->callback([&context, flags] { enroll(context, *flags); });
+    verb.add_option("--tls-ca", flags.ca, "the CA certificate")->type_name("FILE");
 }
 
 }  // namespace
@@ -216,25 +201,26 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
         "  tapline-central controllers list\n"
         "  tapline-central controllers revoke bar-3 --reason 'stolen on Saturday'"
     );
-    add_enroll(*family, context);
+    const auto flags = std::make_shared<ControllerFlags>();
+    const auto add = [&](const char* name, const char* help, auto run) {
+        CLI::App* verb = add_verb(*family, context, name, help);
+        verb->add_option("name", flags->name, "the controller")->required();
+        verb->callback([&context, flags, run] { run(context, *flags); });
+        return verb;
+    };
+    add_enroll_options(*add("enroll", "print an enrolment token for one device", enroll), *flags);
     CLI::App* listing = add_verb(
         *family, context, "list", "list the devices with their status, taps and certificates"
     );
     listing->callback([&context] { print_controllers(context); });
 
-    const auto revoked = std::make_shared<ControllerFlags>();
-    CLI::App* verb =
-        add_controller_verb(*family, context, "revoke", "revoke a device's access", revoked);
-    add_reason_option(*verb, revoked->reason);
-    verb->callback([&context, revoked] { revoke(context, *revoked); });
+    CLI::App* verb = add("revoke", "revoke a device's access", revoke_controller);
+    add_reason_option(*verb, flags->reason);
 
-    const auto retired = std::make_shared<ControllerFlags>();
-    verb = add_controller_verb(*family, context, "retire", "retire a device permanently", retired);
-    add_reason_option(*verb, retired->reason);
+    verb = add("retire", "retire a device permanently", retire);
+    add_reason_option(*verb, flags->reason);
     verb->add_option(
-            "--journal",
-            retired->journal,
-            "retire only this journal, after its SD card was replaced"
+            "--journal", flags->journal, "retire only this journal, after its SD card was replaced"
     )
         ->type_name("UUID");
     verb->footer(
@@ -244,21 +230,13 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
         "Example:\n"
         "  tapline-central controllers retire bar-3 --reason 'drowned in the cellar'"
     );
-    verb->callback([&context, retired] { retire(context, *retired); });
 
-    const auto approved = std::make_shared<ControllerFlags>();
-    verb = add_controller_verb(
-        *family, context, "approve", "approve a device that is unknown after a restore", approved
-    );
-    verb->callback([&context, approved] { approve_controller(context, *approved); });
+    add("approve", "approve a device that is unknown after a restore", approve_controller);
 
-    const auto listed = std::make_shared<ControllerFlags>();
-    verb = add_controller_verb(
-        *family, context, "taps", "set the taps that a device may report for", listed
-    );
-    add_taps(*verb, listed);
+    verb = add("taps", "set the taps that a device may report for", set_taps);
+    add_taps(*verb, *flags);
     verb->footer("Without --tap the device may report for every tap.");
-    verb->callback([&context, listed] { set_taps(context, *listed); });
+
     add_bar_verb(*family, context);
     add_forks_verbs(*family, context);
 }

@@ -23,8 +23,6 @@ struct ForkFlags {
     std::string reason;
 };
 
-using SharedForkFlags = std::shared_ptr<ForkFlags>;
-
 /// Enough of a fingerprint to tell two devices apart by eye.
 std::string shortened(const std::string& text) {
     constexpr std::size_t shown = 12;
@@ -187,14 +185,14 @@ void move(const Context& context, const ForkFlags& flags) {
     );
 }
 
-void add_journal(CLI::App& verb, const SharedForkFlags& flags) {
-    verb.add_option("journal", flags->journal, "the journal's id, or a prefix of it")->required();
+void add_journal(CLI::App& verb, ForkFlags& flags) {
+    verb.add_option("journal", flags.journal, "the journal's id, or a prefix of it")->required();
 }
 
 }  // namespace
 
 void add_forks_verbs(CLI::App& family, Context& context) {
-    const SharedForkFlags flags = std::make_shared<ForkFlags>();
+    const auto flags = std::make_shared<ForkFlags>();
     CLI::App* forks = add_verb(family, context, "forks", "list journals that two devices report");
     forks->require_subcommand(0, 1);
     forks->add_flag("--all", flags->all, "include forks that were repaired automatically");
@@ -215,7 +213,7 @@ void add_forks_verbs(CLI::App& family, Context& context) {
         "grant",
         "choose which devices (sides of the fork) may continue to send the journal"
     );
-    add_journal(*verb, flags);
+    add_journal(*verb, *flags);
     verb->add_option("--side", flags->sides, "a side's number from `controllers forks`; repeatable")
         ->required()
         ->type_name("N");
@@ -226,9 +224,9 @@ void add_forks_verbs(CLI::App& family, Context& context) {
     );
     verb->callback([&context, flags] { grant_epoch(context, *flags); });
 
-    const SharedForkFlags moved = std::make_shared<ForkFlags>();
+    const auto moved = std::make_shared<ForkFlags>();
     verb = add_verb(family, context, "move", "assign a journal to another controller");
-    add_journal(*verb, moved);
+    add_journal(*verb, *moved);
     verb->add_option("--to", moved->to, "the controller that has the journal's SD card now")
         ->required()
         ->type_name("NAME");

@@ -1,5 +1,4 @@
 // fleet: the controllers as they last reported, and who a contract would wait for.
-#include <algorithm>
 #include <map>
 #include <memory>
 
@@ -19,6 +18,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -210,7 +210,7 @@ void list_fleet(const Context& context) {
 /// What REV asks of journals: itself, or what the contract of that name requires.
 std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& options) {
     const auto& known = terms.known;
-    if (std::find(known.begin(), known.end(), options.revision) != known.end()) {
+    if (has_item(known, options.revision)) {
         return options.revision;
     }
     for (const revision::DatabaseLineage& one : options.files.load()) {
@@ -219,7 +219,7 @@ std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& o
             if (!contract || each.id != options.revision) {
                 continue;
             }
-            if (std::find(known.begin(), known.end(), contract->journal) == known.end()) {
+            if (!has_item(known, contract->journal)) {
                 throw Error(
                     ErrorKind::refused,
                     "journal_unknown",

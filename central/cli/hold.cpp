@@ -33,8 +33,6 @@ struct HoldOptions {
     bool despite_space = false;
 };
 
-using SharedHoldOptions = std::shared_ptr<HoldOptions>;
-
 Json hold_json(const hold::Hold& one) {
     return {
         {"id", one.id},
@@ -177,7 +175,7 @@ void run_close(Context& context, bool despite_change) {
 }
 
 void add_open(CLI::App& family, Context& context) {
-    const SharedHoldOptions options = std::make_shared<HoldOptions>();
+    const auto options = std::make_shared<HoldOptions>();
     CLI::App* verb = add_verb(family, context, "open", "stop accepting pours");
     verb->add_option("--reason", options->reason, "shown to operators and technicians")->required();
     verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h");

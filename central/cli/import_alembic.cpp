@@ -112,20 +112,14 @@ class NewDirectory {
     std::vector<fs::path> parents_;  ///< made by us, the lowest first
 };
 
-revision::LineageSet load_set(const fs::path& directory) {
-    revision::LineageOptions options;
-    options.directory = directory;
-    options.only = revision::LineageName::app;
-    return revision::load_lineages(options);
-}
-
 std::vector<alembic::StepProof> prove(
     const Context& context,
     alembic::Project& project,
     const std::vector<alembic::AlembicRevision>& revisions,
     const fs::path& directory
 ) {
-    const revision::LineageSet set = load_set(directory);
+    const revision::LineageSet set =
+        revision::load_lineages({directory, revision::LineageName::app});
     const PrivateServer server;
     pg::ConnectOptions connect;
     connect.application_name = program_name;

@@ -9,6 +9,7 @@
 #include "central/bar/choose.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/operator_name.hpp"
+#include "central/cli/revision_options.hpp"
 #include "central/cli/start_checks.hpp"
 #include "central/offline/import.hpp"
 #include "central/revision/execute.hpp"
@@ -110,10 +111,9 @@ void run_import(const Context& context, const ImportFlags& flags) {
 
 void add_import_pours_verb(CLI::App& app, Context& context) {
     const auto flags = std::make_shared<ImportFlags>();
-    CLI::App* verb = app.add_subcommand(
-        "import", "settle pours from a file written by `tapline-agent journal export`"
+    CLI::App* verb = add_verb(
+        app, context, "import", "settle pours from a file written by `tapline-agent journal export`"
     );
-    add_common_options(*verb, context);
     verb->add_option("file", flags->file, "the export file, compressed or not")->required();
     verb->add_option(
             "--controller",

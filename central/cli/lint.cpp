@@ -30,8 +30,7 @@ struct LintOptions {
     std::vector<std::string> targets;
     std::string schema;
     std::string before;
-    std::string directory;
-    std::string lineage;
+    RevisionOptions files;
     bool no_transaction = false;
 };
 
@@ -61,15 +60,11 @@ bool is_file(const std::string& target) {
 
 const revision::LineageSet& Linting::lineages() {
     if (!set_) {
-        revision::LineageOptions options;
-        if (!options_.directory.empty()) {
-            options.directory = options_.directory;
-            tell_passed_over(options_.directory);
+        const RevisionOptions& files = options_.files;
+        if (!files.directory.empty()) {
+            tell_passed_over(files.directory);
         }
-        if (!options_.lineage.empty()) {
-            options.only = revision::parse_lineage_name(options_.lineage);
-        }
-        set_ = revision::load_lineages(options);
+        set_ = revision::load_lineages({files.root(), files.only()});
     }
     return *set_;
 }
@@ -184,8 +179,9 @@ void add_lint_verb(CLI::App& app, Context& context) {
         options->no_transaction,
         "treat plain SQL files as transaction=off: each statement runs alone"
     );
-    verb->add_option("--dir", options->directory, "directory of revision files")->type_name("DIR");
-    verb->add_option("--lineage", options->lineage, "only this lineage: app or tapline");
+    verb->add_option("--dir", options->files.directory, "directory of revision files")
+        ->type_name("DIR");
+    verb->add_option("--lineage", options->files.lineage, "only this lineage: app or tapline");
     verb->add_option("target", options->targets, "SQL files, revision files, ids of revisions")
         ->required()
         ->type_name("FILE.sql|REVISION");

@@ -1,4 +1,3 @@
-#include <algorithm>
 #include <iostream>
 #include <string_view>
 #include <vector>
@@ -16,6 +15,7 @@
 #include "common/error.hpp"
 #include "common/known_verb.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {
@@ -68,17 +68,13 @@ int exit_code_of(const Error& error) {
 
 /// PostgreSQL's words come in several lines; a program reads one.
 std::string one_line(std::string_view text) {
-    std::string line;
-    for (std::size_t at = 0; at < text.size();) {
-        const std::size_t end = std::min(text.find('\n', at), text.size());
-        std::string_view part = text.substr(at, end - at);
-        part.remove_prefix(std::min(part.find_first_not_of(" \t"), part.size()));
-        if (!part.empty()) {
-            line += (line.empty() ? "" : "; ") + std::string(part);
+    std::vector<std::string> parts;
+    for (const std::string& line : split_at(text, '\n')) {
+        if (const auto begin = line.find_first_not_of(" \t"); begin != std::string::npos) {
+            parts.push_back(line.substr(begin));
         }
-        at = end + 1;
     }
-    return line;
+    return joined(parts, "; ");
 }
 
 /// The value of an option of the verb that was called; empty if it wasn't given.
@@ -171,7 +167,7 @@ int run_program(int argc, char** argv) {
     app.footer(examples);  // after the verbs, which would inherit it
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
-        context.json = std::find(arguments.begin(), arguments.end(), "--json") != arguments.end();
+        context.json = has_item(arguments, "--json");
         check_verbs(app, argc, argv);
         app.parse(argc, argv);
         return context.exit_code;

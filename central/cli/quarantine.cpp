@@ -39,8 +39,6 @@ struct QuarantineOptions {
     std::int64_t volume_ml = -1;
 };
 
-using SharedQuarantineOptions = std::shared_ptr<QuarantineOptions>;
-
 settle::OperatorWord word_of(const Context& context, const QuarantineOptions& options) {
     settle::OperatorWord word;
     word.who = operator_name();
@@ -211,12 +209,11 @@ void retry(Context& context, const QuarantineOptions& options) {
     }
     pg::Session session = connect(context);
     const auto word = word_of(context, options);
-    std::vector<settle::MoveResult> results;
     if (!many) {
-        results.push_back(settle::retry_quarantined(session, options.id, word));
-        print_results(context, results);
+        print_results(context, {settle::retry_quarantined(session, options.id, word)});
         return;
     }
+    std::vector<settle::MoveResult> results;
     settle::QuarantineFilter filter;
     filter.code = options.code;
     filter.limit = retry_page;

@@ -11,6 +11,7 @@
 
 #include "central/cli/context.hpp"
 #include "central/cli/reconcile_output.hpp"
+#include "central/cli/revision_options.hpp"
 #include "central/reconcile/correct.hpp"
 #include "central/reconcile/read_accounts.hpp"
 #include "central/revision/ledger.hpp"
@@ -192,10 +193,6 @@ void refuse_without_accounts(const reconcile::Books& books, const std::string& w
     }
 }
 
-std::string money(std::int64_t cents) {
-    return settle::money_text(cents);
-}
-
 Json wrong_json(const std::vector<reconcile::WrongPour>& pours, bool booked) {
     Json list = Json::array();
     std::int64_t difference = 0;
@@ -227,8 +224,8 @@ std::string wrong_text(const std::vector<reconcile::WrongPour>& pours, std::int6
                 printable(pour.guest, 40),
                 pour.volume_ml,
                 printable(pour.beverage, 40),
-                money(pour.charged_cents),
-                money(pour.right_cents)
+                settle::money_text(pour.charged_cents),
+                settle::money_text(pour.right_cents)
             );
         }
     }
@@ -239,7 +236,7 @@ std::string wrong_text(const std::vector<reconcile::WrongPour>& pours, std::int6
                       "{} charged at the price in effect when poured; guests {} {}\n",
                       counted(pours.size(), "pour wasn't", "pours weren't"),
                       difference < 0 ? "owe" : "get back",
-                      money(difference < 0 ? -difference : difference)
+                      settle::money_text(difference < 0 ? -difference : difference)
                   );
 }
 
@@ -319,13 +316,9 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
     if (!options.day.empty()) {
         look_at_days(books, options, findings);
     }
-    if (context.json) {
-        Json json{{"balanced", findings.balanced}};
-        json.update(findings.json);
-        std::cout << json.dump() << '\n';
-    } else {
-        std::cout << findings.text;
-    }
+    Json json{{"balanced", findings.balanced}};
+    json.update(findings.json);
+    print(context, json, findings.text);
     context.exit_code = findings.balanced ? 0 : 1;
 }
 

@@ -24,6 +24,7 @@
 #include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -66,7 +67,7 @@ class Rekey {
                 "next",
                 fmt::format(
                     "rekey write {} --to {}{}",
-                    in_shell_quotes(rekey::joined(keys, ",")),
+                    in_shell_quotes(joined(keys, ",")),
                     options_.to,
                     dir_option()
                 )
@@ -239,8 +240,8 @@ class Rekey {
                 "not_at_head",
                 fmt::format(
                     "the database is at revision {}, but the newest revision in the files is {}",
-                    heads.empty() ? "base" : rekey::joined(heads),
-                    rekey::joined(lineage.heads())
+                    heads.empty() ? "base" : joined(heads),
+                    joined(lineage.heads())
                 ),
                 "nothing was written; the files must have a single head, and the database must be "
                 "at it. Run `upgrade` or `stamp`, or delete the unapplied files of an earlier "

@@ -4,7 +4,6 @@
 #include <charconv>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/catalog/read.hpp"
 #include "central/catalog/scratch.hpp"
@@ -15,6 +14,7 @@
 #include "central/lint/lint.hpp"
 #include "central/revision/execute.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -37,7 +37,7 @@ revision::RunOptions quiet(const pg::ConnectOptions& connect) {
 }
 
 std::string shown_ids(const std::vector<std::string>& ids) {
-    return ids.empty() ? "base" : fmt::format("{}", fmt::join(ids, ", "));
+    return ids.empty() ? "base" : joined(ids);
 }
 
 /// As pg_dump writes it: since 2025 with lines for psql around it.

@@ -4,6 +4,8 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
+#include "common/strings.hpp"
+
 namespace tapline::cli {
 
 namespace {
@@ -13,8 +15,7 @@ using revision::Lineage;
 using revision::Revision;
 
 std::string parents_of(const Revision& revision) {
-    return revision.revises.empty() ? "<base>"
-                                    : fmt::format("{}", fmt::join(revision.revises, ", "));
+    return revision.revises.empty() ? "<base>" : joined(revision.revises);
 }
 
 /// " (label) (branchpoint) (mergepoint) (head) (current)", as far as they apply.

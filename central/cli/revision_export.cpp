@@ -1,9 +1,7 @@
 // export-alembic: stub files for a project of the real Alembic, so that it knows the revisions that
 // tapline applied to the bar's schema.
-#include <fstream>
 #include <memory>
 #include <regex>
-#include <sstream>
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
@@ -13,6 +11,7 @@
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -109,8 +108,8 @@ revision::IdSet ids_in(const fs::path& versions) {
         if (entry.path().extension() != ".py") {
             continue;
         }
-        std::istringstream lines(read_file(entry.path().string(), max_script_bytes));
-        for (std::string line; std::getline(lines, line);) {
+        const std::string script = read_file(entry.path().string(), max_script_bytes);
+        for (const std::string& line : split_at(script, '\n')) {
             std::smatch match;
             if (std::regex_search(line, match, assignment)) {
                 ids.insert(match[1]);
@@ -138,8 +137,7 @@ void export_alembic(const Context& context, const RevisionOptions& options) {
     print(
         context,
         {{"written", written}, {"there", std::vector<std::string>(there.begin(), there.end())}},
-        written.empty() ? "Alembic knows all revisions\n"
-                        : fmt::format("{}\n", fmt::join(written, "\n"))
+        written.empty() ? "Alembic knows all revisions\n" : joined(written, "\n") + "\n"
     );
 }
 

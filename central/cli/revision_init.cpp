@@ -7,7 +7,6 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/catalog/embedded_snapshots.hpp"
@@ -16,13 +15,13 @@
 #include "central/revision/embedded_files.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
 namespace fs = std::filesystem;
-using SharedInitOptions = std::shared_ptr<RevisionOptions>;
 
 void make_directories(const fs::path& directory) {
     std::error_code error;
@@ -61,8 +60,8 @@ void write_embedded(
     }
 }
 
-void init(const Context& context, const RevisionOptions& options) {
-    const fs::path app = fs::path(options.targets.front()) / "app";
+void init(const Context& context, const std::string& directory) {
+    const fs::path app = fs::path(directory) / "app";
     refuse_filled(app);
     std::vector<std::string> written;
     write_embedded(
@@ -71,11 +70,11 @@ void init(const Context& context, const RevisionOptions& options) {
     write_embedded(app, revision::embedded_app(), written);
     print(
         context,
-        {{"directory", options.targets.front()}, {"written", written}},
+        {{"directory", directory}, {"written", written}},
         fmt::format(
             "{}\nnext: tapline-central revision -m \"what changes\" --lineage app --dir {}\n",
-            fmt::join(written, "\n"),
-            options.targets.front()
+            joined(written, "\n"),
+            directory
         )
     );
 }
@@ -103,7 +102,7 @@ void edit(const RevisionOptions& options) {
 }
 
 void add_edit_verb(CLI::App& app, Context& context) {
-    const SharedInitOptions options = std::make_shared<RevisionOptions>();
+    const auto options = std::make_shared<RevisionOptions>();
     CLI::App* verb =
         add_revision_verb(app, context, "edit", "open a revision's file in $EDITOR", *options);
     verb->get_option("--dir")->required();
@@ -117,18 +116,15 @@ void add_edit_verb(CLI::App& app, Context& context) {
 }  // namespace
 
 void add_init_verbs(CLI::App& app, Context& context) {
-    const SharedInitOptions options = std::make_shared<RevisionOptions>();
+    const auto directory = std::make_shared<std::string>();
     CLI::App* verb = app.add_subcommand(
         "init", "create a directory for your own revision files, for use with --dir"
     );
     add_json_option(*verb, context);
-    options->targets = {""};
-    verb->add_option(
-            "directory", options->targets.front(), "the directory; it is created if it is missing"
-    )
+    verb->add_option("directory", *directory, "the directory; it is created if it is missing")
         ->required();
     verb->footer("Example:\n  tapline-central init migrations");
-    verb->callback([&context, options] { init(context, *options); });
+    verb->callback([&context, directory] { init(context, *directory); });
     add_edit_verb(app, context);
 }
 

@@ -1,6 +1,5 @@
 // current, history, heads, bases, branches, show: what there is, without changing anything. All but
 // current need no database unless asked to mark or begin at what is applied.
-#include <algorithm>
 #include <memory>
 
 #include <CLI/CLI.hpp>
@@ -15,6 +14,7 @@
 #include "common/error.hpp"
 #include "common/revision/range.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -39,8 +39,7 @@ void add_entries(
     const Ids& rows
 ) {
     for (const std::string& id : ids) {
-        const bool current = std::find(rows.begin(), rows.end(), id) != rows.end();
-        entries.push_back({&one, &one.lineage.at(id), current});
+        entries.push_back({&one, &one.lineage.at(id), has_item(rows, id)});
     }
 }
 
@@ -83,8 +82,7 @@ void history(const Context& context, const ListOptions& options) {
     const std::vector<std::size_t> to = lineages_of(set, range->to);
     std::vector<Entry> entries;
     for (std::size_t i = set.size(); i-- > 0;) {
-        if (std::find(from.begin(), from.end(), i) != from.end() &&
-            std::find(to.begin(), to.end(), i) != to.end()) {
+        if (has_item(from, i) && has_item(to, i)) {
             add_entries(entries, set[i], list_range(set[i].lineage, rows[i], *range), rows[i]);
         }
     }

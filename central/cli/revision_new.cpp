@@ -52,9 +52,7 @@ struct Place {
 
 Place find_place(const NewOptions& options) {
     Place place;
-    if (!options.lineage.empty()) {
-        place.name = revision::parse_lineage_name(options.lineage);
-    }
+    place.name = options.only().value_or(revision::LineageName::app);
     const std::string root = options.directory.empty() ? default_new_directory : options.directory;
     place.root = root;
     place.directory = lineage_directory(root, place.name);

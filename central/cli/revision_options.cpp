@@ -1,32 +1,23 @@
 #include "central/cli/revision_options.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <iostream>
 #include <set>
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
 namespace fs = std::filesystem;
 
 namespace {
-
-bool ends_in_sql(const fs::path& file) {
-    std::string ending = file.extension().string();
-    std::transform(ending.begin(), ending.end(), ending.begin(), [](unsigned char letter) {
-        return static_cast<char>(std::tolower(letter));
-    });
-    return ending == ".sql";
-}
 
 /// Files that look like revisions, and that no verb reads.
 std::vector<std::string> passed_over(const fs::path& root) {
@@ -41,8 +32,9 @@ std::vector<std::string> passed_over(const fs::path& root) {
         const fs::path place = entry->path().parent_path();
         const bool is_lineage = place.parent_path() == root &&
                                 (place.filename() == "app" || place.filename() == "tapline");
-        const bool is_read = entry->path().extension() == ".sql" && (place == root || is_lineage);
-        if (!is_read && entry->is_regular_file(unreadable) && ends_in_sql(entry->path())) {
+        const std::string ending = entry->path().extension().string();
+        const bool is_read = ending == ".sql" && (place == root || is_lineage);
+        if (!is_read && entry->is_regular_file(unreadable) && lower_case(ending) == ".sql") {
             files.push_back(fs::relative(entry->path(), root, unreadable).string());
         }
     }
@@ -61,25 +53,28 @@ void tell_passed_over(const std::string& directory) {
         std::cerr << fmt::format(
             "not read: {}{}; revision files end in .sql and must be in {} itself, or in its "
             "subdirectory app or tapline\n",
-            printable(fmt::format("{}", fmt::join(files, ", ")), 300),
+            printable(joined(files), 300),
             files.size() == 1 ? "" : fmt::format(" ({} files)", files.size()),
             directory
         );
     }
 }
 
+std::optional<fs::path> RevisionOptions::root() const {
+    return directory.empty() ? std::nullopt : std::optional<fs::path>(directory);
+}
+
+std::optional<revision::LineageName> RevisionOptions::only() const {
+    return lineage.empty() ? std::nullopt : std::optional(revision::parse_lineage_name(lineage));
+}
+
 revision::LineageSet RevisionOptions::load() const {
-    revision::LineageOptions options;
     if (!directory.empty()) {
-        options.directory = directory;
         tell_passed_over(directory);
     }
-    if (!lineage.empty()) {
-        options.only = revision::parse_lineage_name(lineage);
-    }
-    options.both = both;
-    options.need_files = true;
-    return revision::load_lineages(options);
+    return revision::load_lineages(
+        {.directory = root(), .only = only(), .need_files = true, .both = both}
+    );
 }
 
 revision::LineageSet RevisionOptions::load_for(const Context& context) const {

@@ -28,6 +28,10 @@ struct RevisionOptions {
     bool discard_rows = false;
     std::vector<std::string> accept;  ///< "OBJECT=REASON"
 
+    /// --dir; nullopt: the built-in files.
+    [[nodiscard]] std::optional<std::filesystem::path> root() const;
+    /// --lineage; nullopt: both.
+    [[nodiscard]] std::optional<revision::LineageName> only() const;
     [[nodiscard]] revision::LineageSet load() const;
     /// The same for a database: one with its own tables has nothing to do with the built-in app.
     [[nodiscard]] revision::LineageSet load_for(const Context& context) const;

@@ -4,10 +4,10 @@
 #include <iterator>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_entries.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -32,24 +32,18 @@ ordered_json all_ids(const AppliedHeads& heads) {
     return ids;
 }
 
-bool is_head(const revision::Lineage& lineage, const std::string& id) {
-    const std::vector<std::string>& heads = lineage.heads();
-    return std::find(heads.begin(), heads.end(), id) != heads.end();
-}
-
 std::string heads_line(
     const revision::DatabaseLineage& one, const std::vector<std::string>& heads
 ) {
-    std::string text;
+    std::vector<std::string> shown;
     for (const std::string& id : heads) {
-        const bool known = one.lineage.find(id) != nullptr;
-        std::string note = known ? "" : " (unknown to this program)";
-        if (known && is_head(one.lineage, id)) {
-            note = " (head)";
+        if (one.lineage.find(id) == nullptr) {
+            shown.push_back(id + " (unknown to this program)");
+        } else {
+            shown.push_back(has_item(one.lineage.heads(), id) ? id + " (head)" : id);
         }
-        text += (text.empty() ? "" : ", ") + id + note;
     }
-    return text.empty() ? "base" : text;
+    return shown.empty() ? "base" : joined(shown);
 }
 
 /// Revisions that aren't in the table because another row depends on them, each its branch's last.
@@ -67,7 +61,7 @@ std::vector<std::string> heads_by_dependency(
         const bool last = std::none_of(above.begin(), above.end(), [&](const std::string& each) {
             return applied.contains(each);
         });
-        if (last && std::find(known.begin(), known.end(), id) == known.end()) {
+        if (last && !has_item(known, id)) {
             found.push_back(id);
         }
     }

@@ -26,7 +26,6 @@ namespace tapline::cli {
 
 namespace {
 
-using SharedRevisionOptions = std::shared_ptr<RevisionOptions>;
 using revision::Direction;
 using revision::LineageSet;
 

@@ -3,19 +3,19 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/bar/choose.hpp"
 #include "central/revision/ledger.hpp"
 #include "central/revision/settling_heads.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
 std::string listed(const std::vector<std::string>& names) {
-    return names.empty() ? "none" : fmt::format("{}", fmt::join(names, ", "));
+    return names.empty() ? "none" : joined(names);
 }
 
 /// An applied id that no file has; nullptr: there is none.

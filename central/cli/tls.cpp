@@ -3,11 +3,11 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
 #include "central/trust/files.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -37,8 +37,7 @@ std::string sentence(const std::string& what, const pki::Certificate& certificat
     return fmt::format(
         "{:<10} {}\n           SHA-256 {}\n           until {}\n",
         what,
-        certificate.names().empty() ? certificate.common_name()
-                                    : fmt::format("{}", fmt::join(certificate.names(), ", ")),
+        certificate.names().empty() ? certificate.common_name() : joined(certificate.names()),
         to_hex(certificate.fingerprint()),
         format_utc(certificate.not_after())
     );
@@ -55,9 +54,7 @@ void show_certificates(
         trusted.push_back(describe(root));
         text += sentence("authority", root);
     }
-    const SystemClock clock;
-    const bool ended = server.not_after() <= clock.now_utc();
-    if (ended) {
+    if (server.not_after() <= SystemClock().now_utc()) {
         text += "the server's certificate has expired: run `tapline-central tls renew`\n";
         context.exit_code = negative;
     }
@@ -72,19 +69,21 @@ void show_certificates(
     print(context, json, text);
 }
 
-CLI::App* add_tls_verb(
-    CLI::App& family,
-    Context& context,
-    const char* name,
-    const char* help,
-    const std::shared_ptr<TlsFlags>& flags
-) {
-    CLI::App* verb = family.add_subcommand(name, help);
-    add_json_option(*verb, context);
-    verb->add_option("--dir", flags->directory, "the directory of the certificates and keys")
-        ->type_name("DIR")
-        ->capture_default_str();
-    return verb;
+trust::Material init_tls(const TlsFlags& flags) {
+    return trust::init(flags.directory, flags.names, SystemClock().now_utc());
+}
+
+trust::Material renew_tls(const TlsFlags& flags) {
+    return trust::renew_server(flags.directory, flags.names, SystemClock().now_utc());
+}
+
+trust::Material rotate_tls(const TlsFlags& flags) {
+    const auto step = flags.finish ? &trust::finish_rotation : &trust::begin_rotation;
+    return step(flags.directory, SystemClock().now_utc());
+}
+
+trust::Material load_tls(const TlsFlags& flags) {
+    return trust::load(trust::paths_in(flags.directory));
 }
 
 }  // namespace
@@ -98,49 +97,34 @@ void add_tls_verbs(CLI::App& app, Context& context) {
         "Examples:\n  tapline-central tls init --name central.example --name 10.0.0.5\n"
         "  tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"
     );
-    const auto made = std::make_shared<TlsFlags>();
-    CLI::App* verb =
-        add_tls_verb(*family, context, "init", "create a CA and a server certificate", made);
-    verb->add_option("--name", made->names, "name or address that agents connect to; repeatable")
+    const auto flags = std::make_shared<TlsFlags>();
+    const auto add = [&](const char* name, const char* help, auto run) {
+        CLI::App* verb = family->add_subcommand(name, help);
+        add_json_option(*verb, context);
+        verb->add_option("--dir", flags->directory, "the directory of the certificates and keys")
+            ->type_name("DIR")
+            ->capture_default_str();
+        verb->callback([&context, flags, run] {
+            show_certificates(context, flags->directory, run(*flags));
+        });
+        return verb;
+    };
+    add("init", "create a CA and a server certificate", init_tls)
+        ->add_option("--name", flags->names, "name or address that agents connect to; repeatable")
         ->type_name("HOST")
         ->required();
-    verb->callback([&context, made] {
-        const SystemClock clock;
-        show_certificates(
-            context, made->directory, trust::init(made->directory, made->names, clock.now_utc())
-        );
-    });
-    const auto renewed = std::make_shared<TlsFlags>();
-    verb = add_tls_verb(*family, context, "renew", "issue a new server certificate", renewed);
-    verb->add_option("--name", renewed->names, "replace the certificate's names; repeatable")
+    add("renew", "issue a new server certificate", renew_tls)
+        ->add_option("--name", flags->names, "replace the certificate's names; repeatable")
         ->type_name("HOST");
-    verb->callback([&context, renewed] {
-        const SystemClock clock;
-        auto material = trust::renew_server(renewed->directory, renewed->names, clock.now_utc());
-        show_certificates(context, renewed->directory, material);
-    });
-    const auto rotated = std::make_shared<TlsFlags>();
-    verb = add_tls_verb(*family, context, "rotate", "replace the CA, in two steps", rotated);
-    verb->add_flag("--finish", rotated->finish, "start signing with the new CA");
+    CLI::App* verb = add("rotate", "replace the CA, in two steps", rotate_tls);
+    verb->add_flag("--finish", flags->finish, "start signing with the new CA");
     verb->footer(
         "First run `tls rotate` and send SIGHUP. Each device gets the new root when it renews. "
         "When all have it\n(see `controllers list`), run `tls rotate --finish` and send SIGHUP. No "
         "device has to enrol again.\nWith the packaged service, run `systemctl restart "
         "tapline-central` instead of sending SIGHUP."
     );
-    verb->callback([&context, rotated] {
-        const SystemClock clock;
-        const auto step = rotated->finish ? &trust::finish_rotation : &trust::begin_rotation;
-        show_certificates(context, rotated->directory, step(rotated->directory, clock.now_utc()));
-    });
-    const auto shown = std::make_shared<TlsFlags>();
-    verb =
-        add_tls_verb(*family, context, "show", "show names, fingerprints and expiry dates", shown);
-    verb->callback([&context, shown] {
-        show_certificates(
-            context, shown->directory, trust::load(trust::paths_in(shown->directory))
-        );
-    });
+    add("show", "show names, fingerprints and expiry dates", load_tls);
 }
 
 }  // namespace tapline::cli

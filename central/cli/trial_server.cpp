@@ -1,12 +1,13 @@
 #include "central/cli/trial_server.hpp"
 
 #include <cstdlib>
-#include <set>
 
 #include <fmt/format.h>
 
 #include "central/pg/pool.hpp"
+#include "central/pg/texts.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -40,13 +41,10 @@ constexpr std::string_view is_member_sql = "SELECT pg_has_role($1::name, 'MEMBER
 
 /// Objects of the backup belong to them. Those that the server has already stay as they are.
 void copy_roles(pg::Session& home, pg::Session& server) {
-    std::set<std::string> known;
-    for (const pg::Row role : server.run(names_sql)) {
-        known.emplace(role.text(0));
-    }
+    const std::vector<std::string> known = pg::first_column(server.run(names_sql));
     const bool superuser = server.run(is_superuser_sql)[0].boolean(0);
     for (const pg::Row role : home.run(roles_sql)) {
-        if (!known.contains(std::string(role.text(0)))) {
+        if (!has_item(known, role.text(0))) {
             server.run(role.text(superuser ? 1 : 2));
         }
     }
@@ -54,7 +52,7 @@ void copy_roles(pg::Session& home, pg::Session& server) {
         return;
     }
     for (const pg::Row member : home.run(members_sql)) {
-        if (!known.contains(std::string(member.text(0)))) {
+        if (!has_item(known, member.text(0))) {
             server.run(member.text(1));
         }
     }

@@ -74,12 +74,10 @@ class Verification {
     }
 
     /// Against the snapshots in the tree.
-    [[nodiscard]] Findings drift(const std::string& directory) const {
+    [[nodiscard]] Findings drift(const RevisionOptions& files) const {
         catalog::CheckOptions check;
         check.connect = scratch_.connect();
-        if (!directory.empty()) {
-            check.directory = directory;
-        }
+        check.directory = files.root();
         return catalog::check_database(set_, check);
     }
 
@@ -131,13 +129,9 @@ std::string verdict_text(const Verdict& verdict) {
 }
 
 /// Whether drift() compared with something that somebody has reviewed.
-bool snapshots_of_heads(const revision::LineageSet& set, const std::string& directory) {
-    std::optional<std::filesystem::path> root;
-    if (!directory.empty()) {
-        root = directory;
-    }
-    return std::all_of(set.begin(), set.end(), [&](const revision::DatabaseLineage& one) {
-        return catalog::find_snapshot(root, one.name, one.lineage.heads()).has_value();
+bool snapshots_of_heads(const revision::LineageSet& set, const RevisionOptions& files) {
+    return std::ranges::all_of(set, [&files](const revision::DatabaseLineage& one) {
+        return catalog::find_snapshot(files.root(), one.name, one.lineage.heads()).has_value();
     });
 }
 
@@ -169,11 +163,11 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
             break;
         }
     }
-    const Findings drift = good ? verification.drift(options.directory) : Findings{};
+    const Findings drift = good ? verification.drift(options) : Findings{};
     std::string last = all ? "" : "the later revisions weren't tested\n";
     if (good) {
         last = drift.empty()
-                   ? (snapshots_of_heads(set, options.directory)
+                   ? (snapshots_of_heads(set, options)
                           ? "the result matches the snapshots\n"
                           : "the revisions passed, but there is no snapshot of the heads to "
                             "compare with\n")

@@ -5,7 +5,6 @@
 #include <iterator>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/catalog/accepted.hpp"
 #include "central/catalog/expectation.hpp"
@@ -15,6 +14,7 @@
 #include "central/revision/own_tables.hpp"
 #include "common/counted.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -44,7 +44,7 @@ constexpr std::string_view has_tables_sql =
     "AND c.relname <> 'alembic_version')";
 
 std::string shown_heads(const StateHeads& heads) {
-    return heads.empty() ? "nothing at all" : fmt::format("{}", fmt::join(heads, " and "));
+    return heads.empty() ? "nothing at all" : joined(heads, " and ");
 }
 
 Recognition recognise_one(
@@ -104,7 +104,7 @@ Recognition recognise_beside_own_tables(
 }
 
 std::string claim_words(const Recognition& one) {
-    const std::string rows = fmt::format("{}", fmt::join(one.rows, ", "));
+    const std::string rows = joined(one.rows);
     switch (one.state) {
         case VersionState::fits:
             return fmt::format("the version table says {}, and the schema matches", rows);
@@ -151,15 +151,13 @@ bool app_is_at_base(const revision::LineageSet& set, const revision::AppliedHead
 }
 
 std::string all_words(const std::vector<Recognition>& all) {
-    std::string text;
+    std::vector<std::string> troubles;
     for (const Recognition& one : all) {
         if (!one.is_fine()) {
-            text += fmt::format(
-                "{}{}: {}", text.empty() ? "" : "; ", to_string(one.lineage), words_of(one)
-            );
+            troubles.push_back(fmt::format("{}: {}", to_string(one.lineage), words_of(one)));
         }
     }
-    return text;
+    return joined(troubles, "; ");
 }
 
 /// Tables and columns are left out: renaming them would break the bar's running program.
@@ -224,9 +222,7 @@ std::vector<draft::Item> repair_items(
     const revision::LineageSet set = load_needed(context, options);
     catalog::CheckOptions check;
     check.connect = context.connect_options();
-    if (!options.directory.empty()) {
-        check.directory = options.directory;
-    }
+    check.directory = options.root();
     revision::AppliedHeads heads(set.size());
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (set[i].name == one.lineage) {
@@ -244,9 +240,7 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
     const revision::LineageSet set = load_needed(context, options);
     catalog::LikenessOptions like;
     like.connect = context.connect_options();
-    if (!options.directory.empty()) {
-        like.directory = options.directory;
-    }
+    like.directory = options.root();
     pg::Session session(like.connect);
     revision::Ledger ledger(session);
     like.accepted = catalog::read_accepted(session);
@@ -254,8 +248,7 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
     const catalog::Parts live = catalog::split(catalog::read_catalog(like.connect));
     std::vector<Recognition> all;
     for (std::size_t i = 0; i < set.size(); ++i) {
-        if (options.lineage.empty() ||
-            revision::parse_lineage_name(options.lineage) == set[i].name) {
+        if (options.only().value_or(set[i].name) == set[i].name) {
             const catalog::Catalog& part =
                 set[i].name == LineageName::app ? live.app : live.tapline;
             if (own_tables && set[i].name == LineageName::tapline) {
@@ -297,7 +290,7 @@ std::string mending_command(const std::vector<Recognition>& all, const RevisionO
             }
             continue;
         }
-        targets += fmt::format(" {}", fmt::join(one.nearest.heads, " "));
+        targets += " " + joined(one.nearest.heads, " ");
         if (one.nearest.findings.size() <= most_accepted) {
             for (const catalog::Finding& finding : one.nearest.findings) {
                 extra += " --accept " + in_shell_quotes(finding.object + "=WHY");
@@ -318,10 +311,9 @@ std::string mending_command(const std::vector<Recognition>& all, const RevisionO
 }
 
 bool has_files_elsewhere(const std::vector<Recognition>& all) {
-    return std::any_of(all.begin(), all.end(), [](const Recognition& one) {
-        return std::any_of(one.unknown.begin(), one.unknown.end(), [](const std::string& id) {
-            return std::find(ids_of_the_field.begin(), ids_of_the_field.end(), id) ==
-                   ids_of_the_field.end();
+    return std::ranges::any_of(all, [](const Recognition& one) {
+        return std::ranges::any_of(one.unknown, [](const std::string& id) {
+            return !has_item(ids_of_the_field, id);
         });
     });
 }
@@ -381,8 +373,7 @@ std::optional<Trouble> find_trouble(
     if (words.empty()) {
         return std::nullopt;
     }
-    const auto first =
-        std::find_if(all.begin(), all.end(), [](const Recognition& one) { return !one.is_fine(); });
+    const auto first = std::ranges::find_if_not(all, &Recognition::is_fine);
     const std::string command = mending_command(all, options);
     const std::string mend = mending_words(all, options, "");
     return Trouble{
@@ -425,7 +416,7 @@ bool may_be_misplaced(const Error& error) {
     // duplicate and undefined: table, column, object
     constexpr std::array<std::string_view, 6> states{
         "42P07", "42701", "42710", "42P01", "42703", "42704"};
-    return std::find(states.begin(), states.end(), error.sqlstate()) != states.end();
+    return has_item(states, error.sqlstate());
 }
 
 void throw_with_mend(const Context& context, const RevisionOptions& options, const Error& error) {
