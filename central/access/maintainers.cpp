@@ -104,7 +104,7 @@ void require_maintainer(pg::Session& session, std::string_view doing) {
         for (const Maintainer& one : list.listed) {
             roles.push_back(one.role);
         }
-        who = fmt::format("those listed ({})", fmt::join(roles, ", "));
+        who = fmt::format("the listed maintainers ({})", fmt::join(roles, ", "));
     } else if (list.kept && list.listed.empty()) {
         who = "its maintainers";
     }

@@ -89,7 +89,7 @@ std::string telling_line(const std::string& text) {
 
 std::string_view kept_by(const std::string& program) {
     return program.find("pg_restore") == std::string::npos
-               ? "nothing of it was kept"
+               ? "its partial output was discarded"
                : "the dump was kept, but it isn't verified";
 }
 
@@ -122,7 +122,7 @@ void check_end(const ChildEnd& end, const std::string& program) {
             ErrorKind::storage_full,
             "disk_full",
             fmt::format("{}: {}", program, telling_line(end.err)),
-            "nothing of it was kept; make room, or keep fewer backups (--keep-days)"
+            "its partial output was discarded; make room, or keep fewer backups (--keep-days)"
         );
     }
     const std::string line = telling_line(end.err);

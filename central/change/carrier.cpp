@@ -166,7 +166,7 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
             const pg::Result found = session.query(fit_sql, table);
             if (found.empty() || !found[0].boolean(0)) {
                 refuse(
-                    found.empty() ? "isn't there" : "isn't a table with a primary key",
+                    found.empty() ? "doesn't exist" : "isn't a table with a primary key",
                     "a restore couldn't carry its new rows over; remove it from `carry`"
                 );
             }

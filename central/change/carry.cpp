@@ -377,10 +377,12 @@ std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) 
                 row.integer(3)
             ));
         } else if (row.boolean(4)) {
-            lines.push_back(fmt::format("{} is retired: {} don't come back", row.text(5), pours));
+            lines.push_back(fmt::format("{} is retired: {} won't be sent again", row.text(5), pours)
+            );
         } else if (row.boolean(6)) {
             lines.push_back(fmt::format(
-                "{} has a journal that was last heard at {}: {} come back only if it does",
+                "{} has a journal that was last heard at {}: {} come back only if that journal "
+                "reconnects",
                 row.text(5),
                 row.text(7),
                 pours
@@ -401,7 +403,7 @@ std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
     return pours <= 0 || prices_of(failed) == prices_of(copy)
                ? ""
                : fmt::format(
-                     "{}, charged {}.{:02}, would be charged again by the kegs and "
+                     "{}, charged {}.{:02}, would be charged again with the kegs and "
                      "prices of the backup",
                      counted(pours, "pour"),
                      cents / 100,

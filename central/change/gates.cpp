@@ -138,7 +138,9 @@ class Measuring {
         return {
             "database",
             same && named,
-            fmt::format("{} on server {}, by {}", found.name, found.cluster, input_.site.named_by),
+            fmt::format(
+                "{} on server {}, selected by {}", found.name, found.cluster, input_.site.named_by
+            ),
             !same
                 ? fmt::format("set DATABASE_URL to {} on server {}", plan_.database, plan_.cluster)
             : named ? ""
@@ -156,9 +158,9 @@ class Measuring {
             return {
                 "plan",
                 false,
-                "there are revision files that were added after it was planned",
-                "check out the commit that was planned, or move the newer files away and commit "
-                "that; they can return when this change is over"};
+                "the change lacks revision files that were added after it was planned",
+                "check out the commit that was planned, or remove the newer files and commit; you "
+                "can add them again when this change is over"};
         }
         return {
             "plan",
@@ -168,7 +170,7 @@ class Measuring {
                        before_stamp ? plan_.steps.size() : left->size(),
                        plan_.steps.size()
                    )
-                 : "the files or the database have changed since it was planned",
+                 : "the files or the database have changed since the change was planned",
             same ? ""
             : input_.change.state < State::running
                 ? "abandon the change and plan it again: a change runs only exactly as planned"
@@ -249,7 +251,7 @@ class Measuring {
             missing.empty()
                 ? ""
                 : fmt::format(
-                      "`change approve {} --as {}`", input_.change.id, fmt::join(missing, "|")
+                      "run `change approve {} --as {}`", input_.change.id, fmt::join(missing, "|")
                   )};
     }
 
@@ -262,11 +264,15 @@ class Measuring {
             return {
                 "rehearsal",
                 false,
-                "the last one failed: " + change.rehearsal_failure,
+                "the last rehearsal failed: " + change.rehearsal_failure,
                 fmt::format("`change status {}` shows what to do", change.id)};
         }
         if (!change.rehearsal) {
-            return {"rehearsal", false, "none passed", "`change rehearse " + change.id + "`"};
+            return {
+                "rehearsal",
+                false,
+                "no rehearsal has passed",
+                "run `change rehearse " + change.id + "`"};
         }
         const pg::Result age = session_.query(
             "SELECT extract(epoch FROM now() - $1::timestamptz)::bigint / 3600", change.rehearsed_at
@@ -283,7 +289,7 @@ class Measuring {
                 change.rehearsal->backup,
                 change.rehearsal->steps.size()
             ),
-            young && same ? "" : "`change rehearse " + change.id + "` again"};
+            young && same ? "" : "run `change rehearse " + change.id + "` again"};
     }
 
     /// Minutes on yesterday's rows can be hours on today's.
@@ -292,7 +298,7 @@ class Measuring {
             return *on;
         }
         if (!input_.change.rehearsal) {
-            return {"growth", false, "nothing to compare with", "rehearse"};
+            return {"growth", false, "there is no rehearsal to compare with", "rehearse first"};
         }
         constexpr std::int64_t small = 10'000;
         std::vector<std::string> grown;
@@ -306,7 +312,7 @@ class Measuring {
             const std::int64_t limit = known + known * settings_.growth_percent / 100 + small;
             if (row.integer(1) > limit) {
                 grown.push_back(
-                    fmt::format("{} from {} to {} rows", row.text(0), known, row.integer(1))
+                    fmt::format("{} grew from {} to {} rows", row.text(0), known, row.integer(1))
                 );
             }
         }
@@ -340,8 +346,8 @@ class Measuring {
             "backup",
             young,
             found ? fmt::format("{}, verified, {} h old", found->id, age.count())
-                  : "no backup is verified in " + printable(backups_.directory().string()),
-            young ? "" : "`tapline-central backup take`"};
+                  : "there is no verified backup in " + printable(backups_.directory().string()),
+            young ? "" : "run `tapline-central backup take`"};
     }
 
     /// Where the steps begin. The version rows tell that only once the plan's stamp is written.
@@ -366,7 +372,7 @@ class Measuring {
             return {
                 "lint",
                 false,
-                "a finding was allowed after the change was planned, so nobody has approved that",
+                "an `allow` line was added after the change was planned, so nobody has approved it",
                 "run `change abandon --reason WHY`, and plan again"};
         }
         return {
@@ -437,11 +443,11 @@ class Measuring {
             "room",
             enough,
             fmt::format(
-                "the work in the hold takes about {} s, the hold ends after {} s",
+                "the change needs about {} s with taps on hold, and the hold lasts {} s",
                 wanted_s,
                 input_.hold.count()
             ),
-            enough ? "" : fmt::format("--hold {}", wanted_s / 60 + 1)};
+            enough ? "" : fmt::format("allow more time with --hold {}", wanted_s / 60 + 1)};
     }
 
     Gate room() {
@@ -451,7 +457,7 @@ class Measuring {
         const std::string held(session_.run("SELECT tapline.hold_reason()")[0].text(0));
         if (!held.empty() && held != "change " + input_.change.id) {
             return {
-                "room", false, "there is a hold already: " + held, "`tapline-central hold close`"};
+                "room", false, "another hold is open: " + held, "run `tapline-central hold close`"};
         }
         if (const Gate time = enough_time(); !time.open) {
             return time;
@@ -561,7 +567,10 @@ class Measuring {
         }
         if (found.empty()) {
             return {
-                "vacuum", true, "no anti-wraparound vacuum is due on the tables that it locks", ""};
+                "vacuum",
+                true,
+                "no anti-wraparound vacuum is due on the tables that the change locks",
+                ""};
         }
         return {
             "vacuum",
@@ -579,7 +588,7 @@ class Measuring {
             "contacts",
             there,
             there ? few(settings_.contacts) : "no contacts are configured",
-            there ? "" : "contacts = [\"name, number\"] in [change] of central.toml"};
+            there ? "" : "set contacts = [\"name, number\"] under [change] in central.toml"};
     }
 
     const GateInput& input_;
@@ -611,7 +620,7 @@ Gate files_gate(const std::string& directory) {
         clean,
         clean ? fmt::format("{} is committed", directory)
               : fmt::format("not committed in {}: {}", directory, few(found.files)),
-        clean ? "" : "commit them"};
+        clean ? "" : "commit these files"};
 }
 
 std::vector<Gate> measure_gates(const GateInput& input) {

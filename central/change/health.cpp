@@ -132,7 +132,7 @@ class Judging {
         const std::int64_t found = percent(now.part, now.all);
         if (now.all >= too_few && found - usual >= policy_.failing) {
             say(usual < policy_.failing ? Advice::recover : Advice::warn,
-                fmt::format("{} % of {} fail, before {} %", found, what, usual));
+                fmt::format("{} % of {} fail, up from {} %", found, what, usual));
         }
     }
 

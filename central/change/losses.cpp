@@ -119,7 +119,7 @@ std::vector<Losses::Loss> Losses::cut(
         if (newer_.at(name) != sum && (began == began_.end() || began->second != sum)) {
             lost.push_back(
                 {name,
-                 fmt::format("taking down {} changes its rows", step),
+                 fmt::format("the downgrade of {} changes its rows", step),
                  before_step_.at(name).altered(session)}
             );
         }
@@ -208,12 +208,15 @@ void Losses::look_at_restored(
         all.push_back(
             {"quarantine",
              fmt::format(
-                 "{} since the backup would have to be made again", counted(decisions, "decision")
+                 "{} made since the backup would have to be repeated",
+                 counted(decisions, "decision")
              )}
         );
     }
     if (loses_people(failed, copy)) {
-        all.push_back({"page", "its accounts and its record; the backup is older than t0009_page"});
+        all.push_back(
+            {"page", "its accounts and their history, because the backup is older than t0009_page"}
+        );
     }
     refuse(all);
 }
@@ -277,7 +280,8 @@ void Losses::show(const Loss& loss) {
                              change_.left.at(loss.name) == began_.at(loss.name);
     if (!added && !run_left_it &&
         (rows.retyped || is_written(change_.planned().writes, loss.name))) {
-        rows.doubt = "the change wrote there too, so some of these differences may be its own";
+        rows.doubt =
+            "the change also wrote to this table, so it may have caused some of these differences";
     }
     for (std::size_t i = 0; i < std::min(lines.size(), most_shown); ++i) {
         std::cerr << fmt::format("  {}\n", printable_message(lines[i]));

@@ -88,7 +88,7 @@ Verdict compare(const Figures& baseline, const Figures& now, const Settings& set
             verdict.add(
                 before < limit ? matrix.failing : Reaction::warn,
                 what,
-                fmt::format(" fail at {:.0f} %, before at {:.0f} %", share, before)
+                fmt::format(" fail at a rate of {:.0f} %, up from {:.0f} %", share, before)
             );
         }
     }
@@ -110,7 +110,7 @@ Verdict compare(const Figures& baseline, const Figures& now, const Settings& set
             verdict.add(
                 matrix.large_index,
                 "the index " + index,
-                fmt::format(" or its copy has {} times its former size", bytes / before)
+                fmt::format(" or its copy has grown to {} times its former size", bytes / before)
             );
         }
     }

@@ -15,7 +15,7 @@ const std::map<std::string, std::string>& default_texts() {
     static const std::map<std::string, std::string> texts{
         {"planned", "{change} is planned for {database}: {title}. {detail}"},
         {"ahead", "{change} begins within a week on {database}: {title}. {detail}"},
-        {"watch", "The watch of {change} on {database} says {detail}"},
+        {"watch", "Monitoring of {change} on {database} reports {detail}"},
         {"soon", "{change} begins within a day on {database}: {title}. {detail}"},
         {"started",
          "{change} has begun on {database}: {title}. Taps keep pouring, and their pours wait on "

@@ -168,7 +168,7 @@ std::jthread PhaseWatch::beside_steps() {
         try {
             look_until(Moment::beside_steps, [&over] { return over.stop_requested(); });
         } catch (const std::exception& error) {
-            verdict_.add(Reaction::ask, "the watch has failed: ", without_rows(error.what()));
+            verdict_.add(Reaction::ask, "monitoring has failed: ", without_rows(error.what()));
             halt_ = true;
         }
     });
@@ -212,7 +212,7 @@ std::optional<Error> PhaseWatch::objection() const {
     return Error(
         ErrorKind::data,
         asks ? "decide" : "taken_back",
-        "the watch stopped the conversion: " + joined(verdict_.reasons, "; "),
+        "monitoring stopped the conversion: " + joined(verdict_.reasons, "; "),
         asks ? "`change run` resumes the conversion, and `change recover --phases current` rolls "
                "the phase back"
              : "the conversion is being rolled back; `tapline-central rekey status` shows the "

@@ -243,7 +243,7 @@ std::vector<std::string> smoke_failures(
                 result.empty() || result.columns() == 0 ? "nothing" : result[0].text(0)
             );
             if (found != "t") {
-                lines.push_back(fmt::format("{}: gives {}", statement, printable(found, 80)));
+                lines.push_back(fmt::format("{}: returned {}", statement, printable(found, 80)));
             }
         } catch (const Error& error) {
             if (error.kind() != ErrorKind::pg) {

@@ -47,7 +47,7 @@ std::string digest_of(std::string_view text) {
         errno == ENOSPC ? ErrorKind::storage_full : ErrorKind::storage,
         "write_file",
         fmt::format("can't {} {}: {}", what, path.string(), std::strerror(errno)),
-        "nothing was started without being recorded; check the free space and permissions of that "
+        "no step runs until it is recorded; check the free space and permissions of that "
         "directory"
     );
 }

@@ -90,7 +90,7 @@ std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
         if (!lost.empty()) {
             why = "the rows differ after the downgrade: " + lost.front();
         } else if (settling_rules(copy.run.connect) != before.rules) {
-            why = "it doesn't restore the previous settling rules";
+            why = "the downgrade doesn't restore the previous settling rules";
         }
         must_settle(copy.run.connect);
         revision::Runner(copy.set, copy.run).upgrade(copy.plan.target);

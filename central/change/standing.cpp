@@ -36,7 +36,7 @@ PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
         }
         const revision::LineageSet set = planned_files(plan);
         if (!has_planned_steps(plan, set)) {
-            return {"unknown, because the files differ from the plan: put them back"};
+            return {"unknown, because the revision files differ from the plan: restore them"};
         }
         const auto heads = heads_now(set, connect());
         if (heads == plan.begins_at) {
@@ -101,14 +101,14 @@ void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& stan
         standing.json["hold"] = hold;
         standing.text += fmt::format(
             "taps are on hold ({}) until the change is resumed or rolled back, or the hold "
-            "expires; `hold close` releases them now, but pours may then be settled with "
-            "half-changed data\n",
+            "expires. `hold close` releases them now, but pours may then be settled with partly "
+            "migrated data\n",
             hold
         );
     } else if (!plan.writes.empty() && place.half_changed) {
         standing.text +=
-            "taps are not on hold, so pours are charged with the prices and balances as the "
-            "finished steps left them; resume or roll back soon\n";
+            "taps are not on hold, so pours are charged with prices and balances that may be only "
+            "partly migrated; resume or roll back soon\n";
     }
 }
 
@@ -131,7 +131,7 @@ void add_kept_databases(const Connect& connect, const Plan& plan, Standing& stan
                  {"age_days", days ? Json(*days) : Json()}}
             );
             standing.text += fmt::format(
-                "{} is kept, {}{}; when nobody needs it any more: {}\n",
+                "{} is kept, {}{}; when you no longer need it, run: {}\n",
                 row.text(0),
                 row.text(1),
                 days ? fmt::format(", {} old", counted(*days, "day")) : "",
@@ -149,7 +149,7 @@ void add_lost_files_of_others(const Record& record, Standing& standing) {
     for (const std::string& id : others_with_lost_files(record)) {
         standing.json["other_changes_with_lost_rows_files"].push_back(id);
         standing.text += fmt::format(
-            "the SQL that a rollback of {0} saved is still there: see `change status {0}`\n",
+            "a rollback of {0} saved SQL files that are still on disk: see `change status {0}`\n",
             printable(id)
         );
     }
@@ -209,7 +209,7 @@ std::string finish_rollback(const Change& found) {
 void add_rollback_under_way(const Change& found, const std::string& way, Standing& standing) {
     standing.text += fmt::format(
         "{} ({}) is being taken back by {} since {}\n{}\n"
-        "next: wait: nothing else can be done with it meanwhile\n",
+        "next: wait until the rollback has finished\n",
         found.id,
         found.planned().title,
         printable(found.taken_back_by.who),
@@ -249,8 +249,9 @@ void add_rollback_attempts(const Change& found, Standing& standing) {
 
 std::string after_failed_rehearsal(const std::string& id) {
     return fmt::format(
-        "`change abandon {0} --reason WHY`, fix and commit the revision, and `change plan` again; "
-        "if the database was at fault, repair it, then `backup take` and `change rehearse {0}`",
+        "`change abandon {0} --reason WHY`, fix and commit the revision, then run `change plan` "
+        "again. If the database was at fault, repair it instead, then run `backup take` and "
+        "`change rehearse {0}`",
         id
     );
 }
@@ -260,7 +261,8 @@ std::string next_among(const std::string& directory, const Change& found, bool c
         if (const std::string newest = newest_begun(directory, found.planned());
             newest != found.id) {
             return fmt::format(
-                "nothing: it is over; it can be rolled back only after {}, which came later", newest
+                "nothing: the change is over. To roll it back, first roll back the later change {}",
+                newest
             );
         }
     }
@@ -273,7 +275,7 @@ std::string next_of(const Change& found, bool cut) {
     }
     if (cut) {
         return fmt::format(
-            "`change run {0}` resumes from there, and `change recover {0}` rolls it back", found.id
+            "`change run {0}` resumes the change, and `change recover {0}` rolls it back", found.id
         );
     }
     if (found.state < State::running && found.plan && is_blocked_by_lint(*found.plan)) {
@@ -287,7 +289,7 @@ std::string next_of(const Change& found, bool cut) {
             return fmt::format("`change rehearse {}`", found.id);
         case State::rehearsed:
             return fmt::format(
-                "`change approve {} --as ROLE`; missing: {}",
+                "`change approve {} --as ROLE`; these roles are missing: {}",
                 found.id,
                 fmt::join(found.missing_roles(), ", ")
             );
@@ -295,25 +297,25 @@ std::string next_of(const Change& found, bool cut) {
             return fmt::format("`change run {}`, in its window", found.id);
         case State::running:
         case State::verifying:
-            return "wait: it is being worked on";
+            return "wait: the change is running";
         case State::failed:
             return fmt::format(
-                "`change recover {0}` rolls it back; after you fix the cause, `change run {0}` "
-                "resumes it{1}",
+                "`change recover {0}` rolls the change back; or fix the cause, and `change run "
+                "{0}` resumes it{1}",
                 found.id,
                 found.failure.starts_with("every step ran")
-                    ? " (--despite 'STATEMENT' lets a smoke check fail)"
+                    ? " (--despite 'STATEMENT' skips a failing smoke check)"
                     : ""
             );
         case State::closed:
             return fmt::format(
-                "nothing: it is over; while no later change is applied, `change recover {}` can "
-                "roll it back",
+                "nothing: the change is over. `change recover {}` can roll it back until a later "
+                "change is applied",
                 found.id
             );
         case State::recovered:
         case State::abandoned:
-            return "nothing: it is over";
+            return "nothing: the change is over";
     }
     return "";
 }
@@ -331,11 +333,11 @@ std::string lost_files_text(const Record& record) {
         "are really gone";
     if (count("recovering") == count("stays")) {
         advice =
-            "a rollback that changed nothing left these files; don't run them, because no row was "
-            "lost, and delete them, because they hold guests' data";
+            "these files are from a rollback that changed nothing. No row was lost, so don't run "
+            "them. Delete them, because they hold guests' data";
     } else if (count("recovered") > 0) {
         advice =
-            "the rollback saved SQL that applies the lost rows again; unless somebody has done so, "
+            "the rollback saved SQL that applies the lost rows again. If nobody has run it yet, "
             "read each file, run it once and delete it. Keep a file that ends in -later.sql until "
             "a later change has added its tables and columns again. The files are";
     }

@@ -62,7 +62,7 @@ WayBack choose(pg::Session& session, const Change& found) {
         return {Way::restore, "the change installed tapline itself"};
     }
     if (!found.rehearsal) {
-        return {Way::restore, "its last rehearsal failed, so no downgrade is proven"};
+        return {Way::restore, "the last rehearsal failed, so no downgrade is proven"};
     }
     if (!found.rehearsal->way_back_proven) {
         return {Way::restore, "no downgrade: " + found.rehearsal->why_no_way_back};

@@ -52,7 +52,7 @@ Uncommitted uncommitted_files(const std::string& directory) {
     if (end.exit_code != 0) {
         return {
             {},
-            end.err.empty() ? fmt::format("git ended with {}", end.exit_code)
+            end.err.empty() ? fmt::format("git failed with exit code {}", end.exit_code)
                             : printable(end.err.substr(0, end.err.find('\n')), 200)};
     }
     Uncommitted found;
