@@ -13,6 +13,7 @@
 #include "central/bar/words.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::bar {
 

@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
+
+#include "common/strings.hpp"
 
 namespace tapline::bar {
 
@@ -40,9 +41,7 @@ std::vector<std::string> unfilled(const Rules& rules, const Schema& schema) {
          column != schema.columns.end() && column->first.starts_with(prefix);
          ++column) {
         const auto name = column->first.substr(prefix.size());
-        const bool filled =
-            std::find(target.columns.begin(), target.columns.end(), name) != target.columns.end();
-        if (column->second && !filled) {
+        if (column->second && !has_item(target.columns, name)) {
             columns.push_back(column->first);
         }
     }
@@ -82,7 +81,7 @@ std::variant<const Rules*, std::string> fitting(
             }
             return fmt::format(
                 "no settling rules fill {}, which {} NOT NULL without a default",
-                fmt::join(open, ", "),
+                joined(open),
                 open.size() == 1 ? "is" : "are"
             );
         }
@@ -92,7 +91,7 @@ std::variant<const Rules*, std::string> fitting(
     }
     return fmt::format(
         "no settling rules fit the tables of this database: {} {} missing{}",
-        fmt::join(nearest, ", "),
+        joined(nearest),
         nearest.size() == 1 ? "is" : "are",
         elsewhere(nearest, schema)
     );

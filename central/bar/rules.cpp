@@ -14,6 +14,7 @@
 #include "central/bar/words.hpp"
 #include "common/error.hpp"
 #include "common/revision/embedded.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::bar {
 
@@ -67,7 +68,7 @@ constexpr std::array<Section, 23> sections{{
 
 /// What follows `key` in a line that begins with it, or an empty text.
 std::string_view value_of(std::string_view line, std::string_view key) {
-    return line.starts_with(key) ? trimmed(line.substr(key.size())) : std::string_view();
+    return take_prefix(line, key) ? trimmed(line) : std::string_view();
 }
 
 const Rules& based_on(
@@ -85,10 +86,8 @@ const Rules& based_on(
 Rules read_header(std::string_view head, std::string_view file, const std::vector<Rules>& known) {
     Rules rules;
     std::string title;
-    while (!head.empty()) {
-        const auto end = std::min(head.find('\n'), head.size());
-        const auto line = trimmed(head.substr(0, end));
-        head.remove_prefix(std::min(end + 1, head.size()));
+    for (const std::string& untrimmed : split_at(head, '\n')) {
+        const auto line = trimmed(untrimmed);
         if (const auto name = value_of(line, "-- Rules:"); !name.empty()) {
             rules.name = name;
         } else if (const auto base = value_of(line, "-- Based On:"); !base.empty()) {
@@ -158,7 +157,7 @@ std::vector<std::string> tables_of(const std::vector<std::string>& columns) {
     std::vector<std::string> tables;
     for (const std::string& column : columns) {
         const std::string table = column.substr(0, column.rfind('.'));
-        if (std::find(tables.begin(), tables.end(), table) == tables.end()) {
+        if (!has_item(tables, table)) {
             tables.push_back(table);
         }
     }
@@ -328,17 +327,14 @@ std::string id_column(const Rules& rules) {
     if (end == std::string::npos || sql.compare(end, then.size(), then) != 0) {
         return {};
     }
-    std::string name = sql.substr(begin + conflict.size(), end - begin - conflict.size());
+    const std::string name = sql.substr(begin + conflict.size(), end - begin - conflict.size());
     if (name.size() > 2 && name.front() == '"' && name.back() == '"') {
         return name.substr(1, name.size() - 2);
     }
     const bool plain = std::all_of(name.begin(), name.end(), [](char c) {
         return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_';
     });
-    std::transform(name.begin(), name.end(), name.begin(), [](unsigned char c) {
-        return static_cast<char>(std::tolower(c));
-    });
-    return plain ? name : std::string();
+    return plain ? lower_case(name) : std::string();
 }
 
 Target target_of(const Rules& rules) {
@@ -354,9 +350,7 @@ Target target_of(const Rules& rules) {
     }
     const auto from = begin + insert.size();
     std::string_view table = trimmed(sql.substr(from, open - from));
-    if (constexpr std::string_view schema = "public."; table.starts_with(schema)) {
-        table.remove_prefix(schema.size());
-    }
+    take_prefix(table, "public.");
     return {std::string(table), listed(sql.substr(open + 1, close - open - 1))};
 }
 

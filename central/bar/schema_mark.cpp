@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "common/strings.hpp"
+
 namespace tapline::bar {
 
 namespace {
@@ -9,15 +11,11 @@ namespace {
 /// What to_regclass reads: an identifier in its own quotes, with its schema's or without, as a text
 /// in quotes.
 std::string quoted(const std::string& table) {
-    std::string text = "'\"";
-    for (const char c : table) {
-        if (c == '.') {
-            text += "\".\"";
-        } else {
-            text.append(c == '\'' || c == '"' ? 2 : 1, c);
-        }
+    std::vector<std::string> parts = split_at(table, '.');
+    for (std::string& part : parts) {
+        part = in_marks(part, '"');
     }
-    return text + "\"'";
+    return in_marks(joined(parts, "."), '\'');
 }
 
 }  // namespace

@@ -7,8 +7,6 @@
 
 namespace tapline::bar {
 
-[[nodiscard]] std::string_view trimmed(std::string_view text);
-
 /// "(a, b)" or "a, b"; one empty name for an empty text.
 [[nodiscard]] std::vector<std::string> listed(std::string_view text);
 

@@ -5,6 +5,7 @@
 
 #include "central/catalog/normalise.hpp"
 #include "common/row_hash.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -31,8 +32,8 @@ bool is_sql(std::string_view attribute) noexcept {
     if (attribute.ends_with(" comment")) {
         return false;
     }
-    return std::find(std::begin(names), std::end(names), attribute) != std::end(names) ||
-           attribute.starts_with("constraint ") || attribute.starts_with("where of ") ||
+    return has_item(names, attribute) || attribute.starts_with("constraint ") ||
+           attribute.starts_with("where of ") ||
            (attribute.starts_with("column ") && attribute.ends_with(" default"));
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "central/catalog/normalise.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -16,8 +17,7 @@ constexpr std::string_view texts[] = {"text", "character varying"};
 /// "numeric(10,2)" and "character varying(50)" are of their kind, too.
 template <std::size_t Size>
 bool is_of(std::string_view type, const std::string_view (&kinds)[Size]) {
-    const std::string_view name = type.substr(0, type.find('('));
-    return std::find(std::begin(kinds), std::end(kinds), name) != std::end(kinds);
+    return has_item(kinds, type.substr(0, type.find('(')));
 }
 
 struct Literal {
@@ -84,8 +84,7 @@ std::optional<std::string> value_in(std::string_view type, std::string_view text
     }
     if (is_of(type, texts)) {
         // A length in a cast cuts.
-        const bool whole =
-            std::find(std::begin(texts), std::end(texts), literal->cast) != std::end(texts);
+        const bool whole = has_item(texts, literal->cast);
         return literal->quoted && whole ? std::optional(literal->value) : std::nullopt;
     }
     const bool numeric = type.substr(0, type.find('(')) == "numeric";

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/strings.hpp"
+
 namespace tapline::catalog {
 
 namespace {
@@ -17,17 +19,7 @@ bool is_plain(std::string_view name) noexcept {
 }  // namespace
 
 std::string quoted(std::string_view name) {
-    if (is_plain(name)) {
-        return std::string(name);
-    }
-    std::string text = "\"";
-    for (const char c : name) {
-        text += c;
-        if (c == '"') {
-            text += c;
-        }
-    }
-    return text + '"';
+    return is_plain(name) ? std::string(name) : in_marks(name, '"');
 }
 
 std::string qualified(std::string_view schema, std::string_view name) {
@@ -38,12 +30,11 @@ std::string qualified(std::string_view schema, std::string_view name) {
 }
 
 std::string without_public(std::string_view types) {
-    constexpr std::string_view prefix = "public.";
     std::string text;
     while (!types.empty()) {
         const bool starts_a_name = text.empty() || text.back() == ' ' || text.back() == '(';
-        if (starts_a_name && types.starts_with(prefix)) {
-            types.remove_prefix(prefix.size());
+        if (starts_a_name) {
+            take_prefix(types, "public.");
         }
         if (!types.empty()) {
             text += types.front();

@@ -2,32 +2,15 @@
 
 #include <optional>
 
-#include <pg_query.h>
-
 #include <nlohmann/json.hpp>
+
+#include "central/revision/parse_tree.hpp"
 
 namespace tapline::catalog {
 
 namespace {
 
 using ParseTree = nlohmann::json;
-
-class ParseResult {
-  public:
-    explicit ParseResult(const std::string& sql) : result_(pg_query_parse(sql.c_str())) {}
-
-    ~ParseResult() { pg_query_free_parse_result(result_); }
-
-    ParseResult(const ParseResult&) = delete;
-    ParseResult& operator=(const ParseResult&) = delete;
-
-    [[nodiscard]] const char* tree() const noexcept {
-        return result_.error == nullptr ? result_.parse_tree : nullptr;
-    }
-
-  private:
-    PgQueryParseResult result_;
-};
 
 /// The statements in which a piece can stand alone, the commonest first.
 struct Frame {
@@ -161,11 +144,7 @@ void apply_rules(ParseTree& node) {
 }
 
 std::optional<std::string> tree_of(const std::string& sql) {
-    const ParseResult parsed(sql);
-    if (parsed.tree() == nullptr) {
-        return std::nullopt;
-    }
-    ParseTree tree = ParseTree::parse(parsed.tree(), nullptr, false);
+    ParseTree tree = ParseTree::parse(revision::parse_tree_json(sql), nullptr, false);
     // "1) ; SELECT (2" is no expression: a frame must stay one statement.
     if (tree.is_discarded() || !tree.contains("stmts") || tree.at("stmts").size() != 1) {
         return std::nullopt;

@@ -4,10 +4,10 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/catalog/names.hpp"
 #include "central/catalog/privileges.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -163,7 +163,7 @@ void Reader::add_roles(
             left.remove_prefix(std::min(end + 1, left.size()));
         }
         std::sort(names.begin(), names.end());
-        into[prefix + "roles"] = fmt::format("{}", fmt::join(names, ", "));
+        into[prefix + "roles"] = joined(names);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "central/catalog/snapshot_file.hpp"
 #include "central/catalog/upkeep.hpp"
 #include "central/revision/execute.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -159,7 +160,7 @@ std::vector<Likeness> likenesses(
         return lineage.find(id) != nullptr;
     });
     const Ids rows = known ? lineage.heads_of(lineage.with_ancestors(options.rows)) : Ids{};
-    if (rows.size() > 1 && std::find(states.begin(), states.end(), rows) == states.end()) {
+    if (rows.size() > 1 && !has_item(states, rows)) {
         states.push_back(rows);
     }
     Walk walk(set, index, options.connect);

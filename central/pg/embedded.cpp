@@ -195,7 +195,6 @@ bool EmbeddedServer::running() const {
 }
 
 pid_t EmbeddedServer::launch() const {
-    const auto setting = [](std::string_view text) { return fmt::format("--{}", text); };
     const Spawn server{
         {(programs_ / "postgres").string(),
          "-D",
@@ -204,20 +203,20 @@ pid_t EmbeddedServer::launch() const {
          socket_.string(),
          "-p",
          std::to_string(port_),
-         setting("listen_addresses="),
-         setting("unix_socket_permissions=0700"),
-         setting("fsync=on"),
-         setting("full_page_writes=on"),
-         setting("synchronous_commit=on"),
-         setting("timezone=UTC"),
-         setting("log_timezone=UTC"),
-         setting("log_line_prefix=%m [%p] "),
-         setting("logging_collector=off"),
+         "--listen_addresses=",
+         "--unix_socket_permissions=0700",
+         "--fsync=on",
+         "--full_page_writes=on",
+         "--synchronous_commit=on",
+         "--timezone=UTC",
+         "--log_timezone=UTC",
+         "--log_line_prefix=%m [%p] ",
+         "--logging_collector=off",
          // A service may not make memory executable (MemoryDenyWriteExecute).
-         setting("jit=off"),
-         setting("max_connections=50"),
-         setting("shared_buffers=128MB"),
-         setting("cluster_name=tapline")},
+         "--jit=off",
+         "--max_connections=50",
+         "--shared_buffers=128MB",
+         "--cluster_name=tapline"},
         log_,
         options_.ends_with_us ? SIGQUIT : 0};
     return spawn(server, account_);

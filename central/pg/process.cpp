@@ -17,6 +17,7 @@
 
 #include "common/child.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::pg {
 
@@ -78,14 +79,11 @@ fs::path newest_installed() {
 
 fs::path on_path() {
     const char* path = std::getenv("PATH");
-    std::string_view rest = path == nullptr ? "" : path;
-    while (!rest.empty()) {
-        const std::size_t at = rest.find(':');
-        fs::path directory(rest.substr(0, at));
+    for (const std::string& entry : split_at(path == nullptr ? "" : path, ':')) {
+        fs::path directory(entry);
         if (directory.is_absolute() && has_programs(directory)) {
             return directory;
         }
-        rest = at == std::string_view::npos ? "" : rest.substr(at + 1);
     }
     return {};
 }

@@ -7,7 +7,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "central/pg/texts.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::pg {
 
@@ -54,7 +56,7 @@ std::string match_sql(const SharedTable& table) {
             fmt::format("t.{} = (given.k::json ->> {})::{}", table.key[i], i, table.key_types[i])
         );
     }
-    return fmt::format("{}", fmt::join(same, " AND "));
+    return joined(same, " AND ");
 }
 
 /// $1 a snapshot (snapshot_of) or NULL. An age wraps after 2^31 transactions: a row too many is
@@ -74,6 +76,14 @@ bool breaks_a_rule(const Error& error) {
     return state_class == "22" || state_class == "23" || state_class == "44" || state_class == "P0";
 }
 
+ArrayBuilder array_of_texts(std::span<const std::string> texts) {
+    ArrayBuilder values;
+    for (const std::string& text : texts) {
+        values.text(text);
+    }
+    return values;
+}
+
 void insert_part(
     Session& to,
     const std::string& sql,
@@ -83,10 +93,7 @@ void insert_part(
     if (rows.empty()) {
         return;
     }
-    ArrayBuilder given;
-    for (const std::string& row : rows) {
-        given.text(row);
-    }
+    ArrayBuilder given = array_of_texts(rows);
     try {
         Savepoint savepoint(to);
         const Result inserted = to.query(sql, given);
@@ -120,14 +127,6 @@ std::string reason_for(Session& to, const std::string& insert, const std::string
         return std::string(text == std::string_view::npos ? line : line.substr(text));
     }
     return "a conflicting row already exists";
-}
-
-ArrayBuilder first_column(const Result& rows) {
-    ArrayBuilder values;
-    for (const Row row : rows) {
-        values.text(row.text(0));
-    }
-    return values;
 }
 
 }  // namespace
@@ -234,8 +233,8 @@ NewRows add_new_rows(
     Params params;
     params.add(since);
     read_pages(from, keys, params, [&](const Result& page) {
-        ArrayBuilder all = first_column(page);
-        ArrayBuilder lacking = first_column(to.query(missing, all));
+        ArrayBuilder all = array_of_texts(first_column(page));
+        ArrayBuilder lacking = array_of_texts(first_column(to.query(missing, all)));
         if (lacking.empty()) {
             return;
         }
@@ -288,11 +287,8 @@ std::int64_t update_rows(
     const std::string rows = written_since("to_json(t.*)::text", table);
     std::int64_t updated = 0;
     read_pages(from, rows, params, [&](const Result& page) {
-        std::vector<std::string> given;
-        for (const Row row : page) {
-            given.emplace_back(row.text(0));
-        }
-        updated += static_cast<std::int64_t>(insert_what_fits(to, update, given).size());
+        updated +=
+            static_cast<std::int64_t>(insert_what_fits(to, update, first_column(page)).size());
     });
     return updated;
 }
@@ -316,13 +312,9 @@ std::string snapshot_of(Session& session) {
 }
 
 std::vector<std::string> sample_keys(Session& session, const SharedTable& table) {
-    std::vector<std::string> keys;
-    for (const Row row : session.run(
-             fmt::format("SELECT {} FROM {} AS t LIMIT {}", key_sql(table), table.name, page_rows)
-         )) {
-        keys.emplace_back(row.text(0));
-    }
-    return keys;
+    return first_column(session.run(
+        fmt::format("SELECT {} FROM {} AS t LIMIT {}", key_sql(table), table.name, page_rows)
+    ));
 }
 
 std::int64_t count_differing(
@@ -343,10 +335,7 @@ std::int64_t count_differing(
     while (!keys.empty()) {
         const auto page = keys.first(std::min<std::size_t>(keys.size(), page_rows));
         keys = keys.subspan(page.size());
-        ArrayBuilder given;
-        for (const std::string& key : page) {
-            given.text(key);
-        }
+        ArrayBuilder given = array_of_texts(page);
         const Result theirs = from.query(select, given);
         const Result ours = to.query(select, given);
         for (int i = 0; i < ours.rows(); ++i) {

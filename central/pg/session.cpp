@@ -52,7 +52,7 @@ bool means_lost(std::string_view sqlstate) noexcept {
     return sqlstate.starts_with("08") || sqlstate.starts_with("57P") || sqlstate == "53300";
 }
 
-std::string trimmed(std::string_view text) {
+std::string clipped_message(std::string_view text) {
     constexpr std::size_t max_message_bytes = 4'000;
     while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) {
         text.remove_suffix(1);
@@ -118,10 +118,10 @@ Error lost(const std::string& message, const std::string& sqlstate) {
 
 /// The one place where what PostgreSQL said becomes an Error.
 [[noreturn]] void fail(PGconn* connection, const PGresult* answer) {
-    std::string message =
-        trimmed(answer == nullptr ? PQerrorMessage(connection) : PQresultErrorMessage(answer));
-    const char* field = answer == nullptr ? nullptr : PQresultErrorField(answer, PG_DIAG_SQLSTATE);
-    const std::string sqlstate = field == nullptr ? "" : field;
+    std::string message = clipped_message(
+        answer == nullptr ? PQerrorMessage(connection) : PQresultErrorMessage(answer)
+    );
+    const std::string sqlstate(field_of(answer, PG_DIAG_SQLSTATE));
     // Class 08 too, but a pooler's 08P01 is about the connection.
     if (field_of(answer, PG_DIAG_SOURCE_FUNCTION) == "exec_bind_message") {
         throw unfit(message, sqlstate);
@@ -269,8 +269,7 @@ const char* Params::checked(const std::string& text) {
 
 class Session::Impl {
   public:
-    explicit Impl(const ConnectOptions& options)
-        : connection_(options), options_(options), application_name_(options.application_name) {
+    explicit Impl(const ConnectOptions& options) : connection_(options), options_(options) {
         pid_ = static_cast<int>(run(session_defaults_sql)[0].integer(0));
         if (options.unlimited) {
             run(unlimited_sql);
@@ -337,7 +336,9 @@ class Session::Impl {
 
     [[nodiscard]] PGconn* handle() const noexcept { return connection_.handle(); }
 
-    [[nodiscard]] const std::string& application_name() const noexcept { return application_name_; }
+    [[nodiscard]] const std::string& application_name() const noexcept {
+        return options_.application_name;
+    }
 
     [[nodiscard]] int pid() const noexcept { return pid_; }
 
@@ -401,7 +402,6 @@ class Session::Impl {
     Connection connection_;
     ConnectOptions options_;
     std::map<std::string, std::string_view, std::less<>> prepared_;
-    std::string application_name_;
     int pid_ = 0;
 };
 

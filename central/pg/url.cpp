@@ -4,11 +4,13 @@
 #include <array>
 #include <memory>
 #include <string_view>
+#include <utility>
 
 #include <libpq-fe.h>
 
 #include "common/error.hpp"
 #include "common/format.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::pg {
 
@@ -26,12 +28,7 @@ struct FreeParsedOptions {
 using Options = std::unique_ptr<PQconninfoOption, FreeParsedOptions>;
 
 std::string unwrapped(std::string_view text) {
-    constexpr std::string_view space = " \t\r\n";
-    const std::size_t first = text.find_first_not_of(space);
-    if (first == std::string_view::npos) {
-        return {};
-    }
-    text = text.substr(first, text.find_last_not_of(space) - first + 1);
+    text = trimmed(text, " \t\r\n");
     const bool quoted = text.size() >= 2 && text.front() == text.back() &&
                         (text.front() == '"' || text.front() == '\'');
     if (quoted) {
@@ -64,24 +61,11 @@ std::string percent_encoded(std::string_view text) {
     return encoded;
 }
 
-/// For a key=value string.
-std::vector<std::string> split(std::string_view text, char separator) {
-    std::vector<std::string> parts;
-    while (true) {
-        const std::size_t at = text.find(separator);
-        parts.emplace_back(text.substr(0, at));
-        if (at == std::string_view::npos) {
-            return parts;
-        }
-        text.remove_prefix(at + 1);
-    }
-}
-
 /// As libpq pairs them: one port is everybody's, an empty one is the default.
 std::vector<Host> pair_hosts(const std::string& hosts, const std::string& ports) {
-    const std::vector<std::string> port_list = split(ports, ',');
+    const std::vector<std::string> port_list = split_at(ports, ',');
     std::vector<Host> paired;
-    for (std::string& name : split(hosts, ',')) {
+    for (std::string& name : split_at(hosts, ',')) {
         const std::size_t at = port_list.size() == 1 ? 0 : paired.size();
         const bool given = at < port_list.size() && !port_list[at].empty();
         paired.push_back({std::move(name), given ? port_list[at] : std::string(default_port)});
@@ -115,7 +99,7 @@ std::string render(const DatabaseUrl& url, const std::string& password, const st
 /// The first name behind the ? that libpq doesn't know; empty: it knows them all.
 std::string unknown_parameter(std::string_view query) {
     const Options known(PQconndefaults());
-    for (const std::string& pair : split(query, '&')) {
+    for (const std::string& pair : split_at(query, '&')) {
         const std::string name = pair.substr(0, pair.find('='));
         const bool is_name =
             !name.empty() && name.size() <= 40 && std::all_of(name.begin(), name.end(), [](char c) {
@@ -168,6 +152,24 @@ std::string unknown_parameter(std::string_view query) {
     );
 }
 
+/// The keywords that the URL sets, with their values.
+std::vector<std::pair<std::string, std::string>> given_in(
+    const std::string& url, const std::string& source = "the database's URL"
+) {
+    const Options options(PQconninfoParse(url.c_str(), nullptr));
+    if (!options) {
+        // libpq's own message quotes what it couldn't read, which may be the password.
+        unreadable(url, source);
+    }
+    std::vector<std::pair<std::string, std::string>> given;
+    for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
+        if (option->val != nullptr) {
+            given.emplace_back(option->keyword, option->val);
+        }
+    }
+    return given;
+}
+
 bool is_secret(std::string_view keyword) noexcept {
     return keyword == "password" || keyword == "sslpassword";
 }
@@ -210,7 +212,7 @@ Variables read_variables(const Environment& environment) {
 /// "h1:5432,h2" and "[::1]:5432" carry ports of their own; POSTGRES_PORT is everybody else's.
 std::vector<Host> read_hosts(const std::string& text, const std::string& port) {
     std::vector<Host> hosts;
-    for (const std::string& entry : split(text, ',')) {
+    for (const std::string& entry : split_at(text, ',')) {
         const std::size_t colon = entry.rfind(':');
         const std::size_t bracket = entry.rfind(']');
         const bool one_colon = colon != std::string::npos && entry.find(':') == colon;
@@ -285,32 +287,23 @@ DatabaseUrl parse_database_url(const std::string& text, const std::string& sourc
     DatabaseUrl url;
     url.source = source;
     url.url = without_driver(unwrapped(text));
-    const Options options(PQconninfoParse(url.url.c_str(), nullptr));
-    if (!options) {
-        // libpq's own message quotes what it couldn't read, which may be the password.
-        unreadable(url.url, source);
-    }
     std::string hosts;
     std::string ports;
     std::string query;
-    for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
-        if (option->val == nullptr) {
-            continue;
-        }
-        const std::string_view keyword = option->keyword;
+    for (const auto& [keyword, value] : given_in(url.url, source)) {
         if (keyword == "host") {
-            hosts = option->val;
+            hosts = value;
         } else if (keyword == "port") {
-            ports = option->val;
+            ports = value;
         } else if (keyword == "user") {
-            url.user = option->val;
+            url.user = value;
         } else if (keyword == "password") {
-            url.password = option->val;
+            url.password = value;
         } else if (keyword == "dbname") {
-            url.database = option->val;
+            url.database = value;
         } else {
-            query += (query.empty() ? "" : "&") + std::string(keyword) + "=";
-            query += is_secret(keyword) ? std::string(mask) : percent_encoded(option->val);
+            query += (query.empty() ? "" : "&") + keyword + "=";
+            query += is_secret(keyword) ? std::string(mask) : percent_encoded(value);
         }
     }
     url.hosts = pair_hosts(hosts, ports);
@@ -352,49 +345,35 @@ std::optional<DatabaseUrl> database_url_from(const Environment& environment) {
 }
 
 std::string with_database(const std::string& url, const std::string& database) {
-    const Options options(PQconninfoParse(url.c_str(), nullptr));
-    if (!options) {
-        unreadable(url, "the database's URL");
-    }
     std::string text = "dbname=" + quoted_value(database);
-    for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
-        if (option->val != nullptr && option->keyword != std::string_view("dbname")) {
-            text += fmt::format(" {}={}", option->keyword, quoted_value(option->val));
+    for (const auto& [keyword, value] : given_in(url)) {
+        if (keyword != "dbname") {
+            text += fmt::format(" {}={}", keyword, quoted_value(value));
         }
     }
     return text;
 }
 
 std::string with_host(const std::string& url, const std::string& host, const std::string& port) {
-    const Options options(PQconninfoParse(url.c_str(), nullptr));
-    if (!options) {
-        unreadable(url, "the database's URL");
-    }
     std::string text = fmt::format("host={} port={}", quoted_value(host), quoted_value(port));
-    for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
-        const std::string_view keyword = option->keyword;
+    for (const auto& [keyword, value] : given_in(url)) {
         const bool other = keyword != "host" && keyword != "hostaddr" && keyword != "port" &&
                            keyword != "target_session_attrs" && keyword != "load_balance_hosts";
-        if (option->val != nullptr && other) {
-            text += fmt::format(" {}={}", keyword, quoted_value(option->val));
+        if (other) {
+            text += fmt::format(" {}={}", keyword, quoted_value(value));
         }
     }
     return text;
 }
 
 ProgramUrl for_programs(const std::string& url, const std::string& application) {
-    const Options options(PQconninfoParse(url.c_str(), nullptr));
-    if (!options) {
-        unreadable(url, "the database's URL");
-    }
     ProgramUrl parts{"application_name=" + quoted_value(application), {}};
-    for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
-        const std::string_view keyword = option->keyword;
-        if (option->val == nullptr || keyword == "application_name") {
+    for (const auto& [keyword, value] : given_in(url)) {
+        if (keyword == "application_name") {
             continue;
         }
         if (keyword == "password") {
-            parts.password = option->val;
+            parts.password = value;
         } else if (is_secret(keyword)) {
             throw Error(
                 ErrorKind::usage,
@@ -403,7 +382,7 @@ ProgramUrl for_programs(const std::string& url, const std::string& application) 
                 "use a key without a passphrase, readable by its owner only"
             );
         } else {
-            parts.conninfo += fmt::format(" {}={}", keyword, quoted_value(option->val));
+            parts.conninfo += fmt::format(" {}={}", keyword, quoted_value(value));
         }
     }
     return parts;

@@ -6,6 +6,7 @@
 
 #include "central/draft/name.hpp"
 #include "central/rekey/triggers.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::rekey {
 
@@ -24,14 +25,6 @@ BEGIN
 constexpr std::string_view trigger_default = "nullif('set by a trigger', 'set by a trigger')";
 
 enum class Side { old_columns, new_columns };
-
-std::string directive_value(const std::string& text) {
-    std::string value = "\"";
-    for (const char c : text) {
-        value.append(c == '"' ? 2 : 1, c);
-    }
-    return value + '"';
-}
 
 std::string validate(const Member& member, const std::string& name) {
     return fmt::format("ALTER TABLE {} VALIDATE CONSTRAINT {};\n", member.name, name);
@@ -84,11 +77,11 @@ class PhaseWriter {
             sql.up += analyze + under_lock({member.name}, triggers.up);
             sql.up += fmt::format(
                 "-- tapline: batch table={} key={} rows={} pause={}ms while={}\n{};\n",
-                directive_value(member.name),
-                directive_value(key),
+                in_marks(member.name, '"'),
+                in_marks(key, '"'),
                 paging.rows,
                 paging.pause_ms,
-                directive_value(is_unfilled(member)),
+                in_marks(is_unfilled(member), '"'),
                 fill_statement(conversion_, member, fmt::format("t.{} = ANY(:keys)", key))
             );
             sql.up += under_lock({member.name}, triggers.down) + analyze + "\n";

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::rekey {
 
@@ -129,7 +130,7 @@ class Planner {
         std::vector<Place> places{key};
         for (std::size_t i = 0; i < places.size(); ++i) {
             for (const Link& link : links_) {
-                if (link.parent == places[i] && std::ranges::count(places, link.child) == 0) {
+                if (link.parent == places[i] && !has_item(places, link.child)) {
                     places.push_back(link.child);
                 }
             }
@@ -171,7 +172,7 @@ class Planner {
             return "needs a new column, but that column's name is taken or too long";
         }
         for (const Link& link : links_) {
-            if (link.child == place && std::ranges::count(all, link.parent) == 0) {
+            if (link.child == place && !has_item(all, link.parent)) {
                 return "also refers to " + link.parent.first;
             }
         }

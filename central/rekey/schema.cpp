@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/draft/name.hpp"
+#include "central/pg/texts.hpp"
 #include "central/rekey/settling.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -217,11 +218,7 @@ std::string find_table(const Schema& schema, const std::string& typed) {
 }
 
 Names texts_of(const pg::Result& rows) {
-    Names texts;
-    for (const pg::Row row : rows) {
-        texts.emplace_back(row.text(0));
-    }
-    return texts;
+    return pg::first_column(rows);
 }
 
 }  // namespace tapline::rekey

@@ -6,6 +6,7 @@
 #include "central/draft/name.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::rekey {
 
@@ -75,15 +76,11 @@ std::string name_of_third_parameter(const Words& words) {
 }  // namespace
 
 bool has(const Names& names, std::string_view name) {
-    return std::find(names.begin(), names.end(), name) != names.end();
+    return has_item(names, name);
 }
 
 std::string joined(const Names& parts, std::string_view between) {
-    std::string text;
-    for (const std::string& part : parts) {
-        text.append(&part == parts.data() ? "" : between).append(part);
-    }
-    return text;
+    return tapline::joined(parts, between);
 }
 
 Names names_in(std::string_view sql) {
@@ -98,12 +95,9 @@ Names names_in(std::string_view sql) {
 
 std::string bare(std::string_view sql) {
     const Names names = names_in(sql);
-    std::string name = names.empty() ? "" : names.back();
+    const std::string name = names.empty() ? "" : names.back();
     if (!name.starts_with('"')) {
-        for (char& c : name) {
-            c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-        }
-        return name;
+        return lower_case(name);
     }
     std::string text;
     for (std::size_t i = 1; i + 1 < name.size(); i += name[i] == '"' ? 2U : 1U) {

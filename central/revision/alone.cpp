@@ -1,16 +1,15 @@
 #include "central/revision/alone.hpp"
 
-#include <memory>
 #include <optional>
-
-#include <pg_query.h>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/revision/parse_tree.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -21,17 +20,11 @@ using Found = std::optional<AloneStatement>;
 
 constexpr const char* closed_list =
     "CREATE INDEX CONCURRENTLY name, DROP INDEX CONCURRENTLY, REINDEX (CONCURRENTLY) INDEX or "
-    "TABLE, "
-    "ALTER TABLE … DETACH PARTITION … CONCURRENTLY, ALTER TYPE … ADD VALUE IF NOT EXISTS, ALTER "
-    "TABLE … "
-    "VALIDATE CONSTRAINT, VACUUM, ANALYZE and batch steps";
+    "TABLE, ALTER TABLE … DETACH PARTITION … CONCURRENTLY, ALTER TYPE … ADD VALUE IF NOT EXISTS, "
+    "ALTER TABLE … VALIDATE CONSTRAINT, VACUUM, ANALYZE and batch steps";
 
 std::string quoted(const std::string& name) {
-    std::string text = "\"";
-    for (const char c : name) {
-        text += c == '"' ? "\"\"" : std::string(1, c);
-    }
-    return text + "\"";
+    return in_marks(name, '"');
 }
 
 std::string relation_name(const json& range) {
@@ -140,17 +133,11 @@ Found read_node(const json& statement) {
 }  // namespace
 
 std::optional<AloneStatement> find_alone(const std::string& sql) {
-    const std::unique_ptr<PgQueryParseResult, void (*)(PgQueryParseResult*)> result(
-        new PgQueryParseResult(pg_query_parse(sql.c_str())),
-        [](PgQueryParseResult* parsed) {
-            pg_query_free_parse_result(*parsed);
-            delete parsed;
-        }
-    );
-    if (result->error != nullptr) {
+    const std::string parsed = parse_tree_json(sql);
+    if (parsed.empty()) {
         return std::nullopt;  // PostgreSQL's own words come when it runs, or the list below
     }
-    const json tree = json::parse(result->parse_tree);
+    const json tree = json::parse(parsed);
     const json& statements = tree.at("stmts");
     return statements.size() == 1 ? read_node(statements.front().at("stmt")) : std::nullopt;
 }

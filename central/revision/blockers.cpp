@@ -7,6 +7,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -33,25 +34,21 @@ constexpr std::string_view queue_sql =
 }  // namespace
 
 std::string describe_blockers(pg::Session& session, int pid) {
-    std::string text;
-    const pg::Result rows = session.query(blockers_sql, pid);
-    for (const pg::Row row : rows) {
-        text += text.empty() ? "" : "; ";
-        text += fmt::format(
+    std::vector<std::string> parts;
+    for (const pg::Row row : session.query(blockers_sql, pid)) {
+        parts.push_back(fmt::format(
             "process {} (user {}, application {}{})",
             row.text(0),
             printable(std::string(row.text(1))),
             printable(std::string(row.text(2))),
             row.text(3)
-        );
+        ));
     }
-    if (!text.empty()) {
-        text += fmt::format(
-            "; {} behind us",
-            counted(session.query(queue_sql, pid)[0].integer(0), "session queues", "sessions queue")
-        );
+    if (!parts.empty()) {
+        const std::int64_t waiting = session.query(queue_sql, pid)[0].integer(0);
+        parts.push_back(counted(waiting, "session queues", "sessions queue") + " behind us");
     }
-    return text;
+    return joined(parts, "; ");
 }
 
 BlockerWatch::BlockerWatch(pg::ConnectOptions connect, int pid)

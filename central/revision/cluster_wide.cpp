@@ -2,14 +2,13 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
-
-#include <pg_query.h>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/revision/parse_tree.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -51,21 +50,14 @@ bool names_shared_object(const json& node) {
 }  // namespace
 
 std::string cluster_wide_statement(const std::string& sql) {
-    const std::unique_ptr<PgQueryParseResult, void (*)(PgQueryParseResult*)> parsed(
-        new PgQueryParseResult(pg_query_parse(sql.c_str())),
-        [](PgQueryParseResult* result) {
-            pg_query_free_parse_result(*result);
-            delete result;
-        }
-    );
-    if (parsed->error != nullptr) {
+    const std::string parsed = parse_tree_json(sql);
+    if (parsed.empty()) {
         return {};  // PostgreSQL says what is wrong with it
     }
-    const json tree = json::parse(parsed->parse_tree);
+    const json tree = json::parse(parsed);
     for (const json& one : tree.at("stmts")) {
         for (const auto& [kind, node] : one.at("stmt").items()) {
-            const bool wide = std::find(always.begin(), always.end(), kind) != always.end();
-            if (wide || names_shared_object(node)) {
+            if (has_item(always, kind) || names_shared_object(node)) {
                 return kind;
             }
         }

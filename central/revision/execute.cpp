@@ -4,15 +4,16 @@
 #include <thread>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/access/maintainers.hpp"
 #include "central/pg/pool.hpp"
 #include "central/revision/fleet_gate.hpp"
 #include "central/revision/half_done.hpp"
+#include "central/revision/known_heads.hpp"
 #include "central/revision/lock_retry.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/strings.hpp"
 #include "common/test_hook.hpp"
 
 namespace tapline::revision {
@@ -71,19 +72,19 @@ Error half_done_error(const HalfDone& one, const std::string& directory) {
         )};
 }
 
+bool set_has_lineage(const LineageSet& set, LineageName name) {
+    return std::any_of(set.begin(), set.end(), [name](const DatabaseLineage& one) {
+        return one.name == name;
+    });
+}
+
 /// What is applied now and won't be once `wanted` is stamped.
 IdSet unstamped(
     const Lineage& lineage,
     const std::vector<std::string>& heads,
     const std::vector<std::string>& wanted
 ) {
-    IdSet gone;
-    for (const std::string& head : heads) {
-        if (lineage.find(head) == nullptr) {
-            continue;
-        }
-        gone.merge(lineage.with_ancestors({head}));
-    }
+    IdSet gone = applied_with_files(lineage, heads);
     for (const std::string& id : lineage.with_ancestors(wanted)) {
         gone.erase(id);
     }
@@ -114,10 +115,7 @@ AppliedHeads Runner::applied() {
 }
 
 IdSet Runner::applied_elsewhere() {
-    const bool has_app = std::any_of(set_.begin(), set_.end(), [](const DatabaseLineage& one) {
-        return one.name == LineageName::app;
-    });
-    if (has_app) {
+    if (set_has_lineage(set_, LineageName::app)) {
         return {};
     }
     const std::vector<std::string> heads = ledger_.heads(LineageName::app);
@@ -216,21 +214,12 @@ Runner::Preview Runner::preview(Direction direction, const std::string& target) 
 }
 
 void Runner::check_dependents(const IdSet& gone) {
-    const bool complete = std::any_of(set_.begin(), set_.end(), [](const DatabaseLineage& one) {
-        return one.name == LineageName::tapline;
-    });
-    if (gone.empty() || complete) {
+    if (gone.empty() || set_has_lineage(set_, LineageName::tapline)) {
         return;  // with both in the plan, interleave() has seen to it
     }
     const LineageSet other = load_lineages({std::nullopt, LineageName::tapline});
     const Lineage& ours = other.front().lineage;
-    std::vector<std::string> known;
-    for (const std::string& id : ledger_.heads(LineageName::tapline)) {
-        if (ours.find(id) != nullptr) {
-            known.push_back(id);
-        }
-    }
-    for (const std::string& id : ours.with_ancestors(known)) {
+    for (const std::string& id : applied_with_files(ours, ledger_.heads(LineageName::tapline))) {
         for (const std::string& needed : ours.needs_elsewhere(id)) {
             if (gone.contains(needed)) {
                 throw Error(
@@ -395,11 +384,10 @@ void Runner::stamp_one(std::size_t index, const std::vector<std::string>& after)
     for (const std::string& id : one.lineage.with_ancestors(after)) {
         const Revision& revision = one.lineage.at(id);
         const auto before = known.find(id);
-        const bool is_head = std::find(after.begin(), after.end(), id) != after.end();
         entry.id = id;
         entry.digest = digest(revision);
         entry.downgrade_sql = revision.downgrade.raw;
-        if (is_head || before == known.end() || before->second != entry.digest) {
+        if (has_item(after, id) || before == known.end() || before->second != entry.digest) {
             ledger_.write(entry);
         }
     }

@@ -5,25 +5,11 @@
 
 #include <fmt/format.h>
 
+#include "central/revision/known_heads.hpp"
 #include "central/revision/ledger.hpp"
 #include "common/error.hpp"
 
 namespace tapline::revision {
-
-namespace {
-
-/// Of the revisions that have files here, those that are applied.
-IdSet applied_here(const DatabaseLineage& one, const std::vector<std::string>& heads) {
-    std::vector<std::string> known;
-    for (const std::string& id : heads) {
-        if (one.lineage.find(id) != nullptr) {
-            known.push_back(id);
-        }
-    }
-    return one.lineage.with_ancestors(known);
-}
-
-}  // namespace
 
 std::optional<compat::Contract> contract_of(LineageName lineage, const Revision& revision) {
     if (revision.phase != Phase::contract || revision.requires_journal.empty()) {
@@ -51,7 +37,7 @@ void check_contracts(
 void note_minimums(pg::Session& session, const LineageSet& set, const AppliedHeads& heads) {
     std::vector<compat::Contract> contracts;
     for (std::size_t i = 0; i < set.size(); ++i) {
-        const IdSet there = applied_here(set[i], heads[i]);
+        const IdSet there = applied_with_files(set[i].lineage, heads[i]);
         for (const Revision& revision : set[i].lineage.revisions()) {
             auto contract = contract_of(set[i].name, revision);
             if (contract && there.contains(revision.id)) {
@@ -64,7 +50,7 @@ void note_minimums(pg::Session& session, const LineageSet& set, const AppliedHea
 
 void forget_minimums(pg::Session& session, const LineageSet& set, const AppliedHeads& heads) {
     for (std::size_t i = 0; i < set.size(); ++i) {
-        const IdSet there = applied_here(set[i], heads[i]);
+        const IdSet there = applied_with_files(set[i].lineage, heads[i]);
         for (const Revision& revision : set[i].lineage.revisions()) {
             const auto contract = contract_of(set[i].name, revision);
             if (contract && !there.contains(revision.id)) {

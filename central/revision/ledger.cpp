@@ -6,10 +6,12 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
+#include "central/pg/texts.hpp"
+#include "central/revision/known_heads.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -197,7 +199,7 @@ void Ledger::bootstrap(LineageName lineage) {
     if (!session_.run(has_accepted_sql)[0].boolean(0)) {
         session_.run(create_accepted_sql);
     }
-    if (!session_.run(sql_of(lineage).exists)[0].boolean(0)) {
+    if (!has_table(lineage)) {
         session_.run(sql_of(lineage).create);
     }
 }
@@ -217,15 +219,10 @@ bool Ledger::has_table(LineageName lineage) {
 }
 
 std::vector<std::string> Ledger::heads(LineageName lineage) {
-    std::vector<std::string> ids;
     if (!has_table(lineage)) {
-        return ids;
+        return {};
     }
-    const pg::Result rows = session_.run(sql_of(lineage).read);
-    for (const pg::Row row : rows) {
-        ids.emplace_back(row.text(0));
-    }
-    return ids;
+    return pg::first_column(session_.run(sql_of(lineage).read));
 }
 
 std::string_view Ledger::lock_heads_sql(LineageName lineage) {
@@ -239,10 +236,7 @@ void Ledger::lock_heads(LineageName lineage, const std::vector<std::string>& bef
 void Ledger::check_heads(
     LineageName lineage, const std::vector<std::string>& before, const pg::Result& rows
 ) {
-    std::vector<std::string> found;
-    for (const pg::Row row : rows) {
-        found.emplace_back(row.text(0));
-    }
+    const std::vector<std::string> found = pg::first_column(rows);
     if (found != before) {
         throw Error(
             ErrorKind::refused,
@@ -250,8 +244,8 @@ void Ledger::check_heads(
             fmt::format(
                 "the lineage {} was at [{}] a moment ago and is at [{}] now",
                 to_string(lineage),
-                fmt::join(before, ", "),
-                fmt::join(found, ", ")
+                joined(before),
+                joined(found)
             ),
             "another migration tool is running on this database; let it finish, then run this again"
         );
@@ -300,12 +294,7 @@ void Ledger::record(const LogEntry& entry) {
 void check_digests(
     Ledger& ledger, const DatabaseLineage& lineage, const std::vector<std::string>& heads
 ) {
-    std::vector<std::string> known_heads;
-    for (const std::string& id : heads) {
-        if (lineage.lineage.find(id) != nullptr) {
-            known_heads.push_back(id);
-        }
-    }
+    const std::vector<std::string> known_heads = heads_with_files(lineage.lineage, heads);
     const std::map<std::string, std::string> digests = ledger.digests(lineage.name);
     for (const std::string& id : lineage.lineage.with_ancestors(known_heads)) {
         const Revision& revision = lineage.lineage.at(id);
@@ -320,7 +309,7 @@ void check_digests(
                     "change into a new revision; if the database already matches the edited file, "
                     "`tapline-central stamp --lineage {} {}{}` accepts the files as they are now",
                     to_string(lineage.name),
-                    known_heads.empty() ? id : fmt::format("{}", fmt::join(known_heads, " ")),
+                    joined(known_heads, " "),
                     directory_option(lineage.directory)
                 )
             );

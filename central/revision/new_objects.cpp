@@ -1,7 +1,5 @@
 #include "central/revision/new_objects.hpp"
 
-#include <vector>
-
 #include <fmt/format.h>
 
 namespace tapline::revision {
@@ -97,14 +95,10 @@ void NewObjects::hand_over() {
     if (owner_ == 0) {
         return;
     }
-    std::vector<std::string> statements;
     const pg::Result rows =
         session_.query(with_objects(hand_over_sql), to_string(lineage_), owner_, before_);
     for (const pg::Row row : rows) {
-        statements.emplace_back(row.text(0));
-    }
-    for (const std::string& statement : statements) {
-        session_.run(statement);
+        session_.run(row.text(0));
     }
 }
 

@@ -1,13 +1,13 @@
 #include "central/revision/plan_set.hpp"
 
 #include <algorithm>
-#include <sstream>
 
 #include <fmt/format.h>
 
 #include "common/error.hpp"
 #include "common/revision/range.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -180,13 +180,11 @@ std::vector<StampPart> plan_set_stamp(
 
 AppliedHeads parse_applied(const LineageSet& set, const std::string& text) {
     AppliedHeads applied(set.size());
-    std::istringstream names(text);
-    for (std::string name; std::getline(names, name, ',');) {
-        const std::size_t begin = name.find_first_not_of(' ');
-        if (begin == std::string::npos) {
+    for (const std::string& part : split_at(text, ',')) {
+        const std::string name(trimmed(part, " "));
+        if (name.empty()) {
             continue;
         }
-        name = name.substr(begin, name.find_last_not_of(' ') + 1 - begin);
         for (const std::size_t index : owners_of(set, name)) {
             for (std::string& id : resolve(set[index].lineage, name)) {
                 applied[index].push_back(std::move(id));

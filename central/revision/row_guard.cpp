@@ -3,9 +3,9 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -48,9 +48,7 @@ RowGuard::RowGuard(
             ErrorKind::refused,
             "rows_would_go",
             fmt::format(
-                "downgrading {} would drop tables that hold rows: {}",
-                revision,
-                fmt::join(filled, ", ")
+                "downgrading {} would drop tables that hold rows: {}", revision, joined(filled)
             ),
             fmt::format(
                 "{} stays applied, and revisions reverted before it stay reverted; take a backup, "

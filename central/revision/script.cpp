@@ -1,7 +1,6 @@
 #include "central/revision/script.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/access/environment.hpp"
 #include "central/revision/alone.hpp"
@@ -11,6 +10,7 @@
 #include "central/revision/rules_table.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace tapline::revision {
@@ -18,11 +18,7 @@ namespace tapline::revision {
 namespace {
 
 std::string literal(std::string_view text) {
-    std::string quoted = "'";
-    for (const char c : text) {
-        quoted += c == '\'' ? "''" : std::string(1, c);
-    }
-    return quoted + "'";
+    return in_marks(text, '\'');
 }
 
 std::string text_array(const std::vector<std::string>& texts) {
@@ -31,7 +27,7 @@ std::string text_array(const std::vector<std::string>& texts) {
     for (const std::string& text : texts) {
         quoted.push_back(literal(text));
     }
-    return fmt::format("ARRAY[{}]::text[]", fmt::join(quoted, ", "));
+    return fmt::format("ARRAY[{}]::text[]", joined(quoted));
 }
 
 std::string version_table(LineageName name) {
@@ -64,14 +60,9 @@ std::string guard(LineageName name, const std::vector<std::string>& heads) {
 
 /// Raises when an applied revision was another file than today's.
 std::string digest_guard(const DatabaseLineage& one, const std::vector<std::string>& heads) {
-    std::string values;
+    std::vector<std::string> values;
     for (const std::string& id : one.lineage.with_ancestors(heads)) {
-        values += fmt::format(
-            "{}({}, {})",
-            values.empty() ? "" : ", ",
-            literal(id),
-            literal(digest(one.lineage.at(id)))
-        );
+        values.push_back(fmt::format("({}, {})", literal(id), literal(digest(one.lineage.at(id)))));
     }
     if (values.empty()) {
         return {};
@@ -90,7 +81,7 @@ std::string digest_guard(const DatabaseLineage& one, const std::vector<std::stri
         "        RAISE EXCEPTION 'changed after it was applied to this database: %', changed;\n"
         "    END IF;\n"
         "END $tapline$;\n",
-        values,
+        joined(values),
         literal(to_string(one.name))
     );
 }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/strings.hpp"
+
 namespace tapline::revision {
 
 namespace {
@@ -62,10 +64,7 @@ VersionState judge_version(
     const std::vector<StateHeads>& equal
 ) {
     if (rows.empty()) {
-        const bool nothing_there = std::any_of(
-            equal.begin(), equal.end(), [](const StateHeads& heads) { return heads.empty(); }
-        );
-        if (nothing_there) {
+        if (has_item(equal, StateHeads{})) {
             return VersionState::fresh;
         }
         return has_table ? VersionState::empty : VersionState::missing;
@@ -77,9 +76,7 @@ VersionState judge_version(
         return rows.size() > 1 ? VersionState::several : VersionState::unknown;
     }
     const IdSet claimed = lineage.with_ancestors(rows);
-    std::vector<std::string> proper = lineage.heads_of(claimed);
-    std::sort(proper.begin(), proper.end());
-    if (proper.size() != rows.size()) {
+    if (lineage.heads_of(claimed).size() != rows.size()) {
         return VersionState::several;
     }
     return judge_claim(lineage, claimed, equal);
