@@ -110,7 +110,7 @@ const char* to_string(Reason reason) noexcept {
 std::string why(const Blocker& blocker) {
     switch (blocker.reason) {
         case Reason::never_seen:
-            return "enrolled, and never said hello";
+            return "is enrolled, but has never reported a journal";
         case Reason::writes_old:
             return blocker.rows == 0 ? fmt::format("writes {}", blocker.revision)
                                      : fmt::format(

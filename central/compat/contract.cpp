@@ -98,10 +98,10 @@ Blocked::Blocked(const Contract& contract, std::vector<Blocker> blockers)
           ErrorKind::refused,
           "fleet_behind",
           fmt::format(
-              "{} requires journals at {}; {} in the way: {}",
+              "{} requires journals at {}, but the fleet has {}: {}",
               contract.id,
               contract.journal,
-              counted(blockers.size(), "stands", "stand"),
+              counted(blockers.size(), "blocker"),
               some(blockers)
           ),
           fmt::format(

@@ -62,7 +62,7 @@ wire::Problem refusal(Verdict verdict, const Terms& terms) {
                 "journal_too_old",
                 "Central no longer settles this journal's revision",
                 fmt::format(
-                    "the journal is at {}, but central settles from {} on: install tapline-agent "
+                    "the journal is at {}, but central requires {} or later: install tapline-agent "
                     "{} or later here, which upgrades the journal by itself; {}",
                     revision,
                     terms.minimum,
@@ -95,12 +95,15 @@ Rejection reason_to_keep(Verdict verdict, const Terms& terms) {
     TAPLINE_CHECK(verdict == Verdict::keep_too_old || verdict == Verdict::keep_retired);
     const std::string revision = printable(terms.revision, 40);
     if (verdict == Verdict::keep_retired) {
-        return {"retired_controller", "came after its controller was written off"};
+        return {"retired_controller", "the pour arrived after its controller was retired"};
     }
     return {
         "journal_too_old",
         fmt::format(
-            "written under {}; a contract has fixed {} as the oldest", revision, terms.minimum
+            "the pour was written under journal revision {}, but a contract migration requires {} "
+            "or later",
+            revision,
+            terms.minimum
         )};
 }
 

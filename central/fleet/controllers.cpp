@@ -8,6 +8,7 @@
 #include "central/fleet/code.hpp"
 #include "central/fleet/controller_rows.hpp"
 #include "central/settle/stored_hash.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/pki.hpp"
@@ -212,7 +213,7 @@ void approve(pg::Session& session, const std::string& name, const std::string& w
     }
     session.query(set_status_sql, name, "enrolled", "approved", who);
     note_controller_event(
-        session, name, "approved", who, fmt::format("{} certificates", changed.affected())
+        session, name, "approved", who, counted(changed.affected(), "certificate")
     );
     transaction.commit();
 }

@@ -190,7 +190,8 @@ wire::EpochGrant grant_new(
         note_epoch,
         controller,
         fmt::format(
-            "journal {}: epoch {} -> {} from pour {} ({}); the journal ends at {}",
+            "journal {} moves from epoch {} to epoch {} after pour {} (reason: {}); the journal's "
+            "last pour is {}",
             journal_id,
             request.epoch,
             grant.epoch,

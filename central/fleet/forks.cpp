@@ -239,7 +239,13 @@ Decided decide_fork(
         controller,
         "fork_decided",
         who,
-        fmt::format("journal {}: sides {} go on: {}", journal_id, fmt::join(sides, ", "), reason)
+        fmt::format(
+            "journal {}: chose {} {}; reason: {}",
+            journal_id,
+            sides.size() == 1 ? "side" : "sides",
+            fmt::join(sides, ", "),
+            reason
+        )
     );
     transaction.commit();
     return decided;

@@ -158,7 +158,7 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
         // The backlog of a hold comes back in waves; a beginning is asked for when its turn comes.
         reply.directives.hold = true;
         reply.directives.hold_reason =
-            fmt::format("the hold is over; your turn is in {} s", wait_s);
+            fmt::format("the hold is over; this device may resume in {} s", wait_s);
         reply.directives.heartbeat_s = std::min(reply.directives.heartbeat_s, wait_s);
     }
     reply.directives.return_s = return_s(row.integer(6), journals_per_s);
@@ -192,7 +192,9 @@ HelloOutcome hello(
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     session.set_local_timeouts(hello_lock_timeout, hello_statement_timeout);
     if (!share_contract_lock(session)) {
-        return settle::problems::try_later("being_changed", "a contract is being applied");
+        return settle::problems::try_later(
+            "being_changed", "a contract migration is being applied"
+        );
     }
     note_agent(session, controller, hello);
     if (is_foreign(session, controller, hello)) {

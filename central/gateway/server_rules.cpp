@@ -23,7 +23,7 @@ asio::ip::tcp::endpoint endpoint_of(const ServerOptions& options) {
             ErrorKind::usage,
             "listen_address",
             fmt::format("the gateway can't listen at {}", printable(options.address)),
-            "give an IP address of this machine, 0.0.0.0 or [::] for all of them"
+            "give an IP address of this machine, or 0.0.0.0 or [::] for all its addresses"
         );
     }
     if (!options.tls && !address.is_loopback()) {

@@ -144,11 +144,11 @@ std::string mixed_up(const CleanPour& pour, const settle::ExistingPour& existing
     }
     if (existing.tap_id != pour.tap_id) {
         return fmt::format(
-            "the pour is of tap {}, but is read back with tap {}", pour.tap_id, existing.tap_id
+            "the pour has tap {}, but is read back with tap {}", pour.tap_id, existing.tap_id
         );
     }
     return fmt::format(
-        "the pour is of card {}, but is read back with card {}", pour.card_uid, existing.card_uid
+        "the pour has card {}, but is read back with card {}", pour.card_uid, existing.card_uid
     );
 }
 
@@ -215,7 +215,7 @@ void compare(
             );
         } else if (after[i].existing->pour_id != rows[i].pour_id) {
             trial.faults.push_back(fmt::format(
-                "`book` says that the pour is {}, and `facts` that it is {}",
+                "`book` returns the key {} for the pour, but `facts` returns {}",
                 rows[i].pour_id,
                 after[i].existing->pour_id
             ));

@@ -54,12 +54,12 @@ std::string takings_csv(const Morning& morning) {
 }
 
 std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& findings) {
-    metrics::Gauge needs{"tapline_needs", "Things that need somebody.", "kind", {}};
+    metrics::Gauge needs{"tapline_needs", "Problems that need attention.", "kind", {}};
     for (const auto& [kind, count] : findings.counts) {
         add_value(needs, kind, count);
     }
     metrics::Gauge troubled{
-        "tapline_bar_troubled_devices", "Devices that need somebody.", "bar", {}};
+        "tapline_bar_troubled_devices", "Devices that need attention.", "bar", {}};
     for (const BarState& state : findings.bars) {
         add_value(troubled, state.name, std::ssize(state.troubled));
     }

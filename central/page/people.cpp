@@ -128,8 +128,8 @@ void require_page_tables(pg::Session& session) {
         throw Error(
             ErrorKind::refused,
             "behind_head",
-            "this database lacks the revision t0009_page, which the page, its accounts and bars "
-            "need",
+            "the page, accounts and bar names require the revision t0009_page, which this database "
+            "lacks",
             "run `tapline-central upgrade`, on production in a change (`tapline-central change "
             "plan`)"
         );

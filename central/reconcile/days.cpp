@@ -45,7 +45,7 @@ GROUP BY p.tap_id ORDER BY p.tap_id
 )sql";
 
 constexpr std::string_view day_faults_sql = R"sql(
-SELECT p.tap_id, p.pour_id, format('pours has %s ml, %s, guest %s; the receipt %s ml, %s, guest %s',
+SELECT p.tap_id, p.pour_id, format('the table pours has %s ml, amount %s, guest %s, but the receipt has %s ml, amount %s, guest %s',
     p.volume_ml, p.amount, p.guest_id, r.volume_ml, r.amount, r.guest_id)
 FROM bar_pours p JOIN tapline.receipt r ON r.pour_id = p.pour_id
 WHERE coalesce(r.corrected_at, p.poured_at) >= $1::timestamptz AND coalesce(r.corrected_at, p.poured_at) < $2::timestamptz

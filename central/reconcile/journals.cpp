@@ -76,7 +76,7 @@ WITH fault AS (
     AND NOT EXISTS (SELECT FROM bar_pours p WHERE p.pour_id = r.pour_id)
     UNION ALL
     SELECT r.journal_id, r.epoch, r.seq, 'pour_changed', format(
-        'pour %s: pours has %s ml, %s, guest %s, keg %s; the receipt %s ml, %s, guest %s, keg %s',
+        'pour %s: the table pours has %s ml, amount %s, guest %s, keg %s, but the receipt has %s ml, amount %s, guest %s, keg %s',
         r.pour_id, p.volume_ml, p.amount, p.guest_id, p.keg_id,
         r.volume_ml, r.amount, r.guest_id, r.keg_id)
     FROM tapline.receipt r JOIN bar_pours p ON p.pour_id = r.pour_id
@@ -86,7 +86,7 @@ WITH fault AS (
         IS DISTINCT FROM (r.volume_ml, r.amount, r.guest_id, r.keg_id)
     UNION ALL
     SELECT q.journal_id, q.epoch, q.seq, 'both',
-        format('quarantine %s and pour %s are one row', q.quarantine_id, r.pour_id)
+        format('quarantined pour %s and settled pour %s come from the same journal row', q.quarantine_id, r.pour_id)
     FROM tapline.quarantine q
     JOIN tapline.receipt r ON r.journal_id = q.journal_id AND r.row_hash = q.row_hash
     WHERE $1::uuid IS NULL OR q.journal_id = $1::uuid

@@ -71,7 +71,7 @@ std::optional<Rejection> out_of_bounds(
         return Rejection{
             "amount_out_of_bounds",
             fmt::format(
-                "{} ml at {} per litre make {}",
+                "{} ml at {} per litre would cost {}, which is out of range",
                 charge.volume_ml,
                 money_text(charge.price_cents_per_liter),
                 money_text(charge.amount_cents)
@@ -81,12 +81,21 @@ std::optional<Rejection> out_of_bounds(
     if (balance < -max_amount_cents || balance > max_amount_cents) {
         return Rejection{
             "balance_out_of_bounds",
-            fmt::format("guest {} would be at {}", charge.guest_id, money_text(balance))};
+            fmt::format(
+                "the balance of guest {} would become {}, which is out of range",
+                charge.guest_id,
+                money_text(balance)
+            )};
     }
     const std::int64_t left_ml = facts.keg->volume_ml - drawn_ml - charge.volume_ml;
     if (left_ml < INT32_MIN || left_ml > INT32_MAX) {
         return Rejection{
-            "keg_out_of_bounds", fmt::format("keg {} would be at {} ml", charge.keg_id, left_ml)};
+            "keg_out_of_bounds",
+            fmt::format(
+                "the volume of keg {} would become {} ml, which is out of range",
+                charge.keg_id,
+                left_ml
+            )};
     }
     return std::nullopt;
 }
@@ -98,13 +107,14 @@ std::optional<Rejection> legacy_verdict(const CleanPour& pour) {
     if (*pour.legacy_status == "confirmed") {
         return Rejection{
             "legacy_confirmed_missing",
-            "the journal says that central had this pour before adoption, but pours has no such "
-            "id"};
+            "the journal marks this pour as confirmed before adoption, but the table `pours` has "
+            "no row with its id"};
     }
     return Rejection{
         "legacy_unpaid",
         fmt::format(
-            "status before adoption was '{:.40}', nobody was charged", *pour.legacy_status
+            "the pour had the status '{:.40}' before adoption, so nobody was charged for it",
+            *pour.legacy_status
         )};
 }
 
@@ -147,7 +157,8 @@ Decision compare_existing(const CleanPour& pour, const ExistingPour& existing) {
     return Rejection{
         "conflict",
         fmt::format(
-            "pours has this id with card {}, tap {}, {} ml; this row says card {}, tap {}, {} ml",
+            "another pour has the same id: the stored pour has card {}, tap {}, {} ml, but this "
+            "one has card {}, tap {}, {} ml",
             existing.card_uid,
             existing.tap_id,
             existing.volume_ml,
@@ -168,7 +179,9 @@ Decision decide(
         return compare_existing(pour, *facts.existing);
     }
     if (is_test_pour(pour) && !options.operator_decided) {
-        return Rejection{std::string(test_pour_code), "a technician's test; no beer, no money"};
+        return Rejection{
+            std::string(test_pour_code),
+            "this is a technician's test pour; no beer was poured and nobody is charged"};
     }
     if (auto verdict = options.operator_decided ? std::nullopt : legacy_verdict(pour)) {
         return std::move(*verdict);
@@ -179,7 +192,9 @@ Decision decide(
     if (facts.foreign_tap && !options.operator_decided) {
         return Rejection{
             "tap_not_yours",
-            fmt::format("tap {} isn't on the list of the controller that sent this", pour.tap_id)};
+            fmt::format(
+                "tap {} isn't assigned to the controller that sent this pour", pour.tap_id
+            )};
     }
     Charge charge;
     charge.guest_id = facts.holder->guest_id;

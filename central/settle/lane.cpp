@@ -113,7 +113,9 @@ void Lane::connect() {
     } catch (const Error& error) {
         if (failures_ == 0) {
             spdlog::warn(
-                "settle: {} lane has no database: {}", name_, printable_message(error.what())
+                "settle: the {} lane can't connect to the database: {}",
+                name_,
+                printable_message(error.what())
             );
         }
     }

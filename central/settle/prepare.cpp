@@ -36,14 +36,17 @@ Verdict check_envelope(const wire::Batch& batch) {
         return problems::bad_request("bad_epoch", "epochs count from 1");
     }
     if (!is_revision(batch.revision)) {
-        return problems::bad_request("bad_revision", "revision isn't a revision id");
+        return problems::bad_request(
+            "bad_revision", "the member `revision` isn't a valid revision id"
+        );
     }
     if (batch.rows.empty()) {
         return problems::bad_request("empty_batch", "a batch holds at least one pour");
     }
     if (batch.rows.size() > wire::max_batch_rows) {
         return problems::bad_request(
-            "too_many_rows", fmt::format("{} rows, at most 500 are allowed", batch.rows.size())
+            "too_many_rows",
+            fmt::format("the batch has {} rows, but at most 500 are allowed", batch.rows.size())
         );
     }
     if (batch.truncated && batch.rows.size() != 1) {
@@ -61,7 +64,11 @@ Verdict check_order(const wire::Batch& batch) {
     if (batch.first_seq < 1 || batch.rows.front().seq < batch.first_seq) {
         return problems::bad_request(
             "wrong_first_seq",
-            fmt::format("first_seq {}, first row {}", batch.first_seq, batch.rows.front().seq)
+            fmt::format(
+                "first_seq is {}, but the first row has seq {}",
+                batch.first_seq,
+                batch.rows.front().seq
+            )
         );
     }
     Seq before = batch.first_seq - 1;
@@ -81,7 +88,8 @@ Verdict check_order(const wire::Batch& batch) {
     }
     if (before != batch.last_seq) {
         return problems::bad_request(
-            "wrong_last_seq", fmt::format("last_seq {}, last row {}", batch.last_seq, before)
+            "wrong_last_seq",
+            fmt::format("last_seq is {}, but the last row has seq {}", batch.last_seq, before)
         );
     }
     return std::nullopt;

@@ -55,7 +55,9 @@ wire::Problem gap(Seq expected_seq) {
 
 wire::Problem fork(Seq cursor) {
     auto made = problem(409, "fork", "The journal's history differs from central's record", "fork");
-    made.detail = fmt::format("the row chain at {} isn't the one that central has settled", cursor);
+    made.detail = fmt::format(
+        "the journal's pours up to seq {} differ from the pours that central has settled", cursor
+    );
     return made;
 }
 

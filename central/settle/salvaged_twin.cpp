@@ -33,11 +33,12 @@ void refuse_settled_twin(pg::Session& session, std::int64_t quarantine_id, const
         ErrorKind::refused,
         "settled_already",
         fmt::format(
-            "{}: the journal's index identifies this row as pour {}, and that pour is settled",
+            "quarantined pour {} is already settled under the id {}, according to the journal's "
+            "index",
             quarantine_id,
             printable(*twin)
         ),
-        "It is the same pour, and its guest has paid: dismiss this one, or leave it waiting."
+        "the guest has already paid; dismiss the quarantined pour, or leave it waiting"
     );
 }
 
