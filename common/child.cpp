@@ -18,6 +18,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline {
 
@@ -172,14 +173,10 @@ class Running {
 };
 
 [[noreturn]] void fail_limit(const Child& child, const std::string& what) {
-    std::string command;
-    for (const std::string& each : child.arguments) {
-        command += (command.empty() ? "" : " ") + each;
-    }
     throw Error(
         ErrorKind::refused,
         "child_limit",
-        fmt::format("{} {}, so it was killed", command, what),
+        fmt::format("{} {}, so it was killed", joined(child.arguments, " "), what),
         "run that command by hand and see what it waits for"
     );
 }

@@ -13,6 +13,7 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline {
 
@@ -85,14 +86,6 @@ std::string_view line_of(std::string_view text, std::size_t line) {
         text.remove_prefix(std::min(text.find('\n'), text.size() - 1) + 1);
     }
     return text.substr(0, text.find('\n'));
-}
-
-std::string_view trimmed(std::string_view text) {
-    constexpr const char* blanks = " \t\r";
-    const auto from = text.find_first_not_of(blanks);
-    return from == std::string_view::npos
-               ? std::string_view{}
-               : text.substr(from, text.find_last_not_of(blanks) - from + 1);
 }
 
 /// How the line `name = bar-1` is to be written; empty for any other kind of line. The text itself

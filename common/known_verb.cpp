@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include <CLI/App.hpp>
 #include <CLI/Config.hpp>
@@ -10,6 +11,7 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline {
 
@@ -27,15 +29,15 @@ void check_verbs(const CLI::App& app, int argc, char** argv) {
         if (family->get_require_subcommand_min() == 0) {
             return;  // it is an argument
         }
-        std::string names;
+        std::vector<std::string> names;
         for (const CLI::App* verb : verbs) {
-            names += (names.empty() ? "" : ", ") + verb->get_name();
+            names.push_back(verb->get_name());
         }
         throw Error(
             ErrorKind::usage,
             "usage",
             fmt::format("there is no verb '{}'", printable(argv[at], 40)),
-            "one of: " + names
+            "one of: " + joined(names)
         );
     }
 }

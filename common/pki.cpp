@@ -14,6 +14,7 @@
 #include <openssl/x509v3.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::pki {
 
@@ -167,12 +168,9 @@ std::string Certificate::serial() const {
     );
     TAPLINE_CHECK(number != nullptr);
     char* hex = BN_bn2hex(number.get());
-    std::string text(hex);
+    const std::string text(hex);
     OPENSSL_free(hex);
-    for (char& c : text) {
-        c = c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
-    return text;
+    return lower_case(text);
 }
 
 std::string Certificate::common_name() const {

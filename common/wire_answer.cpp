@@ -1,5 +1,3 @@
-#include <algorithm>
-
 #include "common/error.hpp"
 #include "common/wire_parts.hpp"
 

@@ -9,6 +9,7 @@
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/schema/extras.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::salvage {
 
@@ -44,22 +45,20 @@ bool succeeds(const std::function<void()>& work) {
 }
 
 void copy_table_rows(journal::Database& into, journal::Database& from, const std::string& table) {
-    std::string names;
-    std::string places;
-    int columns = 0;
+    std::vector<std::string> names;
     auto column = into.prepare(sql_added_columns);
     column.bind(1, std::string_view(table));
     while (column.step()) {
-        const char* comma = columns++ == 0 ? "" : ", ";
         // SQLite takes an unknown name in double quotes for a text, unless it is qualified.
-        names += fmt::format("{}t.{}", comma, journal::quote_name(column.text(0)));
-        places += fmt::format("{}?", comma);
+        names.push_back("t." + journal::quote_name(column.text(0)));
     }
+    const auto places = joined(std::vector<std::string>(names.size(), "?"));
     const auto name = journal::quote_name(table);
-    auto read = from.prepare(fmt::format("SELECT {} FROM {} AS t NOT INDEXED", names, name));
+    auto read =
+        from.prepare(fmt::format("SELECT {} FROM {} AS t NOT INDEXED", joined(names), name));
     auto write = into.prepare(fmt::format("INSERT OR ABORT INTO {} VALUES ({})", name, places));
     while (read.step()) {
-        for (int i = 0; i < columns; ++i) {
+        for (int i = 0; i < static_cast<int>(names.size()); ++i) {
             write.bind(i + 1, read.value(i));
         }
         write.run();

@@ -138,8 +138,9 @@ void Judge::choose() {
         if (first) {
             chosen_.push_back(i);
             told.clear();
-        } else if (is_another(row, found_.rows[chosen_.back()]) &&
-                   told.insert(row.value_digest).second) {
+            continue;
+        }
+        if (is_another(row, found_.rows[chosen_.back()]) && told.insert(row.value_digest).second) {
             others_.push_back(i);
         }
     }
@@ -215,16 +216,15 @@ void Judge::find_orphaned_ids() {
 void Judge::place() {
     auto& top = verdict_.top;
     top = verdict_.settled.seq;
-    for (const auto& whole : verdict_.whole) {
-        top = std::max(top, found_.rows[whole.row].seq);
-    }
-    const Seq furthest = top + found_.most_rows;
     std::unordered_set<Seq> taken;
     for (const auto& whole : verdict_.whole) {
-        if (found_.rows[whole.row].seq > verdict_.settled.seq) {
-            taken.insert(found_.rows[whole.row].seq);
+        const Seq seq = found_.rows[whole.row].seq;
+        top = std::max(top, seq);
+        if (seq > verdict_.settled.seq) {
+            taken.insert(seq);
         }
     }
+    const Seq furthest = top + found_.most_rows;
     for (auto& doubtful : verdict_.doubtful) {
         const bool decodes = doubtful.row && found_.rows[*doubtful.row].decodes;
         Seq claim = doubtful.place;

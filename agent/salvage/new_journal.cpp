@@ -1,6 +1,7 @@
 #include "agent/salvage/new_journal.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "agent/salvage/evidence.hpp"
 #include "agent/salvage/scan.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::salvage {
 
@@ -78,8 +80,8 @@ struct Trigger {
     std::string sql;
 };
 
-/// tapline's own refuse a row that comes with its seq.
-std::vector<Trigger> take_triggers_off(Database& database) {
+/// Runs `write` in one transaction. tapline's own triggers refuse a row that comes with its seq.
+void write_without_triggers(Database& database, const std::function<void()>& write) {
     std::vector<Trigger> triggers;
     {
         auto row = database.prepare(sql_triggers);
@@ -90,7 +92,14 @@ std::vector<Trigger> take_triggers_off(Database& database) {
     for (const auto& trigger : triggers) {
         database.exec(fmt::format("DROP TRIGGER {}", journal::quote_name(trigger.name)));
     }
-    return triggers;
+    {
+        journal::Transaction transaction(database);
+        write();
+        transaction.commit();
+    }
+    for (const auto& trigger : triggers) {
+        database.exec(trigger.sql);
+    }
 }
 
 class Writer {
@@ -134,13 +143,13 @@ std::vector<std::string> Writer::read_columns(Database& database) {
 }
 
 std::string Writer::insert_sql(const std::vector<std::string>& columns) {
-    std::string names;
-    std::string places;
-    for (std::size_t i = 0; i < columns.size(); ++i) {
-        names += (i == 0 ? "" : ", ") + journal::quote_name(columns[i]);
-        places += fmt::format("{}?{}", i == 0 ? "" : ", ", i + 1);
+    std::vector<std::string> names;
+    std::vector<std::string> places;
+    for (const auto& column : columns) {
+        names.push_back(journal::quote_name(column));
+        places.push_back(fmt::format("?{}", names.size()));
     }
-    return fmt::format("INSERT INTO pours ({}) VALUES ({})", names, places);
+    return fmt::format("INSERT INTO pours ({}) VALUES ({})", joined(names), joined(places));
 }
 
 Value Writer::added_value(const FoundPour& found, const std::string& name) const {
@@ -329,7 +338,7 @@ bool has_own_traces(const Found& found) {
 
 }  // namespace
 
-std::string revision_of(const Found& found, const PourLayout& layout) {
+std::string revision_of(const Found& found) {
     if (found.log.empty()) {
         return std::string(journal::first_journal_revision);
     }
@@ -352,7 +361,6 @@ std::string revision_of(const Found& found, const PourLayout& layout) {
             "schema of the tap's own program, adopt it first."
         );
     }
-    static_cast<void>(layout);
     return current;
 }
 
@@ -368,15 +376,7 @@ void write_journal(const std::filesystem::path& file, const Source& source) {
     for (const auto& column : source.layout.added) {
         database.exec("ALTER TABLE pours ADD COLUMN " + column.definition);
     }
-    const auto triggers = take_triggers_off(database);
-    {
-        journal::Transaction transaction(database);
-        Writer(database, source).run();
-        transaction.commit();
-    }
-    for (const auto& trigger : triggers) {
-        database.exec(trigger.sql);
-    }
+    write_without_triggers(database, [&] { Writer(database, source).run(); });
     if (const auto verdict = database.text(sql_integrity); verdict != "ok") {
         throw Error(
             ErrorKind::storage,
@@ -430,15 +430,7 @@ std::int64_t add_pours_seen(const std::filesystem::path& file, const std::filesy
     database.exec(fmt::format(sql_make_new, names));
     read_until_damage(database, names);
     const std::int64_t added = database.integer("SELECT count(*) FROM new_pours");
-    const auto triggers = take_triggers_off(database);
-    {
-        journal::Transaction transaction(database);
-        database.exec(fmt::format(sql_add_seen, names));
-        transaction.commit();
-    }
-    for (const auto& trigger : triggers) {
-        database.exec(trigger.sql);
-    }
+    write_without_triggers(database, [&] { database.exec(fmt::format(sql_add_seen, names)); });
     return added;
 }
 

@@ -20,9 +20,9 @@ struct Source {
     std::string report;    ///< JSON: central's operator reads it
 };
 
-/// The revision that the damaged file was at: by its log, else the lowest that fits its widest
-/// record. Throws refused/"newer_revision" when this program doesn't know it.
-[[nodiscard]] std::string revision_of(const Found& found, const PourLayout& layout);
+/// The revision that the damaged file was at: by its log, else the first journal revision.
+/// Throws refused/"newer_revision" when this program doesn't know it.
+[[nodiscard]] std::string revision_of(const Found& found);
 
 /// A file of its own at that revision, with page_size of the old one. Everything of it is on the
 /// disk's cache only: it is a scratch file until it is copied over the journal. Throws storage*.

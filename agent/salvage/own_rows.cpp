@@ -33,13 +33,10 @@ std::optional<RowHash> hash(const Values& values, std::size_t at) {
     if (blob == nullptr || blob->bytes.size() != made.size()) {
         return std::nullopt;
     }
-    std::transform(blob->bytes.begin(), blob->bytes.end(), made.begin(), [](char c) {
-        return static_cast<std::uint8_t>(c);
-    });
+    std::copy(blob->bytes.begin(), blob->bytes.end(), made.begin());
     return made;
 }
 
-/// UUID in lower case, as both ends write it.
 /// id, journal_id, epoch, fingerprint, adopted_through, acked_through, acked_hash,
 /// prunable_through, pruned_through, released_through, created_at.
 bool take_identity(const Values& values, Found& found) {

@@ -73,9 +73,7 @@ void Pages::look_at_header() {
     if (last_real_ == 0 || !read(1, page)) {
         return;
     }
-    if (!std::equal(magic.begin(), magic.end(), page.begin(), [](char a, std::uint8_t b) {
-            return static_cast<std::uint8_t>(a) == b;
-        })) {
+    if (!std::equal(magic.begin(), magic.end(), page.begin())) {
         findings_.emplace_back("the file doesn't start with an SQLite header");
     }
     // File format versions, reserved bytes, payload fractions, text encoding (UTF-8).

@@ -196,7 +196,7 @@ Examined examine(const fs::path& file, Pages& pages, const SalvageOptions& optio
         return pour ? std::optional(std::move(pour->pour)) : std::nullopt;
     };
     examined.verdict = judge(found, read);
-    examined.report.revision = revision_of(found, examined.layout);
+    examined.report.revision = revision_of(found);
     fill(examined.report, examined);
     return examined;
 }
@@ -549,10 +549,6 @@ SalvageReport bring_back_all(
     }
     return report;
 }
-
-}  // namespace
-
-namespace {
 
 SalvageReport salvage_file(const fs::path& file, const SalvageOptions& options) {
     const auto real = journal::real_journal_path(file);

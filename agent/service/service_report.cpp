@@ -13,6 +13,7 @@
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace asio = boost::asio;
@@ -77,21 +78,22 @@ void Service::write_status() {
     std::int64_t depth = 0;
     std::int64_t acked = 0;
     Seq newest = 0;
-    std::string states;
+    std::vector<std::string> states;
     for (const auto& served : served_) {
         const auto& journal = served.syncer.status();
         status.journals.push_back(journal);
         depth += journal.depth;
         acked += journal.acked_pours;
         newest += journal.max_seq;
-        states += fmt::format("{}{}", states.empty() ? "" : ", ", sync::name_of(journal.state));
+        states.emplace_back(sync::name_of(journal.state));
     }
     wear_.note(clock_.now_mono(), journal::disk_use(), acked, newest);
     status.wear = wear_.figures();
     if (status_file_) {
         status_file_->write(encode(status));
     }
-    std::string line = fmt::format("{}; {}", states, counted(depth, "pour waits", "pours wait"));
+    std::string line =
+        fmt::format("{}; {}", joined(states), counted(depth, "pour waits", "pours wait"));
     if (!refusal_.empty()) {
         line += "; new settings refused: " + refusal_;
     }
@@ -127,12 +129,13 @@ void Service::arm_watchdog() {
 }
 
 bool Service::everything_moves() {
-    std::string stuck;
+    std::vector<std::string> places;
     for (const auto& served : served_) {
         if (const char* at = served.syncer.stuck_at()) {
-            stuck += fmt::format("{}{} at \"{}\"", stuck.empty() ? "" : ", ", served.file, at);
+            places.push_back(fmt::format("{} at \"{}\"", served.file, at));
         }
     }
+    const std::string stuck = joined(places);
     if (stuck != told_stuck_) {
         told_stuck_ = stuck;
         if (!stuck.empty()) {

@@ -14,6 +14,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace asio = boost::asio;
@@ -89,9 +90,7 @@ void Service::take(Settings fresh) {
 }
 
 bool Service::wanted(const Served& served) const {
-    const auto& named = settings_.journals;
-    return served.generation == generation_ &&
-           std::find(named.begin(), named.end(), served.file) != named.end();
+    return served.generation == generation_ && has_item(settings_.journals, served.file);
 }
 
 /// Steps towards the settings as far as it can go now; comes again whenever something has ended.

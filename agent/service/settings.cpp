@@ -14,6 +14,7 @@
 #include "agent/sync/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::service {
 
@@ -81,15 +82,8 @@ class Source {
         if (!variable) {
             return from_file;
         }
-        std::vector<std::string> paths;
-        std::size_t start = 0;
-        while (start <= variable->size()) {
-            const auto colon = std::min(variable->find(':', start), variable->size());
-            if (colon > start) {
-                paths.push_back(variable->substr(start, colon - start));
-            }
-            start = colon + 1;
-        }
+        auto paths = split_at(*variable, ':');
+        std::erase(paths, std::string());
         return paths;
     }
 
@@ -98,13 +92,7 @@ class Source {
     }
 
   private:
-    static std::string variable_of(const std::string& key) {
-        std::string name = "TAPLINE_" + key;
-        std::transform(name.begin(), name.end(), name.begin(), [](char c) {
-            return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-        });
-        return name;
-    }
+    static std::string variable_of(const std::string& key) { return "TAPLINE_" + upper_case(key); }
 
     static void check_range(const std::string& key, std::int64_t value, std::int64_t max) {
         if (value < 0 || value > max) {
@@ -176,7 +164,7 @@ std::optional<bool> custody_of(const std::string& gate) {
 
 std::string checked_level(std::string level) {
     constexpr std::array<std::string_view, 4> levels{"debug", "info", "warn", "error"};
-    if (std::find(levels.begin(), levels.end(), level) == levels.end()) {
+    if (!has_item(levels, level)) {
         throw usage(
             fmt::format("log_level can't be \"{}\"", printable(level)),
             "use debug, info, warn or error"

@@ -1,13 +1,11 @@
 #include "agent/sync/credentials.hpp"
 
-#include <array>
-
-#include <arpa/inet.h>
 #include <boost/asio/ssl/context.hpp>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace asio = boost::asio;
 
@@ -19,12 +17,6 @@ constexpr int max_chain_depth = 4;
 
 using StorePtr = std::unique_ptr<X509_STORE, decltype(&X509_STORE_free)>;
 using StoreContext = std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)>;
-
-bool is_address(const std::string& host) {
-    std::array<unsigned char, sizeof(in6_addr)> bytes{};
-    return ::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1 ||
-           ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;
-}
 
 void explain(ServerCheck& check, int error) {
     check.why = X509_verify_cert_error_string(error);
@@ -63,7 +55,7 @@ int verify_server(X509_STORE_CTX* handshake, void* user) {
     X509_STORE_CTX_set_purpose(walk.get(), X509_PURPOSE_SSL_SERVER);
     X509_VERIFY_PARAM* rules = X509_STORE_CTX_get0_param(walk.get());
     X509_VERIFY_PARAM_set_depth(rules, max_chain_depth);
-    const int named = is_address(check.host)
+    const int named = is_ip_address(check.host)
                           ? X509_VERIFY_PARAM_set1_ip_asc(rules, check.host.c_str())
                           : X509_VERIFY_PARAM_set1_host(rules, check.host.c_str(), 0);
     if (!check.dates_count) {

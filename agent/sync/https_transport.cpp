@@ -282,10 +282,7 @@ asio::awaitable<http::Response> HttpsTransport::send(
     auto answer = parser.release();
     http::Response response(static_cast<int>(answer.result_int()));
     for (const auto& field : answer) {
-        http::Header header;
-        header.name = std::string(field.name_string());
-        header.value = std::string(field.value());
-        response.headers.push_back(std::move(header));
+        response.headers.push_back({std::string(field.name_string()), std::string(field.value())});
     }
     response.body = std::move(answer.body());
     if (answer.keep_alive() && !write_failure) {

@@ -77,7 +77,8 @@ Syncer::Syncer(SyncOptions options, Seams seams)
       stop_(seams.clock),
       check_(seams.clock),
       backoff_(options_.backoff, options_.seed),
-      storage_backoff_(storage_backoff, options_.seed + 1) {
+      storage_backoff_(storage_backoff, options_.seed + 1),
+      on_change_([] {}) {
     status_.file = options_.file;
     upkeep_.on_failure([this](const Error& failure) {
         const bool stopped = failure.code() == "read_only";
@@ -89,11 +90,7 @@ Syncer::Syncer(SyncOptions options, Seams seams)
         }
     });
     upkeep_.on_room([this] { rows_.notify(); });
-    upkeep_.on_counted([this] {
-        if (on_change_) {
-            on_change_();
-        }
-    });
+    upkeep_.on_counted([this] { on_change_(); });
 }
 
 asio::awaitable<void> Syncer::run() {
@@ -148,9 +145,7 @@ void Syncer::locked(const std::string& who) {
         );
     }
     status_.locked_by = who;
-    if (on_change_) {
-        on_change_();
-    }
+    on_change_();
 }
 
 asio::awaitable<void> Syncer::run_rounds() {
@@ -465,9 +460,7 @@ asio::awaitable<void> Syncer::pause(std::chrono::milliseconds duration) {
     const auto until = clock_.now_mono() + duration;
     const FileState before = states_.file();
     status_.next_try = clock_.now_utc() + duration;
-    if (on_change_) {
-        on_change_();
-    }
+    on_change_();
     if (awaits_copy_) {
         co_await wait_for_copy(until);
     } else {
@@ -501,9 +494,7 @@ void Syncer::enter(SyncState state) {
         status_.depth = 0;
         status_.oldest_recorded_at.reset();
     }
-    if (on_change_) {
-        on_change_();
-    }
+    on_change_();
 }
 
 void Syncer::complain(SyncState state, const Error& failure) {
@@ -518,9 +509,7 @@ void Syncer::complain(SyncState state, const Error& failure) {
     status_.last_error = text;
     status_.hint = failure.hint();
     status_.last_error_at = clock_.now_utc();
-    if (on_change_) {
-        on_change_();
-    }
+    on_change_();
 }
 
 /// Every journal has its own phase, so that a fleet started by one switch doesn't beat as one.

@@ -47,9 +47,7 @@ asio::awaitable<void> Syncer::greet() {
     status_.depth = hello.depth;
     status_.free_bytes = hello.free_bytes;
     status_.asked_at = clock_.now_utc();
-    if (on_change_) {
-        on_change_();
-    }
+    on_change_();
     HelloAnswer answer = co_await client_.hello(std::move(hello), options_.request_deadline);
     status_.asked_at.reset();
     if (auto* problem = std::get_if<wire::Problem>(&answer)) {

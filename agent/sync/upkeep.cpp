@@ -101,19 +101,13 @@ void Upkeep::opened() {
 }
 
 void Upkeep::changed() {
-    const auto now = clock_.now_mono();
-    custody_.rows_arrived(now);
-    last_activity_ = now;
-    wal_dirty_ = true;
+    custody_.rows_arrived(clock_.now_mono());
     checkpoint_pause_ = {};
     others_wrote_ = true;
-    if (!count_at_) {
-        count_at_ = now + count_pause;
-    }
     if (clock_stepped() || rules_.boot.synchronized() != synchronized_) {
         clock_due_ = true;
     }
-    signal_.notify();
+    wrote();
 }
 
 void Upkeep::wrote() {

@@ -1,14 +1,12 @@
 #include "common/revision/compose.hpp"
 
-#include <algorithm>
-#include <sstream>
-
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "common/error.hpp"
+#include "common/revision/file.hpp"
 #include "common/revision/resolve.hpp"
-#include "common/revision/syntax.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -32,14 +30,13 @@ std::string ending_a_line(std::string_view sql) {
 }
 
 bool has_sections(const std::string& sql) {
-    std::istringstream lines(sql);
-    for (std::string line; std::getline(lines, line);) {
-        std::string_view rest = trim(line);
-        if (!rest.starts_with("--")) {
+    for (const std::string& line : split_at(sql, '\n')) {
+        std::string_view rest = trimmed(line);
+        if (!take_prefix(rest, "--")) {
             continue;
         }
-        rest = trim(rest.substr(2));
-        if (rest.starts_with("tapline:") && trim(rest.substr(8)).starts_with("upgrade")) {
+        rest = trimmed(rest);
+        if (take_prefix(rest, "tapline:") && trimmed(rest).starts_with("upgrade")) {
             return true;
         }
     }
@@ -83,10 +80,9 @@ std::string headers(const NewRevision& revision) {
 
 std::string slug_of(std::string_view message) {
     std::string slug;
-    for (const char c : message) {
-        const bool upper = c >= 'A' && c <= 'Z';
-        if (upper || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) {
-            slug.push_back(upper ? static_cast<char>(c - 'A' + 'a') : c);
+    for (const char c : lower_case(message)) {
+        if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) {
+            slug.push_back(c);
         } else if (!slug.empty() && slug.back() != '_') {
             slug.push_back('_');
         }
@@ -137,7 +133,7 @@ std::vector<std::string> parents_for(
     for (const std::string& target : targets) {
         for (const std::string& id : resolve(lineage, target)) {
             const std::string& file = lineage.at(id).file;
-            if (std::find(parents.begin(), parents.end(), id) != parents.end()) {
+            if (has_item(parents, id)) {
                 throw Error(
                     ErrorKind::usage,
                     "duplicate_id",

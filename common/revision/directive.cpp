@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "common/revision/file.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -19,11 +20,11 @@ constexpr std::array<std::string_view, 5> verbs = {
 
 /// What stands after `tapline:`; nullopt: an ordinary comment.
 std::optional<std::string_view> directive_text(std::string_view comment) {
-    const std::string_view text = trim(comment.substr(2));
+    const std::string_view text = trimmed(comment.substr(2));
     if (!equal_ignoring_case(text.substr(0, prefix.size()), prefix)) {
         return std::nullopt;
     }
-    return trim(text.substr(prefix.size()));
+    return trimmed(text.substr(prefix.size()));
 }
 
 bool alone_on_its_line(std::span<const Token> tokens, std::size_t index) {
@@ -44,22 +45,19 @@ bool take_argument(std::string_view& text, std::string& key, std::string& value)
     const auto key_end = std::find_if_not(text.begin(), text.end(), is_key_part);
     key.assign(text.begin(), key_end);
     text.remove_prefix(key.size());
-    if (key.empty() || !text.starts_with('=')) {
+    if (key.empty() || !take_prefix(text, "=")) {
         return false;
     }
-    text.remove_prefix(1);
     value.clear();
-    if (!text.starts_with('"')) {
+    if (!take_prefix(text, "\"")) {
         value = text.substr(0, text.find_first_of(" \t"));
         text.remove_prefix(value.size());
         return !value.empty() && value.find('"') == std::string::npos;
     }
-    text.remove_prefix(1);
     while (!text.empty()) {
         if (text.starts_with("\"\"")) {
             text.remove_prefix(1);
-        } else if (text.front() == '"') {
-            text.remove_prefix(1);
+        } else if (take_prefix(text, "\"")) {
             return !value.empty() && (text.empty() || text.front() == ' ' || text.front() == '\t');
         }
         value.push_back(text.front());
@@ -82,7 +80,7 @@ std::vector<Directive> find_directives(const Source& source, std::span<const Tok
         }
         const std::size_t verb_end = std::min(text->find_first_of(" \t"), text->size());
         const std::string_view verb = text->substr(0, verb_end);
-        if (std::find(verbs.begin(), verbs.end(), verb) == verbs.end()) {
+        if (!has_item(verbs, verb)) {
             syntax_error(
                 source,
                 tokens[i].line,
@@ -98,7 +96,7 @@ std::vector<Directive> find_directives(const Source& source, std::span<const Tok
                 "other text comes before it on the line"
             );
         }
-        directives.push_back({verb, trim(text->substr(verb_end)), i, tokens[i].line});
+        directives.push_back({verb, trimmed(text->substr(verb_end)), i, tokens[i].line});
     }
     return directives;
 }
@@ -120,7 +118,7 @@ std::map<std::string, std::string, std::less<>> parse_arguments(
                 fmt::format("found '{}'", from)
             );
         }
-        if (std::find(known.begin(), known.end(), key) == known.end()) {
+        if (!has_item(known, key)) {
             syntax_error(
                 source,
                 directive.line,
@@ -131,7 +129,7 @@ std::map<std::string, std::string, std::less<>> parse_arguments(
         if (!arguments.emplace(key, value).second) {
             syntax_error(source, directive.line, fmt::format("'{}' once", key), "found it twice");
         }
-        rest = trim(rest);
+        rest = trimmed(rest);
     }
     return arguments;
 }

@@ -173,7 +173,7 @@ Lineage load(const std::vector<SourceFile>& files, Dialect dialect, const IdSet&
         std::rethrow_exception(failure);
     }
     revisions.reserve(all.size());
-    std::ranges::move(second, std::back_inserter(revisions));
+    std::move(second.begin(), second.end(), std::back_inserter(revisions));
     return Lineage(std::move(revisions), elsewhere);
 }
 

@@ -8,6 +8,7 @@
 #include "common/counted.hpp"
 #include "common/revision/header.hpp"
 #include "common/revision/section.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -28,7 +29,7 @@ Markers find_markers(const Source& source, std::span<const Token> tokens) {
     Markers markers;
     for (const Directive& each : find_directives(source, tokens)) {
         const bool is_upgrade = each.verb == "upgrade";
-        if (!is_upgrade && each.verb != "downgrade") {
+        if (!is_marker(each)) {
             if (!markers.upgrade) {
                 syntax_error(
                     source,
@@ -40,7 +41,7 @@ Markers find_markers(const Source& source, std::span<const Token> tokens) {
             continue;
         }
         auto& marker = is_upgrade ? markers.upgrade : markers.downgrade;
-        if (marker || (is_upgrade && markers.downgrade)) {
+        if (marker) {
             syntax_error(
                 source,
                 each.line,
@@ -60,8 +61,7 @@ std::string slug_of(const Source& source, const Revision& revision) {
     std::string_view stem = source.name;
     const bool sql = stem.ends_with(suffix);
     stem.remove_suffix(sql ? suffix.size() : 0);
-    const bool named = stem.starts_with(revision.id);
-    stem.remove_prefix(named ? revision.id.size() : 0);
+    const bool named = take_prefix(stem, revision.id);
     if (!sql || !named || (!stem.empty() && stem.front() != '_')) {
         syntax_error(
             source,

@@ -8,6 +8,8 @@
 #include <fmt/ranges.h>
 
 #include "common/revision/file.hpp"
+#include "common/revision/name.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -32,19 +34,8 @@ struct Value {
 
 using Headers = std::map<std::string_view, Value>;
 
-bool is_reserved(std::string_view word) {
-    return word == "head" || word == "heads" || word == "base";
-}
-
 bool is_id_byte(char c) {
     return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '_';
-}
-
-bool valid_label(std::string_view text) {
-    return !text.empty() && text.size() <= max_label_bytes && !is_reserved(text) &&
-           std::all_of(text.begin(), text.end(), [](char c) {
-               return is_id_byte(c) || c == '.' || c == '-';
-           });
 }
 
 /// Collects the `Key: value` lines. From `Revision ID` to the next blank line nothing else may
@@ -54,9 +45,9 @@ class Collector {
     explicit Collector(const Source& source) : source_(source) {}
 
     void take(const Token& comment) {
-        const std::string_view text = trim(comment.text.substr(2));
+        const std::string_view text = trimmed(comment.text.substr(2));
         const std::size_t colon = std::min(text.find(':'), text.size());
-        const std::string_view name = trim(text.substr(0, colon));
+        const std::string_view name = trimmed(text.substr(0, colon));
         const auto* const key =
             std::find_if(known_keys.begin(), known_keys.end(), [&](std::string_view each) {
                 return colon < text.size() && equal_ignoring_case(each, name);
@@ -66,7 +57,8 @@ class Collector {
             take_prose(text, comment.line, inside);
             return;
         }
-        if (!headers_.try_emplace(*key, Value{trim(text.substr(colon + 1)), comment.line}).second) {
+        const Value value{trimmed(text.substr(colon + 1)), comment.line};
+        if (!headers_.try_emplace(*key, value).second) {
             syntax_error(
                 source_, comment.line, fmt::format("'{}' once", *key), "found it a second time"
             );
@@ -127,15 +119,9 @@ std::vector<std::string> list_of(
     if (found == headers.end() || found->second.text.empty()) {
         return items;
     }
-    std::string_view rest = found->second.text;
-    bool more = true;
-    while (more) {
-        const std::size_t comma = std::min(rest.find(','), rest.size());
-        const std::string item(trim(rest.substr(0, comma)));
-        more = comma < rest.size();
-        rest.remove_prefix(more ? comma + 1 : comma);
-        const bool twice = std::find(items.begin(), items.end(), item) != items.end();
-        if (!valid(item) || twice || items.size() == max_list_items) {
+    for (const std::string& part : split_at(found->second.text, ',')) {
+        const std::string item(trimmed(part));
+        if (!valid(item) || has_item(items, item) || items.size() == max_list_items) {
             syntax_error(
                 source,
                 found->second.line,
@@ -148,10 +134,6 @@ std::vector<std::string> list_of(
         items.push_back(item);
     }
     return items;
-}
-
-bool valid_id(std::string_view text) {
-    return is_revision_id(text);
 }
 
 std::string id_of(const Source& source, const Headers& headers, std::string_view key) {
@@ -226,12 +208,15 @@ Collector collect(const Source& source, std::span<const Token> preamble) {
 }  // namespace
 
 bool is_revision_id(std::string_view text) noexcept {
-    return text.size() >= 4 && text.size() <= 32 && !is_reserved(text) &&
+    return text.size() >= 4 && text.size() <= 32 && !is_keyword(text) &&
            std::all_of(text.begin(), text.end(), is_id_byte);
 }
 
 bool is_branch_label(std::string_view text) noexcept {
-    return valid_label(text);
+    return !text.empty() && text.size() <= max_label_bytes && !is_keyword(text) &&
+           std::all_of(text.begin(), text.end(), [](char c) {
+               return is_id_byte(c) || c == '.' || c == '-';
+           });
 }
 
 Revision read_header(const Source& source, std::span<const Token> preamble, int end_line) {
@@ -251,14 +236,11 @@ Revision read_header(const Source& source, std::span<const Token> preamble, int 
     revision.message = collector.message();
     revision.line = headers.at("Revision ID").line;
     revision.id = id_of(source, headers, "Revision ID");
-    if (revision.id.empty()) {
-        syntax_error(source, revision.line, "an id after 'Revision ID:'", "found nothing");
-    }
-    revision.revises = list_of(source, headers, "Revises", valid_id, "whole ids");
+    revision.revises = list_of(source, headers, "Revises", is_revision_id, "whole ids");
     revision.depends_on =
-        list_of(source, headers, "Depends On", valid_label, "whole ids or branch labels");
+        list_of(source, headers, "Depends On", is_branch_label, "whole ids or branch labels");
     revision.branch_labels =
-        list_of(source, headers, "Branch Labels", valid_label, "labels of 0-9 A-Z a-z _ . -");
+        list_of(source, headers, "Branch Labels", is_branch_label, "labels of 0-9 A-Z a-z _ . -");
     revision.phase = phase_of(source, headers);
     revision.requires_journal = id_of(source, headers, "Requires Journal");
     revision.requires_central = id_of(source, headers, "Requires Central");

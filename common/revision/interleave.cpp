@@ -5,6 +5,7 @@
 
 #include "common/error.hpp"
 #include "common/revision/plan.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -78,8 +79,7 @@ class Interleaver {
                 continue;
             }
             for (const std::string& each : applied_[other]) {
-                const auto needs = parts_[other].lineage->needs_elsewhere(each);
-                if (std::find(needs.begin(), needs.end(), id) != needs.end()) {
+                if (has_item(parts_[other].lineage->needs_elsewhere(each), id)) {
                     return fmt::format(
                         "{} can't be downgraded while {} of {} needs it",
                         id,

@@ -5,9 +5,9 @@
 #include <iterator>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -208,14 +208,11 @@ std::optional<std::string> lookup_one(const Lineage& lineage, const Name& name) 
 }
 
 std::string list_with_files(const Lineage& lineage, const Ids& names) {
-    std::string text;
-    for (std::size_t i = 0; i < std::min(names.size(), most_listed); ++i) {
-        text += i == 0 ? "" : ", ";
-        text += fmt::format("{} ({})", names[i], lineage.at(id_named(lineage, names[i])).file);
+    Ids listed;
+    for (const std::string& name : names) {
+        listed.push_back(fmt::format("{} ({})", name, lineage.at(id_named(lineage, name)).file));
     }
-    return names.size() > most_listed
-               ? fmt::format("{} and {} more", text, names.size() - most_listed)
-               : text;
+    return first_few(listed, most_listed);
 }
 
 void refuse_name(const char* code, const std::string& what, const std::string& hint) {
@@ -236,9 +233,8 @@ void fail_multiple_heads(const Lineage& lineage, std::string_view text, const Id
         ),
         fmt::format(
             "join them with `tapline-central merge {}`, name one of them, or write 'heads' for all",
-            heads == lineage.real_heads() || heads.size() > most_listed
-                ? "heads"
-                : fmt::format("{}", fmt::join(heads, " "))
+            heads == lineage.real_heads() || heads.size() > most_listed ? "heads"
+                                                                        : joined(heads, " ")
         )
     );
 }

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -69,7 +69,7 @@ void check_reversible(const Revision& revision) {
 [[noreturn]] void fail_not_below(
     const Lineage& lineage, const DowngradeTarget& target, const Ids& heads, std::string_view text
 ) {
-    const std::string there = heads.empty() ? "base" : fmt::format("{}", fmt::join(heads, ", "));
+    const std::string there = heads.empty() ? "base" : joined(heads);
     const std::string what =
         target.id ? fmt::format("{} ({})", *target.id, lineage.at(*target.id).file) : "base";
     const bool applied = !target.id || lineage.with_ancestors(heads).contains(*target.id);
@@ -147,8 +147,7 @@ Plan plan_downgrade(
     const Ids roots = roots_above(lineage, target);
     IdSet going = lineage.with_descendants(roots);
     std::erase_if(going, [&](const std::string& id) { return !done.contains(id); });
-    const bool is_head =
-        target.id && std::find(heads.begin(), heads.end(), *target.id) != heads.end();
+    const bool is_head = target.id && has_item(heads, *target.id);
     const bool forked =
         target.id ? !lineage.children(*target.id).empty() : !lineage.bases().empty();
     if ((target.id && going.empty() && !is_head) || (roots.empty() && forked)) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/revision/placed.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -23,7 +24,7 @@ std::vector<std::string> read_drops(
     std::vector<std::string> names;
     while (!list.empty()) {
         const std::size_t comma = std::min(list.find(','), list.size());
-        const std::string_view name = trim(list.substr(0, comma));
+        const std::string_view name = trimmed(list.substr(0, comma));
         if (!is_plain_name(name)) {
             syntax_error(
                 source, directive.line, "drop=\"column, column\"", fmt::format("found '{}'", name)

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -69,7 +70,7 @@ Ids below_heads(const Lineage& lineage, const Name& name) {
     Ids found;
     for (const std::string& head : heads) {
         const Place place = walk(lineage, head, name, AtEnd::fail);
-        if (place && std::find(found.begin(), found.end(), *place) == found.end()) {
+        if (place && !has_item(found, *place)) {
             found.push_back(*place);
         }
     }
@@ -171,11 +172,8 @@ Ids resolve(const Lineage& lineage, std::string_view text) {
 
 Ids upgrade_target(const Lineage& lineage, const Ids& applied, std::string_view text) {
     const Name name = parse_name(text);
-    if (!name.steps) {
-        return lookup(lineage, name);
-    }
-    if (!name.symbol.empty()) {
-        return as_ids(walk_from_symbol(lineage, name, AtEnd::fail));
+    if (!name.steps || !name.symbol.empty()) {
+        return resolve(lineage, text);
     }
     if (*name.steps <= 0) {
         fail_wrong_direction(Direction::upgrade, name);

@@ -10,6 +10,7 @@
 #include "common/revision/placed.hpp"
 #include "common/revision/rebuild.hpp"
 #include "common/revision/split.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -253,9 +254,9 @@ void place_batch(
 
 Allowance read_allowance(const Source& source, const Directive& directive) {
     const std::size_t colon = std::min(directive.arguments.find(':'), directive.arguments.size());
-    const std::string_view hazard = trim(directive.arguments.substr(0, colon));
+    const std::string_view hazard = trimmed(directive.arguments.substr(0, colon));
     const std::string_view reason =
-        colon < directive.arguments.size() ? trim(directive.arguments.substr(colon + 1)) : "";
+        colon < directive.arguments.size() ? trimmed(directive.arguments.substr(colon + 1)) : "";
     if (!is_plain_name(hazard) || reason.empty()) {
         syntax_error(
             source,

@@ -2,6 +2,7 @@
 
 #include "common/revision/plan.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -35,7 +36,7 @@ IdSet rows_of(const Lineage& lineage, const Ids& rows, std::string_view target, 
 
 void add_unique(Ids& ids, const Ids& more) {
     for (const std::string& id : more) {
-        if (std::find(ids.begin(), ids.end(), id) == ids.end()) {
+        if (!has_item(ids, id)) {
             ids.push_back(id);
         }
     }
@@ -55,9 +56,7 @@ Plan plan_stamp(const Lineage& lineage, const Ids& rows, const Ids& targets, boo
     }
     // A row that is named as a target stays, whatever happens to the others.
     Ids replaced(about.begin(), about.end());
-    std::erase_if(replaced, [&](const std::string& id) {
-        return std::find(wanted.begin(), wanted.end(), id) != wanted.end();
-    });
+    std::erase_if(replaced, [&](const std::string& id) { return has_item(wanted, id); });
     IdSet after(before.begin(), before.end());
     Plan plan;
     const auto take_away = [&] {

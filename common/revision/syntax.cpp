@@ -1,12 +1,15 @@
 #include "common/revision/syntax.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/pour.hpp"
 #include "common/revision/file.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -26,36 +29,10 @@ constexpr bool is_plain(char c) {
 
 /// Bytes of the well-formed sequence at the start of text (Unicode, table 3-7); 0: ill-formed.
 std::size_t utf8_length(std::string_view text) {
-    const auto byte = [&](std::size_t i) {
-        return i < text.size() ? static_cast<unsigned char>(text[i]) : 0U;
-    };
-    const auto tail = [&](std::size_t from, std::size_t to) {
-        for (std::size_t i = from; i < to; ++i) {
-            if (byte(i) < 0x80U || byte(i) > 0xBFU) {
-                return std::size_t{0};
-            }
-        }
-        return to;
-    };
-    const unsigned lead = byte(0);
-    const unsigned second = byte(1);
-    if (lead < 0x80U) {
-        return 1;
-    }
-    if (lead >= 0xC2U && lead <= 0xDFU) {
-        return tail(1, 2);
-    }
-    if (lead >= 0xE0U && lead <= 0xEFU) {
-        const bool overlong = lead == 0xE0U && second < 0xA0U;
-        const bool surrogate = lead == 0xEDU && second > 0x9FU;
-        return overlong || surrogate ? 0 : tail(1, 3);
-    }
-    if (lead >= 0xF0U && lead <= 0xF4U) {
-        const bool overlong = lead == 0xF0U && second < 0x90U;
-        const bool beyond = lead == 0xF4U && second > 0x8FU;
-        return overlong || beyond ? 0 : tail(1, 4);
-    }
-    return 0;
+    // The leading ones of the first byte count the bytes; ASCII has none.
+    const int ones = std::countl_one(static_cast<unsigned char>(text.front()));
+    const auto length = static_cast<std::size_t>(std::max(ones, 1));
+    return is_valid_utf8(text.substr(0, length)) ? length : 0;
 }
 
 }  // namespace
@@ -72,12 +49,7 @@ void syntax_error(
 }
 
 std::string_view trim(std::string_view text) noexcept {
-    constexpr std::string_view space = " \t\r\n\f\v";
-    const std::size_t first = text.find_first_not_of(space);
-    if (first == std::string_view::npos) {
-        return {};
-    }
-    return text.substr(first, text.find_last_not_of(space) - first + 1);
+    return trimmed(text);
 }
 
 bool equal_ignoring_case(std::string_view a, std::string_view b) noexcept {
@@ -101,9 +73,7 @@ std::string normalise(const Source& source, std::string_view bytes) {
             fmt::format("the file has {}", bytes.size())
         );
     }
-    if (bytes.starts_with(byte_order_mark)) {
-        bytes.remove_prefix(byte_order_mark.size());
-    }
+    take_prefix(bytes, byte_order_mark);
     std::string text;
     text.reserve(bytes.size());
     int line = 1;
