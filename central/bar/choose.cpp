@@ -156,7 +156,7 @@ void refuse_missing_rights(pg::Session& session, const Rules& rules) {
         ErrorKind::refused,
         "missing_grants",
         fmt::format(
-            "the role {} may not {} {}, which settling needs",
+            "the role {} lacks the privilege {} on {}, which settling needs",
             missing[0].text(0),
             missing[0].text(1),
             missing[0].text(2)
@@ -185,7 +185,7 @@ void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
         ),
         fmt::format(
             "create it: CREATE UNIQUE INDEX CONCURRENTLY ON {} ({}). If two rows share an id, "
-            "PostgreSQL names it: correct those rows first",
+            "PostgreSQL reports that id; correct those rows first",
             target.table,
             column
         )

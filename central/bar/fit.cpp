@@ -25,7 +25,7 @@ std::string elsewhere(const std::vector<std::string>& missing, const Schema& sch
     for (const std::string& column : missing) {
         for (const auto& [name, needed] : schema.columns) {
             if (name.ends_with("." + column)) {
-                return fmt::format("; there is {}, so name the schema in `Needs`", name);
+                return fmt::format("; {} exists, so name its schema in `Needs`", name);
             }
         }
     }

@@ -74,7 +74,7 @@ Object parse_object(const ReadJson& json, const std::string& source) {
     Object object;
     for (const auto& [name, value] : json.items()) {
         if (!value.is_string()) {
-            bad_snapshot(source, fmt::format("attribute {} isn't a text", name));
+            bad_snapshot(source, fmt::format("attribute {} isn't a string", name));
         }
         std::string& slot = name == of_key        ? object.of
                             : name == follows_key ? object.follows
@@ -163,7 +163,7 @@ Snapshot parse_snapshot(std::string_view text, const std::string& source) {
                             bool (ReadJson::*is)() const noexcept) -> const ReadJson& {
         const auto found = json.find(name);
         if (found == json.end() || !((*found).*is)()) {
-            bad_snapshot(source, fmt::format("\"{}\" is missing or of another type", name));
+            bad_snapshot(source, fmt::format("\"{}\" is missing or has the wrong type", name));
         }
         return *found;
     };

@@ -63,8 +63,9 @@ void check_parents(const fs::path& directory, const Account& account) {
         if (!can_enter(prefix, account)) {
             refuse_directory(
                 fmt::format(
-                    "the account `{}`, which runs PostgreSQL, can't enter {}",
-                    account.switched ? account.name : "of this process",
+                    "{}, which runs PostgreSQL, can't enter {}",
+                    account.switched ? fmt::format("the account `{}`", account.name)
+                                     : std::string("the current account"),
                     prefix.string()
                 ),
                 fmt::format(

@@ -44,7 +44,9 @@ constexpr Code codes[] = {
     {"40001", "serialization", "run it again"},
     {"53100", "disk_full", "make room on the database server's disk"},
     {"25006", "read_only", "the server is a standby or set read-only; connect to the primary"},
-    {"42501", "insufficient_privilege", "connect as a role that may do this, or grant it"},
+    {"42501",
+     "insufficient_privilege",
+     "connect as a role that has this privilege, or grant the privilege"},
 };
 
 /// The server is going away, not ready or has no place for us: nothing is wrong with the statement.

@@ -396,8 +396,7 @@ DatabaseUrl database_url_from_flag(const std::string& text, const std::string& f
             "secret_in_arguments",
             fmt::format("{} {} carries a password", flag, url.masked),
             "arguments are visible to every user of this machine: set DATABASE_URL instead, or "
-            "keep "
-            "the password in ~/.pgpass"
+            "keep the password in ~/.pgpass"
         );
     }
     return url;

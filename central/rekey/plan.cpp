@@ -94,12 +94,12 @@ class Planner {
         const Column* key = columns.empty() ? nullptr : table.column(columns[0]);
         if (key == nullptr || !key->is_integer() || is_converted({name, key->name})) {
             if (named) {
-                refuse("no_integer_key", "it has no integer primary key to convert");
+                refuse("no_integer_key", "the table has no integer primary key to convert");
             }
             return;
         }
         if (!table.obstacle.empty()) {
-            return refuse("unsupported", "it " + table.obstacle);
+            return refuse("unsupported", "the table " + table.obstacle);
         }
         const Place own{name, key->name};
         if (columns.size() > 1 || std::ranges::count(links_, own, &Link::child) > 0) {
@@ -160,7 +160,8 @@ class Planner {
             return "is in a table that " + table.obstacle;
         }
         if (table.page_key.empty()) {
-            return "is in a table that can't be filled in pages; index a NOT NULL column of it";
+            return "is in a table that can't be filled in pages; create an index on one of the "
+                   "table's NOT NULL columns";
         }
         if (!column.is_integer()) {
             return "has the type " + column.type;
@@ -247,7 +248,8 @@ class Planner {
                 note(
                     "index_not_copied",
                     member,
-                    "the index " + index.name + " needs an integer; replace it before the contract"
+                    "the index " + index.name +
+                        " works only with an integer column; replace it before the contract"
                 );
             }
         }
@@ -260,13 +262,19 @@ class Planner {
                 note(
                     "composite",
                     member,
-                    fmt::format("({}) refer to {} together", joined(key.columns), key.parent)
+                    fmt::format(
+                        "the columns ({}) form one foreign key to {}",
+                        joined(key.columns),
+                        key.parent
+                    )
                 );
             }
             if (key.parent == member.name) {
                 note("self_reference", member, joined(key.columns) + " refers to its own table");
             } else if (table.primary() != nullptr && table.primary()->columns == key.columns) {
-                note("one_to_one", member, "it shares the key of " + key.parent);
+                note(
+                    "one_to_one", member, "its primary key is also a foreign key to " + key.parent
+                );
             }
         }
     }

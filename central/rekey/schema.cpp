@@ -17,18 +17,18 @@ namespace {
 constexpr std::string_view tables_sql = R"sql(
 SELECT c.oid::regclass, CASE WHEN c.reltuples > 0 THEN c.reltuples::bigint ELSE pg_stat_get_live_tuples(c.oid) END,
     pg_relation_size(c.oid),
-    CASE WHEN c.relkind = 'p' OR c.relispartition THEN 'is partitioned, and PostgreSQL can''t index it concurrently'
-        WHEN EXISTS (SELECT FROM pg_inherits WHERE c.oid IN (inhrelid, inhparent)) THEN 'takes part in inheritance'
-        WHEN c.reloftype <> 0 THEN 'is a typed table, which can''t get columns'
-        WHEN c.relforcerowsecurity THEN 'forces row security, which would hide rows from the fill'
-        WHEN EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid) THEN 'has a rule, which could redirect the fill'
+    CASE WHEN c.relkind = 'p' OR c.relispartition THEN 'is partitioned, so PostgreSQL can''t build its indexes concurrently'
+        WHEN EXISTS (SELECT FROM pg_inherits WHERE c.oid IN (inhrelid, inhparent)) THEN 'has a parent or child table (INHERITS)'
+        WHEN c.reloftype <> 0 THEN 'was created from a type (CREATE TABLE OF), so no column can be added'
+        WHEN c.relforcerowsecurity THEN 'has FORCE ROW LEVEL SECURITY, which would hide rows from the fill phase'
+        WHEN EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid) THEN 'has a rewrite rule, which could redirect the updates of the fill phase'
         WHEN c.relreplident = 'i' THEN 'has an index as its replica identity'
         WHEN c.relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index
                 WHERE indrelid = c.oid AND indisprimary AND c.relreplident = 'd')
             AND EXISTS (SELECT FROM pg_publication_tables JOIN pg_publication USING (pubname)
                 WHERE pubupdate AND schemaname = n.nspname AND tablename = c.relname)
-            THEN 'is published without a replica identity, so the fill can''t update it'
-        WHEN EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND NOT indisvalid) THEN 'has an invalid index; drop it'
+            THEN 'is published without a replica identity, so the fill phase can''t update its rows'
+        WHEN EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND NOT indisvalid) THEN 'has an invalid index; drop that index first'
         WHEN c.oid::regclass::text ~ '[[:cntrl:]]' THEN 'has a control character in its name' END,
     (SELECT quote_ident(a.attname) FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = i.indkey[0]
         WHERE i.indrelid = c.oid AND a.attnotnull AND i.indpred IS NULL
@@ -48,13 +48,13 @@ SELECT a.attrelid::regclass, quote_ident(a.attname), format_type(a.atttypid, NUL
     coalesce(CASE WHEN a.attgenerated <> '' THEN 'is a generated column'
             WHEN a.attname ~ '[[:cntrl:]]' THEN 'has a control character in its name' END,
         (SELECT min(format('is in the UPDATE OF list of the trigger %I, which would miss writes to the new column; '
-            'use WHEN instead', tgname)) FROM pg_trigger WHERE tgrelid = a.attrelid AND a.attnum = ANY (tgattr)),
+            'give the trigger a WHEN condition instead', tgname)) FROM pg_trigger WHERE tgrelid = a.attrelid AND a.attnum = ANY (tgattr)),
         (SELECT min(CASE WHEN k.contype = 'f' AND NOT k.convalidated
                     THEN format('is in the foreign key %I, which has to be validated first', k.conname)
-                WHEN 'd' IN (k.confdeltype, k.confupdtype) THEN format('is in %I, whose action is SET DEFAULT', k.conname)
-                WHEN k.contype IN ('p', 'u') AND k.condeferrable THEN format('is in the deferrable key %I', k.conname)
+                WHEN 'd' IN (k.confdeltype, k.confupdtype) THEN format('is in the foreign key %I, whose action SET DEFAULT isn''t supported', k.conname)
+                WHEN k.contype IN ('p', 'u') AND k.condeferrable THEN format('is in the deferrable key %I, which can''t be converted', k.conname)
                 ELSE 'is in a primary key that the GROUP BY of ' || pg_describe_object(d.classid, d.objid, 0)
-                    || ' relies on; list all its columns there' END)
+                    || ' relies on; add all selected columns to that GROUP BY' END)
             FROM pg_constraint k LEFT JOIN pg_depend d
                 ON d.refclassid = 'pg_constraint'::regclass AND d.refobjid = k.oid AND d.deptype = 'n'
             WHERE k.conrelid = a.attrelid AND a.attnum = ANY (k.conkey)))

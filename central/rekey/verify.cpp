@@ -7,6 +7,7 @@
 
 #include "central/rekey/phases.hpp"
 #include "central/rekey/settling.hpp"
+#include "common/counted.hpp"
 
 namespace tapline::rekey {
 
@@ -65,6 +66,7 @@ class TableCheck {
         }
     }
 
+    /// The number of rows follows `what` in the message.
     void rows(const char* code, std::string_view where, const std::string& what) {
         std::int64_t count = 0;
         for (const std::string& range : ranges_) {
@@ -73,7 +75,7 @@ class TableCheck {
             count += session_.run(sql)[0].integer(0);
         }
         if (count > 0) {
-            findings_.push_back({code, table_, fmt::format("{} rows {}", count, what)});
+            findings_.push_back({code, table_, what + " " + counted(count, "row")});
         }
     }
 
@@ -93,14 +95,14 @@ class TableCheck {
             rows(
                 "orphans",
                 key.text(1),
-                fmt::format("lack the parent row that {} requires", key.text(0))
+                fmt::format("the parent row that {} requires is missing for", key.text(0))
             );
         }
     }
 
     void pairs(const Position& position, const Member& member) {
         if (position.has_done(Stage::fill)) {
-            rows("unfilled", is_unfilled(member), "have NULL in a new column");
+            rows("unfilled", is_unfilled(member), "a new column is NULL in");
         }
         for (const Pair& pair : member.pairs) {
             const std::string differs = position.conversion.is_mismatched(member, pair);
@@ -108,15 +110,13 @@ class TableCheck {
                 rows(
                     "map_differs",
                     differs,
-                    "are missing or different in " + position.conversion.map(pair.key)
+                    position.conversion.map(pair.key) + " has a missing or wrong entry for"
                 );
             } else {
                 rows(
                     "pair_differs",
                     differs,
-                    fmt::format(
-                        "have a {} that doesn't match their {}", pair.new_column, pair.old_column
-                    )
+                    fmt::format("{} doesn't match {} in", pair.new_column, pair.old_column)
                 );
             }
         }
@@ -201,7 +201,7 @@ std::vector<Remark> untranslated_receipts(pg::Session& session, const Position& 
         check.rows(
             "receipts",
             each.value + " IS NOT NULL",
-            "have a " + each.column + " of the kind that the settling rules no longer use"
+            each.column + " holds a type of key that the settling rules no longer use, in"
         );
     }
     return findings;

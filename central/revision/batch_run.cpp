@@ -54,7 +54,7 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
                 found.empty() ? "isn't in the database"
                               : "may be NULL, and the batch would skip such rows"
             ),
-            "name a NOT NULL column with an index, best the primary key"
+            "name a NOT NULL column with an index, preferably the primary key"
         );
     }
     const std::string type(found[0].text(0));
@@ -105,8 +105,7 @@ BatchPages::Page BatchPages::run(const std::string& after) {
             ErrorKind::usage,
             "batch_stuck",
             fmt::format(
-                "the statement leaves {} of {} rows as they were: the condition {} stays true for "
-                "them",
+                "after the batch statement, {} of {} rows still match the condition {}",
                 left,
                 page.rows,
                 where_.substr(2, where_.size() - 4)

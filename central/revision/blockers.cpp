@@ -46,7 +46,7 @@ std::string describe_blockers(pg::Session& session, int pid) {
     }
     if (!parts.empty()) {
         const std::int64_t waiting = session.query(queue_sql, pid)[0].integer(0);
-        parts.push_back(counted(waiting, "session queues", "sessions queue") + " behind us");
+        parts.push_back(counted(waiting, "session is", "sessions are") + " waiting behind tapline");
     }
     return joined(parts, "; ");
 }

@@ -78,8 +78,8 @@ void refuse_cluster_wide(pg::Session& session, const Revision& revision, Directi
             ErrorKind::refused,
             "cluster_wide",
             fmt::format(
-                "{} line {} changes roles, databases or the server, which isn't allowed here: this "
-                "is only a trial beside the live database",
+                "{} line {} changes roles, databases or the server, which would also affect the "
+                "live database, although this run is only a trial",
                 revision.file,
                 statement.line
             ),

@@ -147,7 +147,7 @@ void Runner::take_runner_lock() {
             ErrorKind::refused,
             "server_too_old",
             fmt::format("this server is PostgreSQL {}", session_.server_version() / 10'000),
-            "tapline needs 15 to 17 (docs/install.md)"
+            "tapline needs PostgreSQL 15 to 17 (docs/install.md)"
         );
     }
     // The lock would stay with whoever gets the server's session next.

@@ -31,7 +31,7 @@ void stop_if_asked(const RunOptions& options, const std::string& what) {
         throw Error(
             ErrorKind::refused,
             "stopped",
-            fmt::format("{} was stopped as asked", what),
+            fmt::format("{} was stopped on request", what),
             "committed work is kept and the rest was rolled back; run the same command again to "
             "resume"
         );

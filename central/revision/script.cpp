@@ -45,11 +45,10 @@ std::string guard(LineageName name, const std::vector<std::string>& heads) {
         "'{{}}')\n"
         "        INTO found FROM {0};\n"
         "    IF found <> {1} THEN\n"
-        "        RAISE EXCEPTION 'the lineage {2} of this database is at %, and the script goes on "
+        "        RAISE EXCEPTION 'the lineage {2} of this database is at %, but the script starts "
         "from %', found, {1}\n"
-        "            USING HINT = 'Nothing was changed by this step. Is it the right database? "
-        "Make "
-        "the script anew from where it is.';\n"
+        "            USING HINT = 'This step changed nothing. Check that this is the right "
+        "database, then generate the script again from its current revision.';\n"
         "    END IF;\n"
         "END $tapline$;\n",
         version_table(name),
@@ -78,7 +77,8 @@ std::string digest_guard(const DatabaseLineage& one, const std::vector<std::stri
         "            AND digest IS NOT NULL ORDER BY revision_id, log_id DESC) AS applied\n"
         "        ON applied.revision_id = file.id AND applied.digest <> file.digest;\n"
         "    IF changed IS NOT NULL THEN\n"
-        "        RAISE EXCEPTION 'changed after it was applied to this database: %', changed;\n"
+        "        RAISE EXCEPTION 'a revision file was changed after it was applied to this "
+        "database: %', changed;\n"
         "    END IF;\n"
         "END $tapline$;\n",
         joined(values),
@@ -94,8 +94,8 @@ constexpr std::string_view half_done_guard =
     "    SELECT string_agg(revision_id, ', ') INTO half FROM tapline.revision_progress;\n"
     "    IF half IS NOT NULL THEN\n"
     "        RAISE EXCEPTION 'this database is half way through %', half\n"
-    "            USING HINT = 'Finish it with tapline-central first: a script can''t go on in "
-    "it.';\n"
+    "            USING HINT = 'Finish that revision with tapline-central first. A script can''t "
+    "resume it.';\n"
     "    END IF;\n"
     "END $tapline$;\n";
 
@@ -108,7 +108,7 @@ std::string beginning(const LineageSet& set, const OfflineSteps& offline) {
         "SET client_min_messages = warning;\n"
         "DO $tapline$ BEGIN\n"
         "    IF NOT pg_try_advisory_lock({}) THEN\n"
-        "        RAISE EXCEPTION 'another upgrade of this database runs';\n"
+        "        RAISE EXCEPTION 'another upgrade of this database is running';\n"
         "    END IF;\n"
         "END $tapline$;\n"
         "{}BEGIN;\n",
@@ -160,8 +160,8 @@ std::string rows_guard(const std::vector<std::string>& tables) {
             "filled;\n"
             "        IF filled THEN\n"
             "            RAISE EXCEPTION 'the table % holds rows, which would be lost', {0}\n"
-            "                USING HINT = 'Take a backup; `downgrade --sql --discard-rows` makes a "
-            "script that drops them.';\n"
+            "                USING HINT = 'Take a backup. To drop the rows, generate the script "
+            "with `downgrade --sql --discard-rows`.';\n"
             "        END IF;\n"
             "    END IF;\n"
             "END $tapline$;\n",
