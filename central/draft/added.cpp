@@ -1,21 +1,18 @@
 // Which room writes an object that is new, and what every object has: comment, privileges, owner.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/catalog/privileges.hpp"
 #include "central/draft/builder.hpp"
 #include "central/draft/grants.hpp"
-#include "central/draft/options.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
 namespace {
 
 void add_schema(Builder& builder, const std::string& object) {
-    Item item{.object = object, .rank = Rank::schema};
-    item.up = "CREATE SCHEMA " + read_word(object).sql() + ";\n" + properties(builder, object);
-    item.down = drop_sql(object);
-    builder.put(std::move(item));
+    const std::string sql = "CREATE SCHEMA " + read_word(object).sql() + ";";
+    builder.put(creation(builder, object, Rank::schema, sql));
 }
 
 /// Without its version, which another server needn't have.
@@ -42,14 +39,47 @@ std::string spoken(const Word& word) {
         return "COLUMN " + word.sql() + "." + identifier(word.part);
     }
     if (!word.part_kind.empty()) {
-        return fmt::format("{} {} ON {}", upper(word.part_kind), identifier(word.part), word.sql());
+        return fmt::format(
+            "{} {} ON {}", upper_case(word.part_kind), identifier(word.part), word.sql()
+        );
     }
     const bool routine =
         word.kind == "function" || word.kind == "procedure" || word.kind == "aggregate";
     if (word.kind == "operator") {
         return "OPERATOR " + word.rest;
     }
-    return upper(word.kind) + " " + word.sql() + (routine ? "(" + word.arguments + ")" : "");
+    return upper_case(word.kind) + " " + word.sql() + (routine ? "(" + word.arguments + ")" : "");
+}
+
+std::set<std::string> attribute_names(
+    const catalog::Attributes& expected, const catalog::Attributes& found
+) {
+    std::set<std::string> names;
+    for (const catalog::Attributes* side : {&expected, &found}) {
+        for (const auto& [name, value] : *side) {
+            names.insert(name);
+        }
+    }
+    return names;
+}
+
+std::string bare_definition(const catalog::Attributes& attributes) {
+    const std::string definition = value_of(attributes, "definition");
+    return definition.substr(0, definition.find_last_not_of(";\n") + 1);
+}
+
+std::string alter_column(const Word& column) {
+    return fmt::format("ALTER TABLE {} ALTER COLUMN {} ", column.sql(), identifier(column.part));
+}
+
+Grants grants_on(const Word& word, const std::string& before, const std::string& after) {
+    if (word.part_kind == "column") {
+        return grants_between("column", "TABLE " + word.sql(), word.part, before, after);
+    }
+    const bool relation = word.kind.ends_with("view") || word.kind == "foreign table";
+    return grants_between(
+        word.kind, relation ? "TABLE " + word.sql() : spoken(word), "", before, after
+    );
 }
 
 std::string properties(Builder& builder, const std::string& object) {
@@ -73,27 +103,35 @@ std::string properties(Builder& builder, const std::string& object) {
         );
     }
     if (is.contains("privileges")) {
-        const bool column = word.part_kind == "column";
-        const bool relation = word.kind == "view" || word.kind == "materialized view" ||
-                              word.kind == "foreign table" || column;
-        const Grants grants = grants_between(
-            column ? "column" : word.kind,
-            relation ? "TABLE " + word.sql() : spoken(word),
-            column ? word.part : "",
-            "",
-            value_of(is, "privileges")
-        );
+        const Grants grants = grants_on(word, "", value_of(is, "privileges"));
         lines.insert(lines.end(), grants.give.begin(), grants.give.end());
         if (!grants.proposed.empty()) {
             builder.propose(
                 object,
-                fmt::format("{}", fmt::join(grants.proposed, "\n")),
+                joined(grants.proposed, "\n"),
                 "",
                 "default privileges are revoked: decide whether that is intended"
             );
         }
     }
-    return fmt::format("{}", fmt::join(lines, "\n"));
+    return joined(lines, "\n");
+}
+
+std::string with_properties(Builder& builder, const std::string& sql, const std::string& object) {
+    const std::string said = properties(builder, object);
+    return said.empty() ? sql : sql + "\n" + said;
+}
+
+Item creation(Builder& builder, const std::string& object, Rank rank, const std::string& sql) {
+    Item item{.object = object, .rank = rank};
+    item.up = with_properties(builder, sql, object);
+    item.down = drop_sql(object);
+    return item;
+}
+
+void put_named(Builder& builder, const std::string& object, Rank rank, const std::string& sql) {
+    const Word word = read_word(object);
+    builder.put(creation(builder, object, rank, sql)).provides.insert({word.schema, word.name});
 }
 
 void Builder::added(const std::string& object) {

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "central/draft/draft.hpp"
+#include "central/draft/grants.hpp"
 #include "central/draft/name.hpp"
 
 namespace tapline::draft {
@@ -33,6 +34,9 @@ class Builder {
     /// A unique index or key is added to that table, which exists already.
     [[nodiscard]] bool gets_keys(const std::string& table) const;
 
+    /// An item for that object exists already.
+    [[nodiscard]] bool covers(const std::string& object) const;
+
     /// The item is a part of a container that is new too.
     Item& put(Item item);
     Item& propose(std::string object, std::string up, std::string down, std::string decide);
@@ -57,8 +61,35 @@ class Builder {
 /// the like call it. relation: the kind of the relation that a trigger is on.
 [[nodiscard]] std::string spoken(const Word& word);
 
+/// The names of the attributes that either side has.
+[[nodiscard]] std::set<std::string> attribute_names(
+    const catalog::Attributes& expected, const catalog::Attributes& found
+);
+
+/// The attribute "definition" without the semicolon at its end.
+[[nodiscard]] std::string bare_definition(const catalog::Attributes& attributes);
+
+/// "ALTER TABLE public.pours ALTER COLUMN x "
+[[nodiscard]] std::string alter_column(const Word& column);
+[[nodiscard]] std::string add_constraint_sql(const Word& constraint, const std::string& definition);
+[[nodiscard]] std::string validate_sql(const Word& constraint);
+
+[[nodiscard]] Grants grants_on(
+    const Word& word, const std::string& before, const std::string& after
+);
+
 /// COMMENT ON, GRANT and the owner of a new object, each on its line; told proposals go to builder.
 [[nodiscard]] std::string properties(Builder& builder, const std::string& object);
+[[nodiscard]] std::string with_properties(
+    Builder& builder, const std::string& sql, const std::string& object
+);
+
+/// Creates the object by `sql` and gives it its properties; the downgrade drops it.
+[[nodiscard]] Item creation(
+    Builder& builder, const std::string& object, Rank rank, const std::string& sql
+);
+/// Puts the creation of an object that other items may mention by its name.
+void put_named(Builder& builder, const std::string& object, Rank rank, const std::string& sql);
 
 /// What makes the sequence behind an identity column differ from the default: "(START WITH 100)".
 [[nodiscard]] std::string sequence_options(const catalog::Attributes& sequence, bool with_type);

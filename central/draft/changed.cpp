@@ -1,12 +1,10 @@
 // An object that both sides have, and that differs: what only adds is written, the rest is asked.
-#include <algorithm>
-
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/draft/builder.hpp"
 #include "central/draft/grants.hpp"
 #include "central/draft/options.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -58,29 +56,16 @@ void change_privileges(Builder& builder, Differences& d) {
     if (!d.has("privileges")) {
         return;
     }
-    const bool column = d.word.part_kind == "column";
-    const bool table =
-        column || d.word.kind.find("view") != std::string::npos || d.word.kind == "foreign table";
-    const Grants grants = grants_between(
-        column ? "column" : d.word.kind,
-        table ? "TABLE " + d.word.sql() : spoken(d.word),
-        column ? d.word.part : "",
-        value_of(d.expected, "privileges"),
-        value_of(d.found, "privileges")
-    );
+    const Grants grants =
+        grants_on(d.word, value_of(d.expected, "privileges"), value_of(d.found, "privileges"));
     if (!grants.give.empty()) {
         std::vector<std::string> back(grants.back.rbegin(), grants.back.rend());
-        put_property(
-            builder,
-            d,
-            fmt::format("{}", fmt::join(grants.give, "\n")),
-            fmt::format("{}", fmt::join(back, "\n"))
-        );
+        put_property(builder, d, joined(grants.give, "\n"), joined(back, "\n"));
     }
     if (!grants.proposed.empty()) {
         builder.propose(
             d.object,
-            fmt::format("{}", fmt::join(grants.proposed, "\n")),
+            joined(grants.proposed, "\n"),
             "",
             "privileges are revoked, or the owner's privileges change: decide whether that is "
             "intended"
@@ -133,16 +118,8 @@ void change_validity(Builder& builder, Differences& d) {
         return;
     }
     Item item{.object = d.object, .stage = Stage::validation, .rank = Rank::key};
-    item.up = fmt::format(
-        "ALTER TABLE {} VALIDATE CONSTRAINT {};", d.word.sql(), identifier(d.word.part)
-    );
-    item.down = fmt::format(
-        "{}\nALTER TABLE {} ADD CONSTRAINT {} {};",
-        drop_sql(d.object),
-        d.word.sql(),
-        identifier(d.word.part),
-        old
-    );
+    item.up = validate_sql(d.word);
+    item.down = drop_sql(d.object) + "\n" + add_constraint_sql(d.word, old);
     const std::string comment =
         value_of(builder.sides.head.objects.at(d.object).attributes, "comment");
     if (!comment.empty()) {
@@ -158,18 +135,15 @@ void change_default(Builder& builder, Differences& d) {
         !d.found.contains("default") || d.has("type")) {
         return;
     }
-    const std::string head =
-        fmt::format("ALTER TABLE {} ALTER COLUMN {} ", d.word.sql(), identifier(d.word.part));
+    const std::string head = alter_column(d.word);
     put_property(
         builder, d, head + "SET DEFAULT " + d.found.at("default") + ";", head + "DROP DEFAULT;"
     );
     d.done("default");
     for (const std::string& part : builder.parts_of(d.object)) {
-        if (!builder.sides.head.objects.contains(part) && part.starts_with("sequence ")) {
-            const auto told = [&](const Item& item) { return item.object == part; };
-            if (std::none_of(builder.items.begin(), builder.items.end(), told)) {
-                builder.added(part);
-            }
+        if (!builder.sides.head.objects.contains(part) && part.starts_with("sequence ") &&
+            !builder.covers(part)) {
+            builder.added(part);
         }
     }
 }
@@ -181,8 +155,7 @@ struct Proposal {
 };
 
 Proposal propose_column(const Differences& d) {
-    const std::string head =
-        fmt::format("ALTER TABLE {} ALTER COLUMN {} ", d.word.sql(), identifier(d.word.part));
+    const std::string head = alter_column(d.word);
     std::vector<std::string> up;
     std::vector<std::string> down;
     std::vector<std::string> decide;
@@ -222,10 +195,7 @@ Proposal propose_column(const Differences& d) {
     if (decide.empty()) {
         return {"", "", "it differs: decide what is meant and write it by hand"};
     }
-    return {
-        fmt::format("{}", fmt::join(up, "\n")),
-        fmt::format("{}", fmt::join(down, "\n")),
-        fmt::format("{}", fmt::join(decide, "; "))};
+    return {joined(up, "\n"), joined(down, "\n"), joined(decide, "; ")};
 }
 
 Proposal propose_routine(Builder& builder, const Differences& d) {
@@ -261,15 +231,10 @@ Proposal propose_anything(Builder& builder, const Differences& d) {
         return propose_view(builder, d);
     }
     if (d.word.part_kind == "constraint" && d.has("definition")) {
-        const std::string head = fmt::format(
-            "{}\nALTER TABLE {} ADD CONSTRAINT {} ",
-            drop_sql(d.object),
-            d.word.sql(),
-            identifier(d.word.part)
-        );
+        const std::string drop = drop_sql(d.object) + "\n";
         return {
-            head + value_of(d.found, "definition") + ";",
-            head + value_of(d.expected, "definition") + ";",
+            drop + add_constraint_sql(d.word, value_of(d.found, "definition")),
+            drop + add_constraint_sql(d.word, value_of(d.expected, "definition")),
             "it rejects different rows from now on: decide what becomes of rows that it would "
             "refuse; add the new one NOT VALID under another name and validate it before you drop "
             "the old one"};
@@ -298,12 +263,6 @@ Proposal propose_anything(Builder& builder, const Differences& d) {
 
 std::string difference_text(const Differences& d) {
     std::vector<std::string> lines;
-    std::set<std::string> names;
-    for (const Attributes* side : {&d.expected, &d.found}) {
-        for (const auto& [name, value] : *side) {
-            names.insert(name);
-        }
-    }
     const auto shown = [](const Attributes& side, const std::string& name) {
         const auto value = side.find(name);
         if (value == side.end()) {
@@ -314,12 +273,12 @@ std::string difference_text(const Differences& d) {
                           value->second.find_first_of("\r\n") == std::string::npos;
         return fits ? value->second : std::string("another one");
     };
-    for (const std::string& name : names) {
+    for (const std::string& name : attribute_names(d.expected, d.found)) {
         lines.push_back(
             fmt::format("{}: {} -> {}", name, shown(d.expected, name), shown(d.found, name))
         );
     }
-    return fmt::format("{}", fmt::join(lines, "; "));
+    return joined(lines, "; ");
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "central/draft/builder.hpp"
 #include "central/lint/lint.hpp"
 #include "common/revision/file.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -21,10 +22,6 @@ constexpr std::array<std::string_view, 6> own{
     "table tapline.revision_progress",
     "table tapline.accepted_difference",
     "schema tapline"};
-
-bool is_own(const std::string& object) {
-    return std::find(own.begin(), own.end(), object) != own.end();
-}
 
 }  // namespace
 
@@ -48,8 +45,8 @@ void drop_own_objects(catalog::Objects& objects) {
     std::erase_if(objects, [&](const auto& each) {
         // A sequence is a part of a column, which is a part of its table.
         const Word container = read_word(each.second.of);
-        return is_own(each.first) || is_own(each.second.of) ||
-               (container.part_kind == "column" && is_own(container.whole()));
+        return has_item(own, each.first) || has_item(own, each.second.of) ||
+               (container.part_kind == "column" && has_item(own, container.whole()));
     });
 }
 
@@ -92,6 +89,12 @@ bool Builder::gets_keys(const std::string& table) const {
         return !sides.head.objects.contains(part) &&
                (definition.starts_with("PRIMARY KEY") || definition.starts_with("UNIQUE") ||
                 definition.starts_with("CREATE UNIQUE INDEX"));
+    });
+}
+
+bool Builder::covers(const std::string& object) const {
+    return std::any_of(items.begin(), items.end(), [&](const Item& item) {
+        return item.object == object;
     });
 }
 
@@ -148,11 +151,8 @@ std::vector<Item> draft(const Sides& sides) {
     for (const catalog::Finding& finding : findings) {
         // A part may have come with what it is a part of.
         const bool known =
-            std::any_of(builder.items.begin(), builder.items.end(), [&](const Item& item) {
-                return item.object == finding.object;
-            });
-        if (!told.contains(finding.object) &&
-            (finding.change != catalog::Change::added || !known)) {
+            finding.change == catalog::Change::added && builder.covers(finding.object);
+        if (!told.contains(finding.object) && !known) {
             builder.add(finding);
         }
     }

@@ -171,12 +171,7 @@ bool propose_left(std::vector<Item>& items, const std::vector<catalog::Finding>&
             continue;
         }
         Item item{.object = finding.object, .rank = Rank::proposal};
-        std::set<std::string> names;
-        for (const catalog::Attributes* side : {&finding.expected, &finding.found}) {
-            for (const auto& [name, value] : *side) {
-                names.insert(name);
-            }
-        }
+        const std::set<std::string> names = attribute_names(finding.expected, finding.found);
         item.decide = fmt::format(
             "the draft doesn't cover this difference: {} ({}): write what is missing by hand",
             finding.change == catalog::Change::removed ? "away" : "as wanted",

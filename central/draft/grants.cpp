@@ -8,6 +8,7 @@
 #include "central/catalog/privileges.hpp"
 #include "central/draft/name.hpp"
 #include "central/draft/options.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -67,10 +68,17 @@ struct Right {
 
 Right right_of(const std::string& text) {
     const std::size_t with = text.find(" with grant option");
-    return {upper(text.substr(0, with)), with != std::string::npos};
+    return {upper_case(text.substr(0, with)), with != std::string::npos};
 }
 
 }  // namespace
+
+std::string role_sql(const std::string& role) {
+    if (role == catalog::owner_word) {
+        return "CURRENT_USER";
+    }
+    return role == "public" ? "PUBLIC" : identifier(role);
+}
 
 Grants grants_between(
     const std::string& kind,
@@ -90,10 +98,7 @@ Grants grants_between(
         }
     }
     for (const std::string& role : roles) {
-        const bool owner = role == catalog::owner_word;
-        const std::string who = owner              ? "CURRENT_USER"
-                                : role == "public" ? "PUBLIC"
-                                                   : identifier(role);
+        const std::string who = role_sql(role);
         const auto revoke_sql = [&](const Right& right, bool option_only) {
             return fmt::format(
                 "REVOKE {}{}{} ON {} FROM {};",
@@ -120,7 +125,7 @@ Grants grants_between(
             // With a grant option beside: the plain right was there and stays.
             const bool had_plain =
                 right.may_grant && had[role].erase(text.substr(0, text.find(" with"))) > 0;
-            if (owner) {
+            if (role == catalog::owner_word) {
                 grants.proposed.push_back(grant);
                 continue;
             }

@@ -23,4 +23,7 @@ struct Grants {
     const std::string& after
 );
 
+/// A role of the catalog as GRANT and CREATE POLICY take it.
+[[nodiscard]] std::string role_sql(const std::string& role);
+
 }  // namespace tapline::draft

@@ -8,6 +8,7 @@
 
 #include "central/catalog/names.hpp"
 #include "central/lint/node.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -61,11 +62,8 @@ std::string take_identifier(std::string_view& text) {
     while (!text.empty()) {
         const char c = text.front();
         text.remove_prefix(1);
-        if (c == '"') {
-            if (!text.starts_with('"')) {
-                break;
-            }
-            text.remove_prefix(1);
+        if (c == '"' && !take_prefix(text, "\"")) {
+            break;
         }
         name += c;
     }
@@ -75,19 +73,10 @@ std::string take_identifier(std::string_view& text) {
 void take_qualified(std::string_view& text, Word& word) {
     word.schema = "public";
     word.name = take_identifier(text);
-    if (text.starts_with('.')) {
-        text.remove_prefix(1);
+    if (take_prefix(text, ".")) {
         word.schema = std::move(word.name);
         word.name = take_identifier(text);
     }
-}
-
-bool take(std::string_view& text, std::string_view words) {
-    if (!text.starts_with(words)) {
-        return false;
-    }
-    text.remove_prefix(words.size());
-    return true;
 }
 
 /// Unreserved key words are names everywhere; the grammar itself says which these are.
@@ -139,18 +128,17 @@ Word read_word(std::string_view object) {
         word.part_kind = std::move(word.kind);
         word.kind.clear();
         word.part = take_identifier(text);
-        take(text, " on ");
+        take_prefix(text, " on ");
         take_qualified(text, word);
         return word;
     }
-    if (std::find(without_schema.begin(), without_schema.end(), word.kind) !=
-        without_schema.end()) {
+    if (has_item(without_schema, word.kind)) {
         word.name = take_identifier(text);
         return word;
     }
     take_qualified(text, word);
     for (const char* part : {"column", "constraint"}) {
-        if (take(text, fmt::format(" {} ", part))) {
+        if (take_prefix(text, fmt::format(" {} ", part))) {
             word.part_kind = part;
             word.part = take_identifier(text);
         }
@@ -163,10 +151,7 @@ Word read_word(std::string_view object) {
 
 std::string identifier(std::string_view name) {
     const std::string plain = catalog::quoted(name);
-    if (plain == name && is_free_word(plain)) {
-        return plain;
-    }
-    return plain == name ? "\"" + plain + "\"" : plain;
+    return plain == name && !is_free_word(plain) ? in_marks(plain, '"') : plain;
 }
 
 std::string literal(std::string_view text) {

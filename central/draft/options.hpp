@@ -7,9 +7,6 @@
 
 namespace tapline::draft {
 
-/// ASCII letters.
-[[nodiscard]] std::string upper(std::string text);
-
 /// At commas outside quotes and brackets, trimmed.
 [[nodiscard]] std::vector<std::string> split_list(std::string_view text);
 

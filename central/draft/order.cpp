@@ -1,5 +1,6 @@
 // What comes first: what is mentioned before what mentions it.
 #include <algorithm>
+#include <numeric>
 #include <tuple>
 
 #include <fmt/format.h>
@@ -152,9 +153,7 @@ void put_in_order(std::vector<Item>& items) {
         propose_dependents(items, needs);
     }
     std::vector<std::size_t> left(items.size());
-    for (std::size_t i = 0; i < left.size(); ++i) {
-        left[i] = i;
-    }
+    std::iota(left.begin(), left.end(), std::size_t{0});
     std::stable_sort(left.begin(), left.end(), [&](std::size_t a, std::size_t b) {
         const auto key = [](const Item& item) {
             return std::tie(item.stage, item.rank, item.table, item.position, item.object);
@@ -177,7 +176,6 @@ void put_in_order(std::vector<Item>& items) {
         left.erase(next);
     }
     std::vector<Item> sorted;
-    std::set<std::size_t> behind;
     for (const std::size_t each : order) {
         sorted.push_back(items[each]);
         Item& item = sorted.back();

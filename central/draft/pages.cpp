@@ -16,7 +16,7 @@ constexpr std::string_view guard =
     "    RAISE EXCEPTION 'this draft holds nothing but proposals: decide them, write them out, and "
     "delete this block';\n"
     "END\n"
-    "$guard$;\n";
+    "$guard$;\n\n";
 
 // A body may name what is made after it; PostgreSQL looks at it when it runs.
 constexpr std::string_view unchecked_bodies = "SET LOCAL check_function_bodies = off;\n\n";
@@ -38,7 +38,6 @@ class Writer {
                                 return !each.proposed() && each.rank == Rank::function;
                             });
         page_.sql += page_.guarded ? guard : "";
-        page_.sql += page_.guarded ? "\n" : "";
         page_.sql += bodies ? unchecked_bodies : "";
         for (const std::size_t index : page_.items) {
             const Item& item = items_[index];

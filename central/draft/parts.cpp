@@ -1,32 +1,27 @@
 // Triggers, rules, policies and what stands beside tables, made anew.
-#include <array>
-
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
-#include "central/catalog/privileges.hpp"
 #include "central/draft/builder.hpp"
 #include "central/draft/options.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
 namespace {
 
 std::string roles_text(const std::string& roles) {
-    std::string text;
+    std::vector<std::string> names;
     for (const std::string& role : split_list(roles)) {
-        const bool owner = role == catalog::owner_word;
-        text += (text.empty() ? "" : ", ") + (role == "public" ? std::string("PUBLIC")
-                                              : owner          ? std::string("CURRENT_USER")
-                                                               : identifier(role));
+        names.push_back(role_sql(role));
     }
-    return text;
+    return joined(names);
 }
 
 std::string policy_sql(const Word& word, const catalog::Attributes& is) {
     std::string sql = fmt::format("CREATE POLICY {} ON {}", identifier(word.part), word.sql());
     sql += is.contains("restrictive") ? " AS RESTRICTIVE" : "";
-    sql += " FOR " + upper(value_of(is, "command")) + " TO " + roles_text(value_of(is, "roles"));
+    sql +=
+        " FOR " + upper_case(value_of(is, "command")) + " TO " + roles_text(value_of(is, "roles"));
     if (is.contains("using")) {
         sql += " USING (" + value_of(is, "using") + ")";
     }
@@ -44,27 +39,17 @@ std::string switched(const std::string& what, const std::string& enabled) {
 }
 
 std::string definition_of(const Word& word, const catalog::Attributes& is) {
-    std::string definition = value_of(is, "definition");
-    while (definition.ends_with(';') || definition.ends_with('\n')) {
-        definition.pop_back();
-    }
-    std::string sql = definition + ";";
+    std::string sql = bare_definition(is) + ";";
     if (is.contains("enabled")) {
         sql += fmt::format(
             "\nALTER TABLE {} {};",
             word.sql(),
-            switched(upper(word.part_kind) + " " + identifier(word.part), value_of(is, "enabled"))
+            switched(
+                upper_case(word.part_kind) + " " + identifier(word.part), value_of(is, "enabled")
+            )
         );
     }
     return sql;
-}
-
-void put_global(Builder& builder, const std::string& object, std::string sql) {
-    Item item{.object = object, .rank = Rank::global};
-    const std::string said = properties(builder, object);
-    item.up = std::move(sql) + (said.empty() ? "" : "\n" + said);
-    item.down = drop_sql(object);
-    builder.put(std::move(item));
 }
 
 }  // namespace
@@ -75,13 +60,10 @@ void add_part(Builder& builder, const std::string& object) {
     if (!part.follows.empty() && builder.sides.wanted.objects.contains(part.follows)) {
         return;  // the parent table's, cloned by itself
     }
-    Item item{.object = object, .rank = Rank::part};
+    const std::string sql = word.part_kind == "policy" ? policy_sql(word, part.attributes)
+                                                       : definition_of(word, part.attributes);
+    Item item = creation(builder, object, Rank::part, sql);
     item.container = builder.is_new(word) ? builder.relation_of(word) : "";
-    item.up = word.part_kind == "policy" ? policy_sql(word, part.attributes)
-                                         : definition_of(word, part.attributes);
-    const std::string said = properties(builder, object);
-    item.up += said.empty() ? "" : "\n" + said;
-    item.down = drop_sql(object);
     builder.put(std::move(item));
 }
 
@@ -96,11 +78,8 @@ void add_statistics(Builder& builder, const std::string& object) {
             value_of(is.attributes, "target")
         );
     }
-    Item item{.object = object, .rank = Rank::part};
+    Item item = creation(builder, object, Rank::part, sql);
     item.container = builder.sides.head.objects.contains(is.of) ? "" : is.of;
-    const std::string said = properties(builder, object);
-    item.up = sql + (said.empty() ? "" : "\n" + said);
-    item.down = drop_sql(object);
     builder.put(std::move(item));
 }
 
@@ -127,14 +106,14 @@ void add_publication(Builder& builder, const std::string& object) {
     if (is.contains("all tables")) {
         sql += " FOR ALL TABLES";
     } else if (!tables.empty()) {
-        sql += fmt::format(" FOR {}", fmt::join(tables, ", "));
+        sql += " FOR " + joined(tables);
     }
     sql += fmt::format(
         " WITH (publish = {}{});",
         literal(value_of(is, "publish")),
         is.contains("via root") ? ", publish_via_partition_root = true" : ""
     );
-    put_global(builder, object, std::move(sql));
+    builder.put(creation(builder, object, Rank::global, sql));
 }
 
 void add_event_trigger(Builder& builder, const std::string& object) {
@@ -142,11 +121,11 @@ void add_event_trigger(Builder& builder, const std::string& object) {
     const catalog::Attributes& is = builder.wanted(object).attributes;
     std::string sql =
         fmt::format("CREATE EVENT TRIGGER {} ON {}", identifier(word.name), value_of(is, "event"));
-    std::string tags;
+    std::vector<std::string> tags;
     for (const std::string& tag : split_list(value_of(is, "tags"))) {
-        tags += (tags.empty() ? "" : ", ") + literal(tag);
+        tags.push_back(literal(tag));
     }
-    sql += tags.empty() ? "" : " WHEN TAG IN (" + tags + ")";
+    sql += tags.empty() ? "" : " WHEN TAG IN (" + joined(tags) + ")";
     sql += " EXECUTE FUNCTION " + value_of(is, "function") + ";";
     if (is.contains("enabled")) {
         sql += fmt::format(
@@ -155,7 +134,7 @@ void add_event_trigger(Builder& builder, const std::string& object) {
             switched("", value_of(is, "enabled"))
         );
     }
-    put_global(builder, object, std::move(sql));
+    builder.put(creation(builder, object, Rank::global, sql));
 }
 
 }  // namespace tapline::draft

@@ -1,6 +1,5 @@
 // Constraints, indexes and sequences, made anew.
 #include <algorithm>
-#include <array>
 
 #include <fmt/format.h>
 
@@ -10,11 +9,6 @@
 namespace tapline::draft {
 
 namespace {
-
-std::string with_properties(Builder& builder, const std::string& sql, const std::string& object) {
-    const std::string said = properties(builder, object);
-    return said.empty() ? sql : sql + "\n" + said;
-}
 
 /// The definition with what pg_get_constraintdef leaves to the index.
 std::string full_key(const KeyText& key, const catalog::Attributes& is) {
@@ -27,12 +21,6 @@ std::string full_key(const KeyText& key, const catalog::Attributes& is) {
         sql += " USING INDEX TABLESPACE " + identifier(value_of(is, "tablespace"));
     }
     return sql + key.timing;
-}
-
-std::string add_sql(const Word& word, const std::string& definition) {
-    return fmt::format(
-        "ALTER TABLE {} ADD CONSTRAINT {} {};", word.sql(), identifier(word.part), definition
-    );
 }
 
 /// Every column of the key is NOT NULL in the table that exists.
@@ -62,7 +50,7 @@ void add_key(Builder& builder, const std::string& object, const KeyText& key) {
     if (partitioned || (key.primary && !is_never_null(builder, word, key.columns))) {
         builder.propose(
             object,
-            add_sql(word, full_key(key, is)),
+            add_constraint_sql(word, full_key(key, is)),
             drop_sql(object),
             partitioned ? "it is new on a partitioned table, where no index is built concurrently: "
                           "build one "
@@ -100,7 +88,7 @@ void add_key(Builder& builder, const std::string& object, const KeyText& key) {
         identifier(word.part),
         key.timing
     );
-    item.up = with_properties(builder, add_sql(word, definition), object);
+    item.up = with_properties(builder, add_constraint_sql(word, definition), object);
     // The index goes with the constraint, and the file below this one expects it.
     constexpr std::string_view why =
         "PostgreSQL drops the index with its constraint; the revision below this one expects it";
@@ -151,6 +139,21 @@ std::string index_settings(Builder& builder, const std::string& object) {
 
 }  // namespace
 
+std::string add_constraint_sql(const Word& constraint, const std::string& definition) {
+    return fmt::format(
+        "ALTER TABLE {} ADD CONSTRAINT {} {};",
+        constraint.sql(),
+        identifier(constraint.part),
+        definition
+    );
+}
+
+std::string validate_sql(const Word& constraint) {
+    return fmt::format(
+        "ALTER TABLE {} VALIDATE CONSTRAINT {};", constraint.sql(), identifier(constraint.part)
+    );
+}
+
 std::string sequence_options(const catalog::Attributes& is, bool with_type) {
     const std::string type = value_of(is, "type");
     const std::string increment = value_of(is, "increment");
@@ -185,18 +188,14 @@ void add_sequence(Builder& builder, const std::string& object) {
     const catalog::Attributes& is = builder.wanted(object).attributes;
     const std::string options = sequence_options(is, true);
     const bool unlogged = is.contains("persistence");
-    Item item{.object = object, .rank = Rank::sequence};
-    item.up = fmt::format(
+    const std::string sql = fmt::format(
         "CREATE {}SEQUENCE {}{}{};",
         unlogged ? "UNLOGGED " : "",
         word.sql(),
         options.empty() ? "" : " ",
         options
     );
-    item.up = with_properties(builder, item.up, object);
-    item.down = drop_sql(object);
-    item.provides.insert({word.schema, word.name});
-    builder.put(std::move(item));
+    put_named(builder, object, Rank::sequence, sql);
     if (is.contains("owned by")) {
         Item owned{.object = object, .rank = Rank::ownership};
         owned.up =
@@ -231,7 +230,7 @@ void add_constraint(Builder& builder, const std::string& object) {
         table->second.attributes.contains("partition key")) {
         builder.propose(
             object,
-            add_sql(word, definition),
+            add_constraint_sql(word, definition),
             drop_sql(object),
             "it is new on a partitioned table, which takes no foreign key NOT VALID, so every row "
             "is "
@@ -248,7 +247,7 @@ void add_constraint(Builder& builder, const std::string& object) {
     item.down = drop_sql(object);
     const bool two_steps =
         (reference || check) && (!fresh || late) && !definition.ends_with(" NOT VALID");
-    item.up = add_sql(
+    item.up = add_constraint_sql(
         word, key.columns.empty() ? definition + (two_steps ? " NOT VALID" : "") : full_key(key, is)
     );
     const std::string unvalidated = item.up;
@@ -256,9 +255,7 @@ void add_constraint(Builder& builder, const std::string& object) {
     builder.put(std::move(item));
     if (two_steps) {
         Item valid{.object = object, .stage = Stage::validation, .rank = Rank::key};
-        valid.up = fmt::format(
-            "ALTER TABLE {} VALIDATE CONSTRAINT {};", word.sql(), identifier(word.part)
-        );
+        valid.up = validate_sql(word);
         valid.down = with_properties(builder, drop_sql(object) + "\n" + unvalidated, object);
         builder.put(std::move(valid));
     }

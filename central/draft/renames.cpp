@@ -116,19 +116,17 @@ std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
                     breaks ? " (clients that use the old name fail from then on)" : ""
                 )
             );
-            propose(
+            Item& other = propose(
                 to,
                 "",
                 "",
                 fmt::format("see {}, which may be the same object under another name", old[i])
             );
-            items.back().provides.insert({word.schema, word.name});
-            if (word.part_kind == "column") {
-                items.back().provides.clear();
-                items.back().column = word.part;
-                items.back().table = {word.schema, word.name};
-            } else if (!word.part_kind.empty()) {
-                items.back().provides.clear();
+            if (word.part_kind.empty()) {
+                other.provides.insert({word.schema, word.name});
+            } else if (word.part_kind == "column") {
+                other.column = word.part;
+                other.table = {word.schema, word.name};
             }
             told.insert(old[i]);
             told.insert(to);

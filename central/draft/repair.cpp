@@ -24,16 +24,13 @@ std::vector<Item> repair_items(
         if (about.contains(item.object)) {
             return true;
         }
-        std::string object = item.object;
         for (const auto* side : {&sides.wanted, &sides.head}) {
-            for (auto known = side->objects.find(object); known != side->objects.end();
-                 known = side->objects.find(object)) {
-                object = known->second.of;
-                if (about.contains(object)) {
+            for (auto known = side->objects.find(item.object); known != side->objects.end();
+                 known = side->objects.find(known->second.of)) {
+                if (about.contains(known->second.of)) {
                     return true;
                 }
             }
-            object = item.object;
         }
         return false;
     };

@@ -6,6 +6,7 @@
 
 #include "central/draft/builder.hpp"
 #include "central/draft/options.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -36,13 +37,13 @@ std::string setting(const std::string& line) {
     const std::size_t equals = line.find('=');
     const std::string name = line.substr(0, equals);
     const std::string value = line.substr(equals + 1);
-    std::string text;
-    if (std::find(lists.begin(), lists.end(), name) != lists.end()) {
+    std::vector<std::string> names;
+    if (has_item(lists, name)) {
         for (const std::string& each : split_list(value)) {
-            text += (text.empty() ? "" : ", ") + literal(unquoted(each));
+            names.push_back(literal(unquoted(each)));
         }
     }
-    return fmt::format("\n    SET {} TO {}", name, text.empty() ? literal(value) : text);
+    return fmt::format("\n    SET {} TO {}", name, names.empty() ? literal(value) : joined(names));
 }
 
 std::string settings(const std::string& lines) {
@@ -64,11 +65,11 @@ std::string behaviour(const catalog::Attributes& is) {
         }
     };
     word("window", "WINDOW");
-    word("volatility", upper(value_of(is, "volatility")));
+    word("volatility", upper_case(value_of(is, "volatility")));
     word("strict", "STRICT");
     word("security", "SECURITY DEFINER");
     word("leakproof", "LEAKPROOF");
-    word("parallel", "PARALLEL " + upper(value_of(is, "parallel")));
+    word("parallel", "PARALLEL " + upper_case(value_of(is, "parallel")));
     word("cost", "COST " + value_of(is, "cost"));
     word("rows", "ROWS " + value_of(is, "rows"));
     word("support", "SUPPORT " + value_of(is, "support"));
@@ -88,7 +89,7 @@ std::string routine_sql(
     std::string sql = fmt::format(
         "CREATE {}{} {}({})",
         replace ? "OR REPLACE " : "",
-        upper(word.kind),
+        upper_case(word.kind),
         word.sql(),
         value_of(attributes, "arguments")
     );
@@ -108,7 +109,6 @@ std::string routine_sql(
 }
 
 void add_routine(Builder& builder, const std::string& object) {
-    const Word word = read_word(object);
     const std::string create = routine_sql(object, builder.wanted(object).attributes, false);
     if (create.empty()) {
         builder.propose(
@@ -116,11 +116,7 @@ void add_routine(Builder& builder, const std::string& object) {
         );
         return;
     }
-    Item item{.object = object, .rank = Rank::function};
-    item.up = create + "\n" + properties(builder, object);
-    item.down = drop_sql(object);
-    item.provides.insert({word.schema, word.name});
-    builder.put(std::move(item));
+    put_named(builder, object, Rank::function, create);
 }
 
 }  // namespace tapline::draft

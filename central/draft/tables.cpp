@@ -43,6 +43,20 @@ bool belongs_inside(Builder& builder, const std::string& part, bool partition) {
            !object.attributes.contains("options") && !object.attributes.contains("tablespace");
 }
 
+int position_of(const Builder& builder, const std::string& column) {
+    const auto found = builder.sides.positions.find(column);
+    return found == builder.sides.positions.end() ? 0 : found->second;
+}
+
+/// Adds the sequences that a column owns. That of an identity column comes with the column.
+void add_sequences_of(Builder& builder, const std::string& column) {
+    if (!builder.wanted(column).attributes.contains("identity")) {
+        for (const std::string& part : builder.parts_of(column)) {
+            builder.added(part);
+        }
+    }
+}
+
 std::vector<std::string> columns_in_order(Builder& builder, const std::string& table) {
     std::vector<std::string> columns;
     for (const std::string& part : builder.parts_of(table)) {
@@ -50,12 +64,8 @@ std::vector<std::string> columns_in_order(Builder& builder, const std::string& t
             columns.push_back(part);
         }
     }
-    const Positions& positions = builder.sides.positions;
     std::stable_sort(columns.begin(), columns.end(), [&](const auto& a, const auto& b) {
-        const auto left = positions.find(a);
-        const auto right = positions.find(b);
-        return (left == positions.end() ? 0 : left->second) <
-               (right == positions.end() ? 0 : right->second);
+        return position_of(builder, a) < position_of(builder, b);
     });
     return columns;
 }
@@ -69,8 +79,7 @@ std::string inherited_differences(Builder& builder, const std::string& column) {
     const catalog::Attributes none;
     const catalog::Attributes& has =
         parent == builder.sides.wanted.objects.end() ? none : parent->second.attributes;
-    const std::string head =
-        fmt::format("\nALTER TABLE {} ALTER COLUMN {} ", word.sql(), identifier(word.part));
+    const std::string head = "\n" + alter_column(word);
     std::string sql;
     if (value_of(is, "default") != value_of(has, "default")) {
         sql += head + (is.contains("default") ? "SET DEFAULT " + value_of(is, "default") + ";"
@@ -159,8 +168,7 @@ ColumnText column_text(Builder& builder, const std::string& object) {
         text.default_value = identity_text(builder, object, value_of(is, "identity"));
     }
     text.not_null = is.contains("not null") ? " NOT NULL" : "";
-    const std::string head =
-        fmt::format("\nALTER TABLE {} ALTER COLUMN {} ", word.sql(), identifier(word.part));
+    const std::string head = "\n" + alter_column(word);
     if (is.contains("storage")) {
         text.after += head + "SET STORAGE " + value_of(is, "storage") + ";";
     }
@@ -170,8 +178,7 @@ ColumnText column_text(Builder& builder, const std::string& object) {
     if (is.contains("options")) {
         text.after += head + "SET (" + storage_options(value_of(is, "options")) + ");";
     }
-    const std::string said = properties(builder, object);
-    text.after += said.empty() ? "" : "\n" + said;
+    text.after = with_properties(builder, text.after, object);
     return text;
 }
 
@@ -198,8 +205,7 @@ void add_table(Builder& builder, const std::string& object) {
     }
     for (const std::string& part : builder.parts_of(object)) {
         if (belongs_inside(builder, part, partition)) {
-            const std::string said = properties(builder, part);
-            after += said.empty() ? "" : "\n" + said;
+            after = with_properties(builder, after, part);
             lines.push_back(fmt::format(
                 "CONSTRAINT {} {}",
                 identifier(read_word(part).part),
@@ -238,12 +244,7 @@ void add_table(Builder& builder, const std::string& object) {
         }
     }
     for (const std::string& column : columns_in_order(builder, object)) {
-        const bool identity = builder.wanted(column).attributes.contains("identity");
-        for (const std::string& part : builder.parts_of(column)) {
-            if (!identity) {
-                builder.added(part);
-            }
-        }
+        add_sequences_of(builder, column);
     }
 }
 
@@ -251,11 +252,10 @@ namespace {
 
 /// Fills in what the rows that are there can't have.
 void propose_not_null(Builder& builder, const std::string& object, const Word& word) {
-    const std::string column = identifier(word.part);
     builder.propose(
         object,
-        fmt::format("ALTER TABLE {} ALTER COLUMN {} SET NOT NULL;", word.sql(), column),
-        fmt::format("ALTER TABLE {} ALTER COLUMN {} DROP NOT NULL;", word.sql(), column),
+        alter_column(word) + "SET NOT NULL;",
+        alter_column(word) + "DROP NOT NULL;",
         "it is to be NOT NULL, and rows that are there have no value: decide which they get (a "
         "batch step in a revision of its own, or a DEFAULT), have a CHECK (… IS NOT NULL) added "
         "NOT "
@@ -283,13 +283,7 @@ void add_column(Builder& builder, const std::string& object) {
             item.up = nullable;
         } else if (is.contains("default") && builder.is_harmless(plain)) {
             // New rows get the default; those that are there stay NULL, and nothing is rewritten.
-            item.up = fmt::format(
-                "{}\nALTER TABLE {} ALTER COLUMN {} SET{};",
-                plain,
-                word.sql(),
-                identifier(word.part),
-                text.default_value
-            );
+            item.up = fmt::format("{}\n{}SET{};", plain, alter_column(word), text.default_value);
         } else {
             without_not_null = false;
         }
@@ -298,17 +292,12 @@ void add_column(Builder& builder, const std::string& object) {
     item.down = drop_sql(object);
     item.column = word.part;
     item.table = {word.schema, word.name};
-    const auto position = builder.sides.positions.find(object);
-    item.position = position == builder.sides.positions.end() ? 0 : position->second;
+    item.position = position_of(builder, object);
     builder.put(std::move(item));
     if (without_not_null) {
         propose_not_null(builder, object, word);
     }
-    if (!is.contains("identity")) {
-        for (const std::string& part : builder.parts_of(object)) {
-            builder.added(part);
-        }
-    }
+    add_sequences_of(builder, object);
 }
 
 }  // namespace tapline::draft

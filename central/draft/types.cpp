@@ -8,12 +8,7 @@ namespace tapline::draft {
 namespace {
 
 void put_type(Builder& builder, const std::string& object, const std::string& create) {
-    const Word word = read_word(object);
-    Item item{.object = object, .rank = Rank::type};
-    item.up = create + "\n" + properties(builder, object);
-    item.down = drop_sql(object);
-    item.provides.insert({word.schema, word.name});
-    builder.put(std::move(item));
+    put_named(builder, object, Rank::type, create);
 }
 
 void append(std::string& list, const char* name, const std::string& value) {
@@ -32,8 +27,7 @@ void add_type(Builder& builder, const std::string& object) {
     if (kind == "enum") {
         put_type(builder, object, fmt::format("{}ENUM ({});", head, value_of(is, "values")));
     } else if (kind == "composite") {
-        std::string sql = fmt::format("{}({});", head, value_of(is, "attributes"));
-        put_type(builder, object, sql);
+        put_type(builder, object, fmt::format("{}({});", head, value_of(is, "attributes")));
         if (is.contains("attribute comments")) {
             builder.propose(
                 object, "", "", "comments on its attributes: write COMMENT ON COLUMN for each"

@@ -47,13 +47,7 @@ std::string view_columns(const Word& word, const catalog::Attributes& is) {
 void add_view(Builder& builder, const std::string& object) {
     const Word word = read_word(object);
     const catalog::Attributes& is = builder.wanted(object).attributes;
-    const bool stored = word.kind == "materialized view";
-    std::string definition = value_of(is, "definition");
-    while (definition.ends_with(';') || definition.ends_with('\n')) {
-        definition.pop_back();
-    }
-    std::string sql =
-        fmt::format("CREATE {} {}", stored ? "MATERIALIZED VIEW" : "VIEW", word.sql());
+    std::string sql = "CREATE " + spoken(word);
     if (is.contains("access method")) {
         sql += " USING " + identifier(value_of(is, "access method"));
     }
@@ -62,14 +56,8 @@ void add_view(Builder& builder, const std::string& object) {
     if (is.contains("tablespace")) {
         sql += " TABLESPACE " + identifier(value_of(is, "tablespace"));
     }
-    sql += " AS\n" + definition + (is.contains("populated") ? "\nWITH NO DATA;" : ";");
-    sql += view_columns(word, is);
-    Item item{.object = object, .rank = Rank::view};
-    const std::string said = properties(builder, object);
-    item.up = said.empty() ? sql : sql + "\n" + said;
-    item.down = drop_sql(object);
-    item.provides.insert({word.schema, word.name});
-    builder.put(std::move(item));
+    sql += " AS\n" + bare_definition(is) + (is.contains("populated") ? "\nWITH NO DATA;" : ";");
+    put_named(builder, object, Rank::view, sql + view_columns(word, is));
     for (const std::string& part : builder.parts_of(object)) {
         builder.added(part);
     }

@@ -2,16 +2,16 @@
 
 #include <algorithm>
 #include <set>
-#include <sstream>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
+#include "central/import/traceback.hpp"
 #include "central/lint/lint.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
 #include "common/revision/directory.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
@@ -23,15 +23,6 @@ constexpr std::size_t max_id_bytes = 32;
 constexpr std::string_view guard_start = "DO LANGUAGE plpgsql $by_hand$ BEGIN RAISE";
 constexpr std::string_view allow_reason = "imported; Alembic would run it";
 
-/// A literal that no setting of the server reads otherwise.
-std::string literal(const std::string& text) {
-    std::string quoted = "'";
-    for (const char c : text) {
-        quoted += c == '\'' ? "''" : std::string(1, c);
-    }
-    return quoted + "'";
-}
-
 /// A guard instead of SQL that nobody has. The reason is one line, and can't end the dollar string.
 RenderedPiece guard(const AlembicRevision& facts, const Half& half) {
     std::string reason = half.problem;
@@ -41,8 +32,8 @@ RenderedPiece guard(const AlembicRevision& facts, const Half& half) {
         {fmt::format(
             "{} EXCEPTION USING MESSAGE = {}, HINT = {}; END $by_hand$",
             guard_start,
-            literal(fmt::format("{} was not imported from Alembic: {}", facts.id, reason)),
-            literal(fmt::format("write the SQL of {} into this section by hand", facts.id))
+            in_marks(fmt::format("{} was not imported from Alembic: {}", facts.id, reason), '\''),
+            in_marks(fmt::format("write the SQL of {} into this section by hand", facts.id), '\'')
         )}};
 }
 
@@ -81,9 +72,7 @@ std::set<std::string> subjects_of(const std::string& sql) {
         } else if (token.kind == revision::TokenKind::string) {
             subjects.insert(std::move(text));
         } else if (token.kind == revision::TokenKind::word) {
-            std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) {
-                return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : char(c);
-            });
+            text = lower_case(text);
             if (!common.contains(text)) {
                 subjects.insert(std::move(text));
             }
@@ -123,7 +112,7 @@ std::vector<RenderedPiece> ways_back(
     }
     std::vector<std::set<std::string>> subjects;
     for (const RenderedPiece& piece : up) {
-        subjects.push_back(subjects_of(fmt::format("{}", fmt::join(piece.statements, ";\n"))));
+        subjects.push_back(subjects_of(joined(piece.statements, ";\n")));
     }
     // What runs later can't undo a higher part.
     std::size_t part = count - 1;
@@ -233,10 +222,9 @@ Allowed allow_hazards(std::vector<revision::SourceFile> files) {
         }
     }
     for (revision::SourceFile& file : files) {
-        std::istringstream in(file.bytes);
         std::string text;
         int number = 0;
-        for (std::string line; std::getline(in, line);) {
+        for (const std::string& line : lines_of(file.bytes)) {
             for (const std::string& hazard : lines[file.name][++number]) {
                 text += fmt::format("-- tapline: allow {}: {}\n", hazard, allow_reason);
             }

@@ -2,17 +2,19 @@
 
 #include <algorithm>
 #include <set>
-#include <sstream>
 
 #include <fmt/format.h>
 
+#include "central/import/traceback.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
 namespace {
 
 constexpr std::string_view doc_indent = "    ";
+constexpr std::string_view history_blanks = " \t\r";
 
 [[noreturn]] void fail(const std::string& what) {
     throw Error(
@@ -23,24 +25,14 @@ constexpr std::string_view doc_indent = "    ";
     );
 }
 
-std::string trimmed(std::string_view text) {
-    const std::size_t first = text.find_first_not_of(" \t\r");
-    if (first == std::string_view::npos) {
-        return {};
-    }
-    return std::string(text.substr(first, text.find_last_not_of(" \t\r") - first + 1));
-}
-
 /// "a, b" -> a, b; `<base>` and an empty text are none.
 std::vector<std::string> list_of(std::string_view text) {
     std::vector<std::string> names;
-    while (!text.empty()) {
-        const std::size_t comma = text.find(',');
-        std::string name = trimmed(text.substr(0, comma));
+    for (const std::string& part : split_at(text, ',')) {
+        const std::string_view name = trimmed(part, history_blanks);
         if (!name.empty() && name != "<base>") {
-            names.push_back(std::move(name));
+            names.emplace_back(name);
         }
-        text = comma == std::string_view::npos ? std::string_view{} : text.substr(comma + 1);
     }
     return names;
 }
@@ -50,7 +42,7 @@ bool take(std::string_view line, std::string_view key, std::string& value) {
     if (!line.starts_with(key)) {
         return false;
     }
-    value = trimmed(line.substr(key.size()));
+    value = trimmed(line.substr(key.size()), history_blanks);
     return true;
 }
 
@@ -69,7 +61,7 @@ void take_fact(AlembicRevision& revision, const std::string& line) {
 }
 
 void take_doc(AlembicRevision& revision, const std::string& line) {
-    const std::string text = trimmed(line);
+    const std::string text(trimmed(line, history_blanks));
     std::string value;
     if (take(text, "Create Date:", value)) {
         revision.create_date = value.substr(0, 10);
@@ -84,8 +76,7 @@ void take_doc(AlembicRevision& revision, const std::string& line) {
 
 std::vector<AlembicRevision> read_entries(std::string_view text) {
     std::vector<AlembicRevision> revisions;
-    std::istringstream lines{std::string(text)};
-    for (std::string line; std::getline(lines, line);) {
+    for (const std::string& line : lines_of(std::string(text))) {
         std::string value;
         if (take(line, "Rev:", value)) {
             revisions.emplace_back();
@@ -115,11 +106,10 @@ std::size_t find_revision(const std::vector<AlembicRevision>& revisions, const s
     std::vector<std::size_t> starts;
     std::vector<std::size_t> labelled;
     for (std::size_t i = 0; i < revisions.size(); ++i) {
-        const std::vector<std::string>& labels = revisions[i].labels;
         if (revisions[i].id == name) {
             return i;
         }
-        if (std::find(labels.begin(), labels.end(), name) != labels.end()) {
+        if (has_item(revisions[i].labels, name)) {
             labelled.push_back(i);
         }
         if (revisions[i].id.starts_with(name)) {
@@ -156,8 +146,7 @@ std::vector<AlembicRevision> in_order(std::vector<AlembicRevision> revisions) {
         for (std::string& name : revisions[i].depends_on) {
             const std::size_t at = find_revision(revisions, name);
             needs[i].push_back(at);
-            const std::vector<std::string>& labels = revisions[at].labels;
-            if (std::find(labels.begin(), labels.end(), name) == labels.end()) {
+            if (!has_item(revisions[at].labels, name)) {
                 name = revisions[at].id;
             }
         }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <fstream>
-#include <sstream>
 
 #include <unistd.h>
 
@@ -10,6 +9,8 @@
 
 #include "central/import/traceback.hpp"
 #include "common/error.hpp"
+#include "common/plain_io.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
@@ -19,10 +20,9 @@ namespace fs = std::filesystem;
 using revision::Direction;
 
 std::string read_text(const fs::path& path) {
-    std::ifstream in(path, std::ios::binary);
-    std::ostringstream text;
-    text << in.rdbuf();
-    if (!in || text.str().empty()) {
+    std::error_code ignored;
+    std::string text = fs::is_directory(path, ignored) ? std::string() : file_text(path);
+    if (text.empty()) {
         throw Error(
             ErrorKind::usage,
             "no_alembic_project",
@@ -30,7 +30,7 @@ std::string read_text(const fs::path& path) {
             "name the directory where `alembic` is run, and the ini file with --config FILE"
         );
     }
-    return text.str();
+    return text;
 }
 
 std::string doubled_percents(const std::string& text) {
@@ -43,8 +43,7 @@ std::string doubled_percents(const std::string& text) {
 
 /// "postgresql+psycopg" of a URL for PostgreSQL, else nothing.
 std::string scheme_of(std::string_view url) {
-    const std::size_t first = url.find_first_not_of(" \t\"'");
-    url = first == std::string_view::npos ? std::string_view{} : url.substr(first);
+    url = trimmed(url, " \t\"'");
     const std::size_t end = url.find("://");
     return url.starts_with("postgresql") && end != std::string_view::npos
                ? std::string(url.substr(0, end))
@@ -65,9 +64,8 @@ std::string ini_for(const std::string& original, const fs::path& here, const std
     constexpr std::string_view here_word = "%(here)s";
     const std::string directory = doubled_percents(here.string());
     std::string text;
-    std::istringstream lines(original);
     bool dropping = false;
-    for (std::string line; std::getline(lines, line);) {
+    for (std::string& line : lines_of(original)) {
         const bool goes_on = !line.empty() && (line.front() == ' ' || line.front() == '\t');
         dropping = (dropping && goes_on) || is_url_line(line);
         if (dropping) {
@@ -118,8 +116,7 @@ bool is_needed(const std::vector<AlembicRevision>& revisions, const AlembicRevis
     return std::any_of(revisions.begin(), revisions.end(), [&](const AlembicRevision& each) {
         const auto names = [&](const std::vector<std::string>& list) {
             return std::any_of(list.begin(), list.end(), [&](const std::string& name) {
-                return name == one.id ||
-                       std::find(one.labels.begin(), one.labels.end(), name) != one.labels.end();
+                return name == one.id || has_item(one.labels, name);
             });
         };
         return names(each.revises) || names(each.depends_on);
@@ -354,22 +351,20 @@ std::string Project::downgrade(const AlembicRevision& revision) const {
 }
 
 std::filesystem::path find_program(const std::string& text) {
-    namespace fs = std::filesystem;
+    const auto runs = [](const fs::path& file) {
+        return access(file.c_str(), X_OK) == 0 && !fs::is_directory(file);
+    };
     if (text.find('/') != std::string::npos) {
-        if (access(text.c_str(), X_OK) == 0 && !fs::is_directory(text)) {
+        if (runs(text)) {
             return fs::absolute(text);
         }
     } else {
         const char* path = std::getenv("PATH");
-        std::string_view rest = path == nullptr ? "" : path;
-        while (!rest.empty()) {
-            const std::size_t at = rest.find(':');
-            fs::path candidate = fs::path(rest.substr(0, at)) / text;
-            if (candidate.is_absolute() && access(candidate.c_str(), X_OK) == 0 &&
-                !fs::is_directory(candidate)) {
+        for (const std::string& directory : split_at(path == nullptr ? "" : path, ':')) {
+            fs::path candidate = fs::path(directory) / text;
+            if (candidate.is_absolute() && runs(candidate)) {
                 return candidate;
             }
-            rest = at == std::string_view::npos ? "" : rest.substr(at + 1);
         }
     }
     throw Error(

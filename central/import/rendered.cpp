@@ -11,6 +11,7 @@
 #include "common/log.hpp"
 #include "common/revision/split.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
@@ -106,8 +107,7 @@ bool drops_version_table(Node statement) {
 
 void judge_version_table(Parsed& parsed, Node statement, const revision::IdSet& ids) {
     constexpr std::array<std::string_view, 3> writes = {"InsertStmt", "UpdateStmt", "DeleteStmt"};
-    const bool write = std::find(writes.begin(), writes.end(), statement.type()) != writes.end();
-    if (write && is_version_table(statement["relation"])) {
+    if (has_item(writes, statement.type()) && is_version_table(statement["relation"])) {
         parsed.bookkeeping = names_only(statement, ids);
         parsed.touches_version = !parsed.bookkeeping;
     } else if (statement.is("CreateStmt") || statement.is("AlterTableStmt")) {
@@ -135,7 +135,7 @@ bool refuses_transaction(Node statement) {
         "DropTableSpaceStmt",
         "CreateSubscriptionStmt",
         "VacuumStmt"};
-    if (std::find(always.begin(), always.end(), type) != always.end()) {
+    if (has_item(always, type)) {
         return type != "VacuumStmt" || statement["is_vacuumcmd"].flag();
     }
     if (type == "IndexStmt" || type == "DropStmt") {
@@ -207,16 +207,12 @@ class Reader {
         const std::vector<Node> statements = tree.statements();
         if (tree.problem() || statements.size() != 1) {
             if (open.problem.empty()) {
+                const std::size_t offset = tree.problem() ? tree.problem()->offset : 0;
                 open.problem = fmt::format(
                     "Alembic's output for this step isn't SQL: {} at '{}'. Check whether the step "
                     "calls print(), or whether one of its statements ends with a comment",
                     tree.problem() ? tree.problem()->message : "not one statement",
-                    beginning(
-                        tree.problem() ? std::string_view(text).substr(
-                                             std::min(tree.problem()->offset, text.size())
-                                         )
-                                       : std::string_view(text)
-                    )
+                    beginning(std::string_view(text).substr(std::min(offset, text.size())))
                 );
             }
             return;

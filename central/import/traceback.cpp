@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
@@ -81,8 +82,7 @@ bool raised_by_author(const ChildEnd& end, const std::string& path) {
     if (frame + 1 >= lines.size() || frame != last_frame(lines, path + "\"")) {
         return false;
     }
-    const std::size_t first = lines[frame + 1].find_first_not_of(' ');
-    return first != std::string::npos && lines[frame + 1].substr(first).starts_with("raise");
+    return trimmed(lines[frame + 1], " ").starts_with("raise");
 }
 
 }  // namespace tapline::alembic

@@ -39,13 +39,12 @@ void rewrite(Statement& s, const std::string& table, Node command) {
         return;
     }
     s.find(
-        {Hazard::table_rewrite,
-         "table " + table,
-         command["subtype"].text() == "AT_SetTableSpace"
-             ? "every row is copied to the other tablespace while nobody can use the table"
-             : "every row is written again while nobody can use the table",
-         "fill a new table in batches, then switch the clients to it",
-         std::nullopt}
+        Hazard::table_rewrite,
+        "table " + table,
+        command["subtype"].text() == "AT_SetTableSpace"
+            ? "every row is copied to the other tablespace while nobody can use the table"
+            : "every row is written again while nobody can use the table",
+        "fill a new table in batches, then switch the clients to it"
     );
     s.grows_with("table " + table);
 }

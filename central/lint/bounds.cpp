@@ -4,6 +4,7 @@
 #include <array>
 
 #include "central/lint/expression.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -103,7 +104,7 @@ void note_condition(Node condition, Fixed& fixed) {
 bool usual_key(const std::string& table, const std::string& column) {
     constexpr std::array<std::string_view, 9> keys = {
         "id", "uuid", "key", "name", "code", "slug", "email", "ctid", "version_num"};
-    if (std::find(keys.begin(), keys.end(), column) != keys.end()) {
+    if (has_item(keys, column)) {
         return true;
     }
     const std::string bare = table.substr(table.rfind('.') + 1);
@@ -159,8 +160,7 @@ bool is_aggregate(Node select) {
     const auto targets = select["targetList"].items();
     return !select["groupClause"] && !targets.empty() &&
            std::all_of(targets.begin(), targets.end(), [&](Node each) {
-               const std::string function = function_of(each["val"]);
-               return std::find(names.begin(), names.end(), function) != names.end();
+               return has_item(names, function_of(each["val"]));
            });
 }
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/strings.hpp"
+
 namespace tapline::lint {
 
 namespace {
@@ -11,10 +13,6 @@ auto* find_named(List& list, std::string_view name) noexcept {
     const auto found =
         std::find_if(list.begin(), list.end(), [&](const auto& each) { return each.name == name; });
     return found == list.end() ? nullptr : &*found;
-}
-
-bool mentions(const std::vector<std::string>& columns, std::string_view name) {
-    return std::find(columns.begin(), columns.end(), name) != columns.end();
 }
 
 }  // namespace
@@ -38,7 +36,7 @@ Constraint* Relation::constraint(std::string_view name) noexcept {
 void Relation::drop_column(std::string_view name) {
     std::erase_if(columns, [&](const Column& each) { return each.name == name; });
     std::erase_if(constraints, [&](const Constraint& each) {
-        return mentions(each.columns, name);
+        return has_item(each.columns, name);
     });
 }
 

@@ -5,6 +5,7 @@
 
 #include "central/lint/expression.hpp"
 #include "central/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -50,15 +51,14 @@ Conversion conversion_of(
 }
 
 bool in_check(const Relation* relation, const std::string& column) {
-    return relation != nullptr &&
-           std::any_of(
-               relation->constraints.begin(),
-               relation->constraints.end(),
-               [&](const Constraint& each) {
-                   return each.kind == ConstraintKind::check && each.valid &&
-                          std::count(each.columns.begin(), each.columns.end(), column) > 0;
-               }
-           );
+    return relation != nullptr && std::any_of(
+                                      relation->constraints.begin(),
+                                      relation->constraints.end(),
+                                      [&](const Constraint& each) {
+                                          return each.kind == ConstraintKind::check && each.valid &&
+                                                 has_item(each.columns, column);
+                                      }
+                                  );
 }
 
 /// rebuilds: also those on the column as it is.
@@ -68,8 +68,7 @@ bool builds_again(
     const auto indexes = catalog.indexes_of(table);
     return std::any_of(indexes.begin(), indexes.end(), [&](const Index* each) {
         return (rebuilds || each->computed) &&
-               (std::count(each->columns.begin(), each->columns.end(), column) > 0 ||
-                each->also_reads.contains(column));
+               (has_item(each->columns, column) || each->also_reads.contains(column));
     });
 }
 
@@ -88,12 +87,11 @@ void judge_dependents(
     }
     if (in_check(s.catalog.relation(table), name)) {
         s.find(
-            {Hazard::full_scan_under_lock,
-             object,
-             "a CHECK on the column is checked again for every row",
-             "drop the CHECK, change the type, add it back NOT VALID and VALIDATE it in a later "
-             "revision",
-             std::nullopt}
+            Hazard::full_scan_under_lock,
+            object,
+            "a CHECK on the column is checked again for every row",
+            "drop the CHECK, change the type, add it back NOT VALID and VALIDATE it in a later "
+            "revision"
         );
         s.grows_with("table " + table);
     }

@@ -138,18 +138,17 @@ void judge_new_on_rows(Statement& s, const std::string& table, const NewColumn& 
     }
     if (added.column.not_null && !added.filled()) {
         s.find(
-            {Hazard::fails_on_existing_rows,
-             object,
-             "NOT NULL without a default fails as soon as there is one row",
-             "ADD COLUMN without NOT NULL or with a constant DEFAULT",
-             Severity::block}
+            Hazard::fails_on_existing_rows,
+            object,
+            "NOT NULL without a default fails as soon as there is one row",
+            "ADD COLUMN without NOT NULL or with a constant DEFAULT",
+            Severity::block
         );
         s.find(
-            {Hazard::breaks_clients,
-             object,
-             "an INSERT that doesn't name the new column fails",
-             "give it a DEFAULT, or leave it nullable until every client fills it",
-             std::nullopt}
+            Hazard::breaks_clients,
+            object,
+            "an INSERT that doesn't name the new column fails",
+            "give it a DEFAULT, or leave it nullable until every client fills it"
         );
     }
     for (const Node constraint : added.constraints) {
@@ -158,14 +157,9 @@ void judge_new_on_rows(Statement& s, const std::string& table, const NewColumn& 
 }
 
 void set_not_null(Statement& s, const std::string& table, const std::string& name) {
-    Relation* const relation = s.catalog.relation(table);
-    Column* const column = relation == nullptr ? nullptr : relation->column(name);
-    bool proven = column != nullptr && column->not_null;
-    if (relation != nullptr) {
-        for (const Constraint& each : relation->constraints) {
-            proven = proven || (each.valid && each.never_null.contains(name));
-        }
-    }
+    Column* const column = s.known_column(table, name);
+    const bool proven =
+        (column != nullptr && column->not_null) || is_checked_not_null(s.catalog, table, name);
     if (column != nullptr) {
         column->not_null = true;
     }
@@ -174,15 +168,14 @@ void set_not_null(Statement& s, const std::string& table, const std::string& nam
     }
     const std::string object = column_object(table, name);
     s.find(
-        {Hazard::full_scan_under_lock,
-         object,
-         "every row is read for NULLs while nobody can read or write the table",
-         fmt::format(
-             "ADD CONSTRAINT … CHECK ({} IS NOT NULL) NOT VALID, and VALIDATE it in a later "
-             "revision; SET NOT NULL then needs no table scan",
-             name
-         ),
-         std::nullopt}
+        Hazard::full_scan_under_lock,
+        object,
+        "every row is read for NULLs while nobody can read or write the table",
+        fmt::format(
+            "ADD CONSTRAINT … CHECK ({} IS NOT NULL) NOT VALID, and VALIDATE it in a later "
+            "revision; SET NOT NULL then needs no table scan",
+            name
+        )
     );
     s.find(
         Hazard::fails_on_existing_rows,
@@ -193,8 +186,7 @@ void set_not_null(Statement& s, const std::string& table, const std::string& nam
 }
 
 void drop_default(Statement& s, const std::string& table, const std::string& name) {
-    Relation* const relation = s.catalog.relation(table);
-    Column* const column = relation == nullptr ? nullptr : relation->column(name);
+    Column* const column = s.known_column(table, name);
     if (column != nullptr && !column->has_default) {
         return;
     }
@@ -207,12 +199,12 @@ void drop_default(Statement& s, const std::string& table, const std::string& nam
         return;
     }
     s.find(
-        {Hazard::breaks_clients,
-         column_object(table, name),
-         required ? "an INSERT that doesn't name the column fails from now on"
-                  : "an INSERT that doesn't name the column writes NULL from now on",
-         "drop the default when every client names the column",
-         required ? Severity::block : Severity::warn}
+        Hazard::breaks_clients,
+        column_object(table, name),
+        required ? "an INSERT that doesn't name the column fails from now on"
+                 : "an INSERT that doesn't name the column writes NULL from now on",
+        "drop the default when every client names the column",
+        required ? Severity::block : Severity::warn
     );
 }
 
@@ -227,11 +219,11 @@ void drop_column(Statement& s, const std::string& table, const std::string& name
         s.find(Hazard::breaks_clients, object, "SQL that names the column fails from now on");
     } else if (s.undo && s.catalog.existing(table)) {
         s.find(
-            {Hazard::data_loss,
-             object,
-             "data written to it since the upgrade is lost",
-             {},
-             Severity::warn}
+            Hazard::data_loss,
+            object,
+            "data written to it since the upgrade is lost",
+            {},
+            Severity::warn
         );
     }
 }
@@ -274,8 +266,7 @@ void judge_add_column(Statement& s, const std::string& table, Node command) {
 void judge_column_change(Statement& s, const std::string& table, Node command) {
     const std::string kind = command["subtype"].text();
     const std::string name = command["name"].text();
-    Relation* const relation = s.catalog.relation(table);
-    Column* const column = relation == nullptr ? nullptr : relation->column(name);
+    Column* const column = s.known_column(table, name);
     const std::string object = column_object(table, name);
     const bool seen = s.catalog.existing_column(table, name);
     if (kind == "AT_SetNotNull") {
@@ -298,11 +289,10 @@ void judge_column_change(Statement& s, const std::string& table, Node command) {
     } else if (kind == "AT_AddIdentity" || kind == "AT_SetIdentity") {
         if (seen && generated_always(command["def"])) {
             s.find(
-                {Hazard::breaks_clients,
-                 object,
-                 "an INSERT that gives the column a value fails from now on",
-                 "GENERATED BY DEFAULT AS IDENTITY",
-                 std::nullopt}
+                Hazard::breaks_clients,
+                object,
+                "an INSERT that gives the column a value fails from now on",
+                "GENERATED BY DEFAULT AS IDENTITY"
             );
         }
         if (column != nullptr) {

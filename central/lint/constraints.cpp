@@ -2,10 +2,10 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/lint/expression.hpp"
 #include "central/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -19,7 +19,7 @@ std::string default_name(
     const std::string& table, ConstraintKind kind, const std::vector<std::string>& columns
 ) {
     const std::string bare = table.substr(table.rfind('.') + 1);
-    const std::string list = fmt::format("{}", fmt::join(columns, "_"));
+    const std::string list = joined(columns, "_");
     switch (kind) {
         case ConstraintKind::primary_key:
             return bare + "_pkey";
@@ -51,7 +51,7 @@ ConstraintKind kind_of(const std::string& word) {
 bool may_be_null(const Catalog& catalog, const std::string& table, const Constraint& key) {
     return std::any_of(key.columns.begin(), key.columns.end(), [&](const std::string& each) {
         const Column* const column = catalog.column(table, each);
-        return column != nullptr && !column->not_null;
+        return column != nullptr && !column->not_null && !is_checked_not_null(catalog, table, each);
     });
 }
 
@@ -66,18 +66,7 @@ void judge_using_index(
     if (added.kind != ConstraintKind::primary_key || !s.catalog.existing(table)) {
         return;
     }
-    Constraint open = added;
-    std::erase_if(open.columns, [&](const std::string& column) {
-        const Relation* const relation = s.catalog.relation(table);
-        return relation != nullptr && std::any_of(
-                                          relation->constraints.begin(),
-                                          relation->constraints.end(),
-                                          [&](const Constraint& each) {
-                                              return each.valid && each.never_null.contains(column);
-                                          }
-                                      );
-    });
-    if (may_be_null(s.catalog, table, open)) {
+    if (may_be_null(s.catalog, table, added)) {
         const std::string object = constraint_object(table, added.name);
         s.find(
             Hazard::full_scan_under_lock,
@@ -174,6 +163,17 @@ Constraint read_constraint(Node node, const std::string& table, const std::strin
     return result;
 }
 
+bool is_checked_not_null(
+    const Catalog& catalog, const std::string& table, const std::string& column
+) {
+    const Relation* const relation = catalog.relation(table);
+    const auto proves = [&](const Constraint& each) {
+        return each.valid && each.never_null.contains(column);
+    };
+    return relation != nullptr &&
+           std::any_of(relation->constraints.begin(), relation->constraints.end(), proves);
+}
+
 void add_index_of(Catalog& catalog, const std::string& table, const Constraint& constraint) {
     const bool unique =
         constraint.kind == ConstraintKind::primary_key || constraint.kind == ConstraintKind::unique;
@@ -198,13 +198,12 @@ void judge_foreign_key(
     }
     const std::string object = constraint_object(table, key.name);
     s.find(
-        {Hazard::blocks_writes,
-         object,
-         fmt::format(
-             "nobody can write to {} or {} while every row is looked up", table, key.references
-         ),
-         "ADD CONSTRAINT … FOREIGN KEY … NOT VALID, then VALIDATE CONSTRAINT in a later revision",
-         std::nullopt}
+        Hazard::blocks_writes,
+        object,
+        fmt::format(
+            "nobody can write to {} or {} while every row is looked up", table, key.references
+        ),
+        "ADD CONSTRAINT … FOREIGN KEY … NOT VALID, then VALIDATE CONSTRAINT in a later revision"
     );
     if (!s.catalog.all_blank(table, key.columns)) {
         s.find(

@@ -44,11 +44,9 @@ bool is_unbounded(const Statement& s, Node node, const std::string& table, Node 
 void judge_update(Statement& s, Node node) {
     judge_with(s, node);
     const std::string table = relation_name(node["relation"]);
-    if (Relation* const relation = s.catalog.relation(table)) {
-        for (const Node each : node["targetList"].items()) {
-            if (Column* const column = relation->column(each["name"].text())) {
-                column->blank = false;
-            }
+    for (const Node each : node["targetList"].items()) {
+        if (Column* const column = s.known_column(table, each["name"].text())) {
+            column->blank = false;
         }
     }
     s.lock(table, Lock::row_exclusive);

@@ -10,6 +10,7 @@
 #include "central/lint/statement.hpp"
 #include "central/lint/transaction.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -147,9 +148,7 @@ void Block::judge_tree(const Tree& tree, const std::string& sql, bool looped) {
         inner.looped = looped;
         inner.made_later = whole_.made_later;
         judge(inner, node);
-        for (Draft& each : inner.drafts) {
-            whole_.find(std::move(each));
-        }
+        whole_.drafts.insert(whole_.drafts.end(), inner.drafts.begin(), inner.drafts.end());
         whole_.locks.insert(whole_.locks.end(), inner.locks.begin(), inner.locks.end());
     }
 }

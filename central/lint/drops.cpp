@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -45,15 +46,15 @@ void judge_links(Statement& s, const std::string& name, bool cascade) {
         }
         s.lock(linked, Lock::access_exclusive, true);
         s.find(
-            {Hazard::blocks_reads_and_writes,
-             "table " + linked,
-             fmt::format(
-                 "its foreign key with {} is dropped too, so nobody can use this table until the "
-                 "transaction ends",
-                 name
-             ),
-             "drop the foreign key in a revision of its own first",
-             Severity::warn}
+            Hazard::blocks_reads_and_writes,
+            "table " + linked,
+            fmt::format(
+                "its foreign key with {} is dropped too, so nobody can use this table until the "
+                "transaction ends",
+                name
+            ),
+            "drop the foreign key in a revision of its own first",
+            Severity::warn
         );
         const Relation& other = *s.catalog.relation(linked);
         if (cascade && std::any_of(
@@ -75,11 +76,10 @@ void drop_table(Statement& s, const std::string& name, bool cascade) {
     if (!parent.empty() && s.catalog.existing(parent)) {
         s.lock(parent, Lock::access_exclusive, true);
         s.find(
-            {Hazard::blocks_reads_and_writes,
-             "table " + parent,
-             "dropping a partition takes ACCESS EXCLUSIVE on the whole table",
-             "DETACH PARTITION … CONCURRENTLY first",
-             std::nullopt}
+            Hazard::blocks_reads_and_writes,
+            "table " + parent,
+            "dropping a partition takes ACCESS EXCLUSIVE on the whole table",
+            "DETACH PARTITION … CONCURRENTLY first"
         );
     }
     if (s.catalog.existing(name)) {
@@ -89,11 +89,11 @@ void drop_table(Statement& s, const std::string& name, bool cascade) {
         }
     } else if (s.undo) {
         s.find(
-            {Hazard::data_loss,
-             object,
-             "data written to it since the upgrade is lost",
-             {},
-             Severity::warn}
+            Hazard::data_loss,
+            object,
+            "data written to it since the upgrade is lost",
+            {},
+            Severity::warn
         );
     }
     s.catalog.drop_relation(name);
@@ -119,21 +119,16 @@ void drop_index(Statement& s, const std::string& name, bool concurrent) {
         table.empty() ? name : table,
         concurrent ? Lock::share_update_exclusive : Lock::access_exclusive
     );
-    if (concurrent && s.transaction.open) {
-        s.find(
-            Hazard::not_allowed_in_transaction,
-            object,
-            "DROP INDEX CONCURRENTLY can't run in a transaction"
-        );
+    if (concurrent) {
+        s.refuse_in_transaction(object, "DROP INDEX CONCURRENTLY");
     }
     if (!concurrent && existing) {
         s.find(
-            {Hazard::blocks_reads_and_writes,
-             object,
-             "nobody can use the index's table from when DROP INDEX requests its lock until the "
-             "transaction ends",
-             "DROP INDEX CONCURRENTLY in a revision with transaction=off",
-             std::nullopt}
+            Hazard::blocks_reads_and_writes,
+            object,
+            "nobody can use the index's table from when DROP INDEX requests its lock until the "
+            "transaction ends",
+            "DROP INDEX CONCURRENTLY in a revision with transaction=off"
         );
     }
     if (existing && guards && !fresh && !s.made_again(object)) {
@@ -176,21 +171,21 @@ void drop_other(Statement& s, const std::string& name, const std::string& word, 
     }
     s.find(Hazard::breaks_clients, object, "SQL that uses it fails from now on");
     constexpr std::array<std::string_view, 4> holders = {"type", "domain", "schema", "extension"};
-    if (cascade && std::find(holders.begin(), holders.end(), word) != holders.end()) {
+    if (cascade && has_item(holders, word)) {
         s.find(Hazard::data_loss, object, "CASCADE drops the tables and columns that use it");
     }
 }
 
 std::string list_of(Statement& s, Node relations, Lock lock) {
-    std::string list;
+    std::vector<std::string> tables;
     for (const Node each : relations.items()) {
         const std::string name = relation_name(each);
         s.lock(name, lock);
         if (s.catalog.existing(name)) {
-            list += (list.empty() ? "table " : ", table ") + name;
+            tables.push_back("table " + name);
         }
     }
-    return list;
+    return joined(tables);
 }
 
 }  // namespace
@@ -246,11 +241,10 @@ void judge_truncate(Statement& s, Node node) {
     }
     s.find(Hazard::data_loss, tables, "every row is gone");
     s.find(
-        {Hazard::blocks_reads_and_writes,
-         tables,
-         "nobody can use the table until the transaction ends",
-         "DELETE in batches, with a verified backup",
-         std::nullopt}
+        Hazard::blocks_reads_and_writes,
+        tables,
+        "nobody can use the table until the transaction ends",
+        "DELETE in batches, with a verified backup"
     );
 }
 
@@ -261,11 +255,10 @@ void judge_lock_table(Statement& s, Node node) {
         return;
     }
     s.find(
-        {stops_everybody(lock) ? Hazard::blocks_reads_and_writes : Hazard::blocks_writes,
-         tables,
-         fmt::format("{} is held until the transaction ends", to_string(lock)),
-         "leave it out; each statement takes the lock that it needs",
-         std::nullopt}
+        stops_everybody(lock) ? Hazard::blocks_reads_and_writes : Hazard::blocks_writes,
+        tables,
+        fmt::format("{} is held until the transaction ends", to_string(lock)),
+        "leave it out; each statement takes the lock that it needs"
     );
 }
 

@@ -1,8 +1,9 @@
 #include "central/lint/expression.hpp"
 
-#include <algorithm>
 #include <array>
 #include <string_view>
+
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -102,19 +103,6 @@ constexpr std::array<std::string_view, 14> more_steady_functions = {
     "rtrim",
     "strpos"};
 
-template <std::size_t N>
-bool contains(const std::array<std::string_view, N>& list, std::string_view word) {
-    return std::find(list.begin(), list.end(), word) != list.end();
-}
-
-std::string quoted(const std::string& text, char quote) {
-    std::string result(1, quote);
-    for (const char c : text) {
-        result.append(c == quote ? 2 : 1, c);
-    }
-    return result + quote;
-}
-
 std::optional<std::string> format_text(const std::vector<Node>& arguments) {
     const auto pattern = arguments.empty() ? std::nullopt : constant_text(arguments.front());
     if (!pattern) {
@@ -137,7 +125,7 @@ std::optional<std::string> format_text(const std::vector<Node>& arguments) {
         if (!value || (kind != 'I' && kind != 'L' && kind != 's')) {
             return std::nullopt;
         }
-        result += kind == 's' ? *value : quoted(*value, kind == 'I' ? '"' : '\'');
+        result += kind == 's' ? *value : in_marks(*value, kind == 'I' ? '"' : '\'');
     }
     return result;
 }
@@ -212,7 +200,7 @@ bool is_volatile(Node expression, const Catalog& catalog) {
             const bool steady =
                 known != catalog.immutable_functions.end()
                     ? known->second
-                    : contains(steady_functions, name) || contains(more_steady_functions, name);
+                    : has_item(steady_functions, name) || has_item(more_steady_functions, name);
             found = found || !steady;
         }
         return true;
@@ -240,7 +228,7 @@ std::optional<std::string> constant_text(Node expression) {
     }
     if (arguments.size() == 1 && (function == "quote_ident" || function == "quote_literal")) {
         const auto text = constant_text(arguments.front());
-        return text ? std::optional(quoted(*text, function == "quote_ident" ? '"' : '\''))
+        return text ? std::optional(in_marks(*text, function == "quote_ident" ? '"' : '\''))
                     : std::nullopt;
     }
     if (function == "concat") {

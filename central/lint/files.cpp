@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/plain_io.hpp"
 
 namespace tapline::lint {
 
@@ -32,8 +33,7 @@ std::string without_psql_lines(const std::string& bytes) {
 SourceFile read_file(const std::filesystem::path& path) {
     std::error_code error;
     const auto size = std::filesystem::file_size(path, error);
-    std::ifstream in(path, std::ios::binary);
-    if (error || !in) {
+    if (error || !std::ifstream(path)) {
         throw Error(
             ErrorKind::usage,
             "no_such_file",
@@ -54,9 +54,7 @@ SourceFile read_file(const std::filesystem::path& path) {
             "split it"
         );
     }
-    std::ostringstream bytes;
-    bytes << in.rdbuf();
-    return {path.filename().string(), bytes.str()};
+    return {path.filename().string(), file_text(path)};
 }
 
 Report lint_file(

@@ -23,12 +23,6 @@ bool option(Node options, std::string_view name) {
     return false;
 }
 
-void refuse_in_transaction(Statement& s, const std::string& object, const std::string& what) {
-    if (s.transaction.open) {
-        s.find(Hazard::not_allowed_in_transaction, object, what + " can't run in a transaction");
-    }
-}
-
 bool is_partitioned(const Catalog& catalog, const std::string& table) {
     const Relation* const relation = catalog.relation(table);
     return relation != nullptr && !relation->partition_key.empty();
@@ -81,11 +75,10 @@ void judge_build(Statement& s, Node node, const std::string& table, const std::s
     }
     if (!node["concurrent"].flag()) {
         s.find(
-            {Hazard::blocks_writes,
-             object,
-             fmt::format("nobody can write to {} while every row is read", table),
-             "CREATE INDEX CONCURRENTLY in a revision with transaction=off",
-             std::nullopt}
+            Hazard::blocks_writes,
+            object,
+            fmt::format("nobody can write to {} while every row is read", table),
+            "CREATE INDEX CONCURRENTLY in a revision with transaction=off"
         );
     }
     s.grows_with("table " + table);
@@ -111,7 +104,7 @@ void judge_create_index(Statement& s, Node node) {
     const bool existing = s.catalog.existing(table);
     s.lock(table, concurrent ? Lock::share_update_exclusive : Lock::share);
     if (concurrent) {
-        refuse_in_transaction(s, object, "CREATE INDEX CONCURRENTLY");
+        s.refuse_in_transaction(object, "CREATE INDEX CONCURRENTLY");
     }
     const bool dropped = s.catalog.fresh_objects.contains("no " + object);
     if (concurrent && existing && node["if_not_exists"].flag() && !dropped) {
@@ -144,8 +137,8 @@ void judge_reindex(Statement& s, Node node) {
     const std::string table =
         is_index && index != s.catalog.indexes.end() ? index->second.table : name;
     if (concurrent || !single || is_partitioned(s.catalog, table)) {
-        refuse_in_transaction(
-            s, object, concurrent ? "REINDEX CONCURRENTLY" : "REINDEX of many tables"
+        s.refuse_in_transaction(
+            object, concurrent ? "REINDEX CONCURRENTLY" : "REINDEX of many tables"
         );
     }
     s.grows_with(object);
@@ -160,25 +153,23 @@ void judge_reindex(Statement& s, Node node) {
     s.lock(table, Lock::access_exclusive);
     const char* const safe = "REINDEX … CONCURRENTLY in a revision with transaction=off";
     s.find(
-        {Hazard::index_build_under_lock,
-         object,
-         "the index is rebuilt while nobody can read or write it",
-         safe,
-         std::nullopt}
+        Hazard::index_build_under_lock,
+        object,
+        "the index is rebuilt while nobody can read or write it",
+        safe
     );
     s.find(
-        {Hazard::blocks_reads_and_writes,
-         object,
-         "query planning waits for the index, and writes wait for the table",
-         safe,
-         std::nullopt}
+        Hazard::blocks_reads_and_writes,
+        object,
+        "query planning waits for the index, and writes wait for the table",
+        safe
     );
 }
 
 void judge_cluster(Statement& s, Node node) {
     const std::string table = relation_name(node["relation"]);
     if (table.empty() || is_partitioned(s.catalog, table)) {
-        refuse_in_transaction(s, "database", "CLUSTER of many tables");
+        s.refuse_in_transaction("database", "CLUSTER of many tables");
     }
     if (!table.empty() && !s.catalog.existing(table)) {
         return;
@@ -186,11 +177,10 @@ void judge_cluster(Statement& s, Node node) {
     s.lock(table, Lock::access_exclusive);
     s.grows_with("table " + table);
     s.find(
-        {Hazard::table_rewrite,
-         table.empty() ? "database" : "table " + table,
-         "every row is written again in the order of an index",
-         "pg_repack, or an index that covers the query",
-         std::nullopt}
+        Hazard::table_rewrite,
+        table.empty() ? "database" : "table " + table,
+        "every row is written again in the order of an index",
+        "pg_repack, or an index that covers the query"
     );
 }
 
@@ -206,14 +196,13 @@ void judge_vacuum(Statement& s, Node node) {
     if (!vacuum) {
         return;
     }
-    refuse_in_transaction(s, object, "VACUUM");
+    s.refuse_in_transaction(object, "VACUUM");
     if (full && (object == "database" || !s.locks.empty())) {
         s.find(
-            {Hazard::table_rewrite,
-             object,
-             "VACUUM FULL writes every row into a new file",
-             "plain VACUUM, or pg_repack",
-             std::nullopt}
+            Hazard::table_rewrite,
+            object,
+            "VACUUM FULL writes every row into a new file",
+            "plain VACUUM, or pg_repack"
         );
     }
 }
@@ -231,11 +220,10 @@ void judge_refresh(Statement& s, Node node) {
     }
     s.lock_view(view, Lock::access_exclusive);
     s.find(
-        {Hazard::blocks_reads_and_writes,
-         object,
-         "nobody can read it until its query finishes",
-         "REFRESH MATERIALIZED VIEW CONCURRENTLY, which needs a unique index",
-         std::nullopt}
+        Hazard::blocks_reads_and_writes,
+        object,
+        "nobody can read it until its query finishes",
+        "REFRESH MATERIALIZED VIEW CONCURRENTLY, which needs a unique index"
     );
     if (node["skipData"].flag()) {
         s.find(Hazard::breaks_clients, object, "reading it fails until it is refreshed with data");

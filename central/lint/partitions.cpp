@@ -54,12 +54,11 @@ bool bound_is_proven(
 
 void judge_scan(Statement& s, const std::string& table, const std::string& message) {
     s.find(
-        {Hazard::full_scan_under_lock,
-         "table " + table,
-         message,
-         "first add a NOT VALID CHECK of the bounds to this table, and VALIDATE it in a later "
-         "revision; the statement then needs no table scan",
-         std::nullopt}
+        Hazard::full_scan_under_lock,
+        "table " + table,
+        message,
+        "first add a NOT VALID CHECK of the bounds to this table, and VALIDATE it in a later "
+        "revision; the statement then needs no table scan"
     );
     s.find(
         Hazard::fails_on_existing_rows,
@@ -118,24 +117,17 @@ void detach(Statement& s, const std::string& parent, Node def) {
     }
     if (def["concurrent"].flag()) {
         s.lock(parent, Lock::share_update_exclusive);
-        if (s.transaction.open) {
-            s.find(
-                Hazard::not_allowed_in_transaction,
-                "table " + parent,
-                "DETACH PARTITION … CONCURRENTLY can't run in a transaction"
-            );
-        }
+        s.refuse_in_transaction("table " + parent, "DETACH PARTITION … CONCURRENTLY");
         return;
     }
     s.lock(parent, Lock::access_exclusive);
     s.lock(partition, Lock::access_exclusive, true);
     if (s.catalog.existing(parent)) {
         s.find(
-            {Hazard::blocks_reads_and_writes,
-             "table " + parent,
-             "nobody can use any partition until the transaction ends",
-             "DETACH PARTITION … CONCURRENTLY in a revision with transaction=off",
-             std::nullopt}
+            Hazard::blocks_reads_and_writes,
+            "table " + parent,
+            "nobody can use any partition until the transaction ends",
+            "DETACH PARTITION … CONCURRENTLY in a revision with transaction=off"
         );
     }
 }
@@ -160,11 +152,11 @@ void judge_new_partition(
     s.lock(parent_name, Lock::access_exclusive);
     if (s.catalog.existing(parent_name)) {
         s.find(
-            {Hazard::blocks_reads_and_writes,
-             "table " + parent_name,
-             "PARTITION OF takes ACCESS EXCLUSIVE on the whole table until the transaction ends",
-             "CREATE TABLE … (LIKE …), then ATTACH PARTITION, which doesn't block reads or writes",
-             Severity::warn}
+            Hazard::blocks_reads_and_writes,
+            "table " + parent_name,
+            "PARTITION OF takes ACCESS EXCLUSIVE on the whole table until the transaction ends",
+            "CREATE TABLE … (LIKE …), then ATTACH PARTITION, which doesn't block reads or writes",
+            Severity::warn
         );
     }
     judge_default_partition(s, parent, bound);

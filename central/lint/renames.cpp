@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -21,13 +22,13 @@ bool is_internal(std::string_view type) {
         "OBJECT_RULE",
         "OBJECT_STATISTIC_EXT",
         "OBJECT_EVENT_TRIGGER"};
-    return std::find(types.begin(), types.end(), type) != types.end();
+    return has_item(types, type);
 }
 
 bool is_relation(std::string_view type) {
     constexpr std::array<std::string_view, 5> types = {
         "OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_FOREIGN_TABLE", "OBJECT_SEQUENCE"};
-    return std::find(types.begin(), types.end(), type) != types.end();
+    return has_item(types, type);
 }
 
 void rename_relation(Statement& s, Node node, const std::string& word) {
@@ -59,12 +60,11 @@ void rename_column(Statement& s, Node node) {
     s.lock(table, Lock::access_exclusive);
     if (s.catalog.existing_column(table, from)) {
         s.find(
-            {Hazard::breaks_clients,
-             fmt::format("{} {} column {}", object_word(node["relationType"].text()), table, from),
-             "SQL that uses the old name fails from now on",
-             "add a new column, keep both filled, switch the clients to the new column, then drop "
-             "the old one",
-             std::nullopt}
+            Hazard::breaks_clients,
+            fmt::format("{} {} column {}", object_word(node["relationType"].text()), table, from),
+            "SQL that uses the old name fails from now on",
+            "add a new column, keep both filled, switch the clients to the new column, then drop "
+            "the old one"
         );
     }
     Relation* const relation = s.catalog.relation(table);

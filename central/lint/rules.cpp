@@ -7,6 +7,7 @@
 #include "central/lint/expression.hpp"
 #include "central/lint/statement.hpp"
 #include "central/lint/transaction.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -14,19 +15,14 @@ namespace {
 
 using Rule = void (*)(Statement&, Node);
 
-std::string objects_of(Node node) {
-    std::string list;
-    for (const std::string& table : tables_in(node["objects"])) {
-        list += (list.empty() ? "table " : ", table ") + table;
-    }
-    return list;
-}
-
 void grant(Statement& s, Node node) {
-    const std::string objects = objects_of(node);
+    std::vector<std::string> tables;
+    for (const std::string& table : tables_in(node["objects"])) {
+        tables.push_back("table " + table);
+    }
     s.find(
         Hazard::access_change,
-        objects.empty() ? object_word(node["objtype"].text()) : objects,
+        tables.empty() ? object_word(node["objtype"].text()) : joined(tables),
         node["is_grant"].flag() ? "privileges are granted" : "privileges are revoked"
     );
 }
@@ -75,13 +71,7 @@ void drop_owned(Statement& s, Node) {
 }
 
 void outside_transaction(Statement& s, Node node) {
-    if (s.transaction.open) {
-        s.find(
-            Hazard::not_allowed_in_transaction,
-            "server",
-            fmt::format("{} can't run in a transaction", node.type())
-        );
-    }
+    s.refuse_in_transaction("server", node.type());
 }
 
 void alter_database(Statement& s, Node node) {
@@ -113,12 +103,9 @@ void subscription(Statement& s, Node node) {
     outside_transaction(s, node);
 }
 
-template <const char* Prefix>
-void made(Statement& s, Node node) {
-    s.catalog.fresh_objects.insert(Prefix + dotted(node["typeName"].strings()));
+void create_range(Statement& s, Node node) {
+    s.catalog.fresh_objects.insert("type " + dotted(node["typeName"].strings()));
 }
-
-constexpr char type_prefix[] = "type ";
 
 void create_enum(Statement& s, Node node) {
     const std::string name = dotted(node["typeName"].strings());
@@ -238,7 +225,7 @@ constexpr std::array rows = {
     Row{"AlterSubscriptionStmt", alter_subscription},
     Row{"DropSubscriptionStmt", outside_transaction},
     Row{"CreateEnumStmt", create_enum},
-    Row{"CreateRangeStmt", made<type_prefix>},
+    Row{"CreateRangeStmt", create_range},
     Row{"CompositeTypeStmt", create_composite},
     Row{"CreateSeqStmt", create_sequence},
     Row{"CreateSchemaStmt", create_schema},

@@ -5,6 +5,7 @@
 
 #include "central/lint/expression.hpp"
 #include "central/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -112,13 +113,10 @@ void judge_discard(Statement& s, Node node) {
     if (node["target"].text() != "DISCARD_ALL") {
         return;
     }
-    if (s.transaction.open) {
-        s.find(
-            Hazard::not_allowed_in_transaction, "session", "DISCARD ALL can't run in a transaction"
-        );
-        return;
+    s.refuse_in_transaction("session", "DISCARD ALL");
+    if (!s.transaction.open) {
+        reset_all(s, "DISCARD ALL");
     }
-    reset_all(s, "DISCARD ALL");
 }
 
 void judge_transaction(Statement& s, Node node) {

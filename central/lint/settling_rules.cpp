@@ -4,12 +4,12 @@
 #include <map>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/bar/rules.hpp"
 #include "central/lint/expression.hpp"
 #include "central/lint/statement.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -130,8 +130,7 @@ void check_book(
         }
     }
     for (const Column& column : table->columns) {
-        const bool filled = std::find(target.columns.begin(), target.columns.end(), column.name) !=
-                            target.columns.end();
+        const bool filled = has_item(target.columns, column.name);
         if (column.not_null && !column.has_default && !filled) {
             problems.push_back(fmt::format(
                 "`book` leaves out {}.{}, which is NOT NULL without a default",
@@ -194,11 +193,10 @@ void judge_settling_rules(Statement& s, Node node) {
         });
     if (!written_out) {
         s.find(
-            {Hazard::cannot_be_checked,
-             "settling rules",
-             "the rules' text isn't given as a literal for the column `body`",
-             "INSERT INTO tapline.settling_rules (name, body) VALUES ('…', $rules$…$rules$)",
-             {}}
+            Hazard::cannot_be_checked,
+            "settling rules",
+            "the rules' text isn't given as a literal for the column `body`",
+            "INSERT INTO tapline.settling_rules (name, body) VALUES ('…', $rules$…$rules$)"
         );
     }
     for (const Written& row : rows) {
@@ -213,7 +211,7 @@ void judge_settling_rules(Statement& s, Node node) {
             s.find(
                 Hazard::settling_rules_broken,
                 name == row.end() ? "settling rules" : std::string(brought) + name->second,
-                fmt::format("{}", fmt::join(problems, "; "))
+                joined(problems, "; ")
             );
         }
     }
@@ -240,17 +238,16 @@ void judge_left_settling_rules(Statement& s) {
     for (auto each = made.lower_bound(brought); each != made.end() && each->starts_with(brought);
          ++each) {
         s.find(
-            {Hazard::settling_rules_broken,
-             *each,
-             "the upgrade adds or changes these rules, but this downgrade doesn't undo that; the "
-             "rules may then not fit the tables, and the next upgrade fails because their name is "
-             "taken",
-             fmt::format(
-                 "DELETE FROM {} WHERE name = '{}', or restore the previous body with UPDATE",
-                 table_name,
-                 each->substr(brought.size())
-             ),
-             {}}
+            Hazard::settling_rules_broken,
+            *each,
+            "the upgrade adds or changes these rules, but this downgrade doesn't undo that; the "
+            "rules may then not fit the tables, and the next upgrade fails because their name is "
+            "taken",
+            fmt::format(
+                "DELETE FROM {} WHERE name = '{}', or restore the previous body with UPDATE",
+                table_name,
+                each->substr(brought.size())
+            )
         );
     }
 }

@@ -4,8 +4,30 @@
 
 namespace tapline::lint {
 
-void Statement::find(Hazard hazard, std::string object, std::string message) {
-    drafts.push_back({hazard, std::move(object), std::move(message), {}, std::nullopt});
+void Statement::find(
+    Hazard hazard,
+    std::string object,
+    std::string message,
+    std::string safe_way,
+    std::optional<Severity> severity
+) {
+    drafts.push_back({hazard, std::move(object), std::move(message), std::move(safe_way), severity}
+    );
+}
+
+void Statement::refuse_in_transaction(const std::string& object, std::string_view what) {
+    if (transaction.open) {
+        find(
+            Hazard::not_allowed_in_transaction,
+            object,
+            std::string(what) + " can't run in a transaction"
+        );
+    }
+}
+
+Column* Statement::known_column(const std::string& table, const std::string& name) {
+    Relation* const relation = catalog.relation(table);
+    return relation == nullptr ? nullptr : relation->column(name);
 }
 
 void Statement::lock(const std::string& table, Lock lock, bool linked) {
@@ -32,14 +54,6 @@ Lock Statement::strongest() const noexcept {
     Lock result = Lock::none;
     for (const TableLock& each : locks) {
         result = std::max(result, each.lock);
-    }
-    return result;
-}
-
-std::string lower_case(std::string_view text) {
-    std::string result(text);
-    for (char& c : result) {
-        c = static_cast<char>(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
     }
     return result;
 }

@@ -47,10 +47,20 @@ class Statement {
     Statement(Catalog& what_is, TransactionState& state) noexcept
         : catalog(what_is), transaction(state) {}
 
-    void find(Hazard hazard, std::string object, std::string message);
+    /// Without a safe way or a severity, those of the hazard's policy apply.
+    void find(
+        Hazard hazard,
+        std::string object,
+        std::string message,
+        std::string safe_way = {},
+        std::optional<Severity> severity = std::nullopt
+    );
 
-    /// Draft with everything of its own.
-    void find(Draft draft) { drafts.push_back(std::move(draft)); }
+    /// A finding if a transaction is open. `what` names the command.
+    void refuse_in_transaction(const std::string& object, std::string_view what);
+
+    /// The catalog's column, for a rule that changes it; nullptr if it isn't known.
+    [[nodiscard]] Column* known_column(const std::string& table, const std::string& name);
 
     /// Counts existing tables only.
     void lock(const std::string& table, Lock lock, bool linked = false);
@@ -80,9 +90,6 @@ class Statement {
     std::vector<TableLock> locks;
     std::string slow;  ///< empty: short
 };
-
-/// Folds ASCII letters only, as PostgreSQL does with names.
-[[nodiscard]] std::string lower_case(std::string_view text);
 
 /// Judges a statement by its kind and brings the catalog up to date.
 void judge(Statement& statement, Node node);
@@ -143,6 +150,10 @@ void judge_left_settling_rules(Statement&);
     Node constraint, const std::string& table, const std::string& column
 );
 [[nodiscard]] Column read_column(Node definition);
+/// A validated CHECK says that the column is never NULL.
+[[nodiscard]] bool is_checked_not_null(
+    const Catalog& catalog, const std::string& table, const std::string& column
+);
 void add_index_of(Catalog& catalog, const std::string& table, const Constraint& constraint);
 /// The hazards of a foreign key between two tables, added to one that may have rows.
 void judge_foreign_key(Statement&, const std::string& table, const Constraint& key, bool validated);

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "common/strings.hpp"
+
 namespace tapline::lint {
 
 namespace {
@@ -153,7 +155,7 @@ Type type_of(Node node) {
     if (names.size() > 1 && (names.front() == "pg_catalog" || names.front() == "public")) {
         names.erase(names.begin());
     }
-    type.name = fmt::format("{}", fmt::join(names, "."));
+    type.name = joined(names, ".");
     for (const Node each : node["typmods"].items()) {
         type.modifiers.push_back(each["ival"]["ival"].number());
     }
@@ -171,7 +173,7 @@ std::string to_string(const Type& type) {
 bool is_serial(const Type& type) noexcept {
     constexpr std::array<std::string_view, 6> names = {
         "serial", "bigserial", "smallserial", "serial2", "serial4", "serial8"};
-    return std::find(names.begin(), names.end(), type.name) != names.end();
+    return has_item(names, type.name);
 }
 
 Conversion convert(const Type& from, const Type& to) {

@@ -41,11 +41,10 @@ void judge_domain_scan(Statement& s, const std::string& name, bool new_rule) {
     }
     s.grows_with("domain " + name);
     s.find(
-        {Hazard::blocks_writes,
-         "domain " + name,
-         "nobody can write to any table with a column of the domain while its rows are read",
-         "a CHECK on each table, NOT VALID first, VALIDATE CONSTRAINT in a later revision",
-         std::nullopt}
+        Hazard::blocks_writes,
+        "domain " + name,
+        "nobody can write to any table with a column of the domain while its rows are read",
+        "a CHECK on each table, NOT VALID first, VALIDATE CONSTRAINT in a later revision"
     );
     if (new_rule) {
         s.find(
