@@ -263,7 +263,7 @@ std::optional<std::string> ConfigFile::text(const std::string& key) {
     }
     const auto* value = std::get_if<std::string>(&entry->value);
     if (value == nullptr) {
-        mistyped(key, *entry, "a text in quotes");
+        mistyped(key, *entry, "a string in quotes");
         return std::nullopt;
     }
     return *value;
@@ -339,7 +339,7 @@ void ConfigFile::finish() {
     for (const auto& [key, entry] : entries_) {
         if (!entry.used) {
             tell(
-                fmt::format("{}:{}: no setting has the name {}", name_, entry.line, key),
+                fmt::format("{}:{}: there is no setting named {}", name_, entry.line, key),
                 hint_for(key)
             );
         }

@@ -103,7 +103,7 @@ Key Key::from_pem(const std::string& text) {
     if (!is_p256(key.get())) {
         fail(
             "bad_key",
-            "it contains no P-256 private key, or the key is encrypted",
+            "no P-256 private key was found, or the key is encrypted",
             "create one with openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256"
         );
     }
@@ -129,7 +129,7 @@ Certificate Certificate::from_pem(const std::string& text) {
     if (all.empty()) {
         fail(
             "bad_certificate",
-            "there is no certificate in it",
+            "no certificate was found in the PEM text",
             "a PEM file begins with -----BEGIN CERTIFICATE-----"
         );
     }

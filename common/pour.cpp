@@ -86,7 +86,7 @@ Verdict take_client_tx_id(const RawPour& pour, CleanPour& clean) {
         return reject(
             "id_too_long",
             fmt::format(
-                "client_tx_id has {} characters, at most {} fit", chars, max_client_tx_id_chars
+                "client_tx_id has {} characters; the limit is {}", chars, max_client_tx_id_chars
             )
         );
     }
@@ -105,7 +105,7 @@ Verdict take_card_uid(const RawPour& pour, CleanPour& clean) {
     if (chars > max_card_uid_chars) {
         return reject(
             "card_too_long",
-            fmt::format("card_uid has {} characters, at most {} fit", chars, max_card_uid_chars)
+            fmt::format("card_uid has {} characters; the limit is {}", chars, max_card_uid_chars)
         );
     }
     return std::nullopt;
@@ -158,7 +158,9 @@ Verdict take_volumes(const RawPour& pour, CleanPour& clean) {
     if (*tail_ml < 0 || *tail_ml > *volume_ml) {
         return reject(
             "tail_out_of_range",
-            fmt::format("tail_volume_ml is {} of volume_ml {}", *tail_ml, *volume_ml)
+            fmt::format(
+                "tail_volume_ml is {}; it must be from 0 to volume_ml ({})", *tail_ml, *volume_ml
+            )
         );
     }
     clean.tail_volume_ml = *tail_ml;
@@ -234,7 +236,8 @@ std::variant<RawPour, Rejection> unfold_data(const RawPour& pour, const Value& d
     const auto* text = std::get_if<Text>(&data);
     if (text == nullptr || text->bytes.size() > max_data_bytes) {
         return reject(
-            "data_invalid", fmt::format("data is {}, or larger than 64 KiB", kind_of(data))
+            "data_invalid",
+            fmt::format("data is {}; it must be text of at most 64 KiB", kind_of(data))
         );
     }
     const auto json = nlohmann::json::parse(text->bytes, nullptr, false);

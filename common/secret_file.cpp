@@ -91,7 +91,7 @@ std::filesystem::path write_beside(const std::filesystem::path& path, const std:
 void write_secret_file(const std::filesystem::path& path, const std::string& text) {
     const auto temporary = write_beside(path, text);
     if (::rename(temporary.c_str(), path.c_str()) != 0) {
-        fail("write_file", "put in place", path);
+        fail("write_file", "install", path);
     }
     sync_directory(path);
 }
@@ -101,7 +101,7 @@ bool create_secret_file(const std::filesystem::path& path, const std::string& te
     // link() refuses a name that is taken, which rename() doesn't.
     const bool made = ::link(temporary.c_str(), path.c_str()) == 0;
     if (!made && errno != EEXIST) {
-        fail("write_file", "put in place", path);
+        fail("write_file", "install", path);
     }
     if (::unlink(temporary.c_str()) != 0) {
         fail("write_file", "remove", temporary);
@@ -116,13 +116,13 @@ void replace_file(const std::filesystem::path& path, const std::string& text) {
     const bool there = ::stat(path.c_str(), &old) == 0;
     const auto temporary = write_beside(path, text);
     if (there && ::chown(temporary.c_str(), old.st_uid, old.st_gid) != 0) {
-        fail("write_file", "give to its owner", temporary);
+        fail("write_file", "set the owner of", temporary);
     }
     if (::chmod(temporary.c_str(), there ? old.st_mode & 07777U : 0644U) != 0) {
         fail("write_file", "set the mode of", temporary);
     }
     if (::rename(temporary.c_str(), path.c_str()) != 0) {
-        fail("write_file", "put in place", path);
+        fail("write_file", "install", path);
     }
     sync_directory(path);
 }

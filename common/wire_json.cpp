@@ -56,8 +56,7 @@ Json parse_object(std::string_view text) {
     } catch (const Json::parse_error& failure) {
         malformed(fmt::format("the body isn't JSON: parsing fails at byte {}", failure.byte));
     } catch (const Json::exception&) {
-        malformed("the body isn't JSON that can be read: a number or a string in it is out of range"
-        );
+        malformed("the body isn't JSON with valid values: a number or a string is out of range");
     }
 }
 

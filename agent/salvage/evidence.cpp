@@ -17,11 +17,11 @@ std::string_view words_of(Doubt doubt) {
         case Doubt::invalid:
             return "a row that the validator refuses";
         case Doubt::unindexed:
-            return "no index entry says that this row has this id";
+            return "the index doesn't confirm this row's id";
         case Doubt::second:
-            return "another row with other content has the same seq";
+            return "a different row has the same seq";
         case Doubt::id_only:
-            return "only its id is left, in the index";
+            return "the row is lost; only its id remains in the index";
     }
     return {};
 }

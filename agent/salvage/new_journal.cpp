@@ -314,7 +314,7 @@ void Writer::run() {
                 ErrorKind::storage,
                 "io_error",
                 fmt::format("page {} changed between two reads", row.page),
-                "Nothing has changed. See dmesg; the card is dying."
+                "Nothing has changed. See dmesg; the SD card is failing."
             );
         }
         put_whole(*found);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/file_facts.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::salvage {
@@ -58,13 +59,16 @@ void Pages::choose_page_size(const fs::path& main, const fs::path& wal) {
     page_size_ = static_cast<std::size_t>(wal_.page_size != 0 ? wal_.page_size : believed);
     if (wal_.broken_frames > 0) {
         findings_.push_back(fmt::format(
-            "{} frames of the -wal have wrong checksums; SQLite would drop every commit from the "
-            "first bad frame on",
-            wal_.broken_frames
+            "{}; SQLite would drop every commit from the first bad frame on",
+            counted(
+                wal_.broken_frames,
+                "frame of the -wal has a wrong checksum",
+                "frames of the -wal have wrong checksums"
+            )
         ));
     }
     if (said != static_cast<std::int64_t>(page_size_)) {
-        findings_.push_back(fmt::format("the header says that pages have {} bytes", said));
+        findings_.push_back(fmt::format("the header gives a wrong page size: {} bytes", said));
     }
 }
 

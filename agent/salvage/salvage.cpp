@@ -74,8 +74,8 @@ void check_kept(const fs::path& file, std::size_t most) {
             ErrorKind::refused,
             "too_many_kept",
             fmt::format("{} was salvaged {} times already", file.string(), kept),
-            "The card is dying: change it. You can still run `tapline-agent journal salvage` by "
-            "hand."
+            "The SD card is failing: replace it. You can still run `tapline-agent journal salvage` "
+            "by hand."
         );
     }
 }

@@ -11,6 +11,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/schema/damage_check.hpp"
 #include "agent/salvage/salvage.hpp"
+#include "common/counted.hpp"
 #include "common/log.hpp"
 
 namespace tapline::service {
@@ -25,13 +26,12 @@ std::string words_of(const salvage::SalvageReport& report) {
     if (!report.damaged) {
         return "the journal looked damaged, but is sound";
     }
-    const std::string back =
-        report.brought_back == 0
-            ? std::string()
-            : fmt::format(
-                  "{} pours that followed a broken frame were recovered into the journal. ",
-                  report.brought_back
-              );
+    const std::string back = report.brought_back == 0
+                                 ? std::string()
+                                 : fmt::format(
+                                       "Recovered {} that followed a broken frame of the -wal. ",
+                                       counted(report.brought_back, "pour")
+                                   );
     if (report.pages == 0) {
         return fmt::format("{}The damaged files: {}", back, report.kept->string());
     }
@@ -43,12 +43,12 @@ std::string words_of(const salvage::SalvageReport& report) {
     }
     return back + left +
            fmt::format(
-               "salvaged: {} pours are whole, {} of them will be sent; {} are in doubt and go to "
-               "central's quarantine; {} sequence numbers are missing. The damaged file: {}",
-               report.whole,
+               "salvaged: {} whole, {} of them will be sent; {} in doubt and will go to central's "
+               "quarantine; {} missing. The damaged file: {}",
+               counted(report.whole, "pour is", "pours are"),
                report.to_send,
-               report.doubtful,
-               report.missing,
+               counted(report.doubtful, "is", "are"),
+               counted(report.missing, "sequence number is", "sequence numbers are"),
                report.kept->string()
            );
 }

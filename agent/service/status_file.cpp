@@ -100,7 +100,8 @@ std::optional<StatusFile> StatusFile::open(
         why = std::error_code(errno, std::generic_category());
     }
     spdlog::warn(
-        "no status file ({}): `tapline-agent status` can't see this process", why.message()
+        "the status file can't be opened ({}), so `tapline-agent status` can't see this agent",
+        why.message()
     );
     return std::nullopt;
 }

@@ -216,14 +216,14 @@ asio::awaitable<void> HttpsTransport::connect(std::chrono::milliseconds deadline
         asio::ip::tcp::resolver resolver(executor);
         const auto found = co_await resolver.async_resolve(address_.host, address_.port, token);
         if (failure) {
-            throw unreachable(address_, fmt::format("has no address: {}", failure.message()));
+            throw unreachable(address_, fmt::format("can't be resolved: {}", failure.message()));
         }
         endpoints.assign(found.begin(), found.end());
     }
     connection->tcp().expires_after(std::min(limits_.connect, deadline));
     co_await connection->stream().async_connect(endpoints, token);
     if (failure) {
-        throw unreachable(address_, fmt::format("can't be connected to: {}", failure.message()));
+        throw unreachable(address_, fmt::format("can't be reached: {}", failure.message()));
     }
     boost::system::error_code ignored;  // without it answers only take a little longer
     connection->tcp().socket().set_option(asio::ip::tcp::no_delay(true), ignored);

@@ -81,9 +81,8 @@ std::string_view what_to_do(Room room) noexcept {
             return "make room soon on the journal's file system (df, du -xh); never delete a "
                    "journal or its -wal";
         case Room::alarm:
-            return "make room now, or the tap can't write its pours: see the journal's file system "
-                   "(df, "
-                   "du -xh); never delete a journal or its -wal";
+            return "make room now on the journal's file system (df, du -xh), or the tap can't "
+                   "write its pours; never delete a journal or its -wal";
     }
     return "";
 }

@@ -135,7 +135,11 @@ void Syncer::swapped() {
 
 void Syncer::locked(const std::string& who) {
     if (who.empty()) {
-        spdlog::info("{}: {} is done; the tap can pour", options_.file, status_.locked_by);
+        spdlog::info(
+            "{}: {} has ended its write transaction; the tap can pour",
+            options_.file,
+            status_.locked_by
+        );
     } else {
         spdlog::error(
             "{}: the tap can't pour: {} has a write transaction open ({})",
@@ -244,8 +248,8 @@ asio::awaitable<bool> Syncer::keep_unsent() {
     }
     if (!copy.empty()) {
         spdlog::error(
-            "{}: it was replaced or removed with pours that central doesn't have; they are in {} "
-            "(send them with tapline-agent journal export, then tapline-central import)",
+            "{}: the journal had unsent pours when it was replaced or removed; they are saved in "
+            "{} (send them with tapline-agent journal export, then tapline-central import)",
             options_.file,
             copy
         );

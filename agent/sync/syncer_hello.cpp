@@ -78,14 +78,15 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
     };
     const std::optional<RowHash> ours = co_await store_.with(work);
     if (!ours || *ours != reply.hash_at_cursor) {
-        const std::string reason =
-            ours ? "the row hashes at that pour differ"
-                 : fmt::format(
-                       "this journal ends at {} or has pruned the rows before it", status_.max_seq
-                   );
+        const std::string reason = ours ? "the row hashes at that pour differ"
+                                        : fmt::format(
+                                              "the journal lacks that pour: it was pruned, or the "
+                                              "journal ends earlier (at {})",
+                                              status_.max_seq
+                                          );
         Error finding = fork_finding(
             "fork",
-            fmt::format("central has settled this journal through {}, but {}", cursor, reason)
+            fmt::format("central has settled this journal through pour {}, but {}", cursor, reason)
         );
         co_await resolve_fork("fork", std::move(finding));
         co_return;

@@ -92,7 +92,9 @@ std::string read(int directory, const fs::path& path, const std::string& name) {
     }
     const auto size = static_cast<std::size_t>(facts.st_size);
     if (size > max_file_bytes) {
-        fail(path / name, fmt::format("{} bytes, at most {} are read", size, max_file_bytes));
+        fail(
+            path / name, fmt::format("the file has {} bytes; the limit is {}", size, max_file_bytes)
+        );
     }
     std::string bytes(size, '\0');
     std::size_t done = 0;

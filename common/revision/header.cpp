@@ -126,7 +126,10 @@ std::vector<std::string> list_of(
                 source,
                 found->second.line,
                 fmt::format(
-                    "'{}:' up to {} {}, each once, with commas between", key, max_list_items, what
+                    "'{}:' with up to {} {}, each once, separated by commas",
+                    key,
+                    max_list_items,
+                    what
                 ),
                 fmt::format("found '{}'", item)
             );
@@ -142,7 +145,11 @@ std::string id_of(const Source& source, const Headers& headers, std::string_view
         syntax_error(
             source,
             headers.at(key).line,
-            fmt::format("'{}:' one id, 4 to 32 of 0-9 A-Z a-z _, not head, heads or base", key),
+            fmt::format(
+                "'{}:' with one id (4 to 32 characters from 0-9 A-Z a-z _, not head, heads or "
+                "base)",
+                key
+            ),
             fmt::format("found '{}'", text)
         );
     }

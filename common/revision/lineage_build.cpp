@@ -62,7 +62,7 @@ void Lineage::add_labels() {
                 fail(
                     "duplicate_label",
                     fmt::format(
-                        "the name {} is taken twice: by {} and by the label in {}",
+                        "the name {} is used twice: in {} and as a label in {}",
                         label,
                         revisions_[node(is_id ? label : place->second).position].file,
                         revision.file

@@ -92,7 +92,7 @@ std::string find_start(
         refuse_name(
             "ambiguous",
             fmt::format(
-                "'{}' fits {} names: {}", symbol, found.size(), list_with_files(lineage, found)
+                "'{}' matches {} names: {}", symbol, found.size(), list_with_files(lineage, found)
             ),
             "give more characters of the id or label that you mean"
         );
@@ -129,9 +129,7 @@ Name parse_name(std::string_view text) {
         if (error != std::errc{} || stop != end || steps > most_steps) {
             refuse_name(
                 "not_found",
-                fmt::format(
-                    "'{}' counts more steps than the {} that are allowed", text, most_steps
-                ),
+                fmt::format("'{}' has too many steps; the limit is {}", text, most_steps),
                 "write an id, the start of one, head, heads, base, +2, -1, or an id with +2 or -1"
             );
         }
@@ -159,7 +157,7 @@ std::string find_one(
         refuse_name(
             "not_on_branch",
             fmt::format(
-                "{} is not on the branch '{}', which is the line of {}",
+                "{} is not on the branch '{}', which runs through {}",
                 with_file(lineage, *exact),
                 *label,
                 with_file(lineage, *branch)
@@ -224,7 +222,7 @@ void fail_multiple_heads(const Lineage& lineage, std::string_view text, const Id
     refuse_name(
         "multiple_heads",
         fmt::format(
-            "'{}' fits {} heads: {}; {}",
+            "'{}' matches {} heads: {}; {}",
             text,
             heads.size(),
             list_with_files(lineage, heads),

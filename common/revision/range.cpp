@@ -156,9 +156,7 @@ OfflinePlan plan_offline(const Lineage& lineage, Direction direction, std::strin
         refuse_name(
             "ambiguous",
             fmt::format(
-                "'{}' leaves out one end of the range, and the database isn't queried to fill it "
-                "in",
-                text
+                "'{}' leaves out one end of the range; --sql can't read it from the database", text
             ),
             "write both ends, as in base:heads"
         );

@@ -59,7 +59,7 @@ Rebuild read_rebuild(
         syntax_error(
             source,
             directive.line,
-            "'rebuild' in a revision of SQLite only",
+            "'rebuild' only in a SQLite revision",
             "PostgreSQL's ALTER TABLE needs no rebuild"
         );
     }

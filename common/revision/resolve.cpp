@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -136,7 +137,12 @@ Place walk(const Lineage& lineage, Place start, const Name& name, AtEnd at_end) 
         if (!next) {
             refuse_name(
                 "too_many_steps",
-                fmt::format("'{}' requires {} steps, but can go only {}", name.text, wanted, done),
+                fmt::format(
+                    "'{}' needs {}, but the history ends after {}",
+                    name.text,
+                    counted(wanted, "step"),
+                    done
+                ),
                 up ? "write 'head' to go to the end" : "write 'base' to go to the beginning"
             );
         }

@@ -106,7 +106,8 @@ void check_statement(
             ErrorKind::usage,
             "transaction_control",
             fmt::format(
-                "{}:{}: {} inside a section; the runner opens and ends the transaction",
+                "{}:{}: {} is not allowed inside a section; tapline opens and ends the transaction "
+                "itself",
                 source.name,
                 first.line,
                 first.text
