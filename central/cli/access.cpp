@@ -59,7 +59,7 @@ std::string list_text(const access::MaintainerList& list) {
             one.added_at,
             one.added_by,
             one.added_person,
-            one.can_log_in ? "" : "  can't log in (any more)"
+            one.can_log_in ? "" : "  can no longer log in"
         );
     }
     if (list.kept && !list.readable) {
@@ -155,8 +155,8 @@ void grant_roles(const Context& context, const AccessOptions& options) {
             access::refuse_in_production(session, "grants", instead_of_grants(session, options));
         }
         access::run_grants(session, plan, options.revoke);
-        const char* given = for_page  ? "can serve the page, and nothing else"
-                            : gateway ? "can serve, and nothing else"
+        const char* given = for_page  ? "has only the privileges that the page needs"
+                            : gateway ? "has only the privileges that `serve` needs"
                                       : "reads and writes rows, and can't create anything in this "
                                         "database";
         text += fmt::format(

@@ -37,7 +37,9 @@ void mark_verified(const Context& context, const std::string& id) {
         context,
         {{"backup", id}, {"moved", moved}},
         fmt::format(
-            "{} is verified; {} may be pruned further than before\n", id, counted(moved, "journal")
+            "{} is verified; devices may now prune more pours from {}\n",
+            id,
+            counted(moved, "journal")
         )
     );
 }

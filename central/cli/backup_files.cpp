@@ -203,7 +203,7 @@ void add_foreign(Json& json, std::string& text, const Context& context, const St
              {"journals", one.journals}}
         );
         text += fmt::format(
-            "{}  begun {} by {}  {}{}; not in {}\n",
+            "{}  begun {} by {}  {}{}; its files are not in {}\n",
             one.id,
             one.begun_at,
             one.begun_by,

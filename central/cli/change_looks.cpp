@@ -35,7 +35,8 @@ std::string too_few_people(const Context& context, const change::Change& found) 
     return found.state != change::State::approved || found.persons() >= wanted
                ? ""
                : fmt::format(
-                     "the run needs {} people in its roles and has {}: another person must first "
+                     "the change needs {} different people in its roles, but has only {}. Another "
+                     "person must first "
                      "run `change approve {} --as ROLE`\n",
                      wanted,
                      found.persons(),
@@ -63,7 +64,7 @@ void approve_change(const Context& context, const LookOptions& options) {
             me.who,
             found.id,
             options.role,
-            missing.empty() ? "all roles are named" : "missing: " + joined(missing)
+            missing.empty() ? "all roles are filled" : "missing: " + joined(missing)
         ) + too_few_people(context, found)
     );
 }
@@ -206,8 +207,8 @@ void audit(Context& context, const LookOptions& options) {
             ErrorKind::usage,
             "no_record",
             fmt::format("no change is recorded in {}: there is nothing to verify", directory),
-            "if there were changes, their record is gone, or it is in another directory: use "
-            "--changes DIR"
+            "if you expected changes, their records are missing or in another directory. Name that "
+            "directory with --changes DIR"
         );
     }
     for (const change::Broken& one : change::verify(directory)) {

@@ -103,7 +103,9 @@ void print_controllers(const Context& context) {
             one.last_seen.value_or("never"),
             one.certificate_until ? "  certificate until " + *one.certificate_until : "",
             one.code_until ? "  code until " + *one.code_until : "",
-            one.pending_certificates > 0 ? "  a device waits: run `controllers approve`" : ""
+            one.pending_certificates > 0
+                ? "  a device waits for approval: run `controllers approve`"
+                : ""
         );
     }
     print(context, {{"controllers", json}}, text.empty() ? "no controllers\n" : text);
@@ -127,8 +129,8 @@ void retire_journal(const Context& context, const ControllerFlags& flags) {
         context,
         {{"controller", flags.name}, {"retired_journal", flags.journal}},
         fmt::format(
-            "journal {} of {} is retired: no contract waits for it unless the device reports it "
-            "again\n",
+            "journal {} of {} is retired. It no longer blocks a contract migration, unless the "
+            "device reports it again\n",
             flags.journal,
             flags.name
         )
@@ -146,7 +148,8 @@ void retire(const Context& context, const ControllerFlags& flags) {
         context,
         {{"retired", flags.name}},
         fmt::format(
-            "{} is retired: no contract waits for it. Any pours that it still sends are kept in "
+            "{} is retired and no longer blocks a contract migration. Any pours that it still "
+            "sends are kept in "
             "quarantine (`tapline-central quarantine list`)\n",
             flags.name
         )
@@ -156,7 +159,9 @@ void retire(const Context& context, const ControllerFlags& flags) {
 void approve_controller(const Context& context, const ControllerFlags& flags) {
     pg::Session session(context.connect_options());
     fleet::approve(session, flags.name, revision::who());
-    print(context, {{"approved", flags.name}}, fmt::format("{} may send again\n", flags.name));
+    print(
+        context, {{"approved", flags.name}}, fmt::format("{} may send pours again\n", flags.name)
+    );
 }
 
 void set_taps(const Context& context, const ControllerFlags& flags) {

@@ -53,7 +53,7 @@ std::string what_now(const fleet::ListedFork& fork) {
             fork.journal_id
         );
     }
-    return "repaired by itself";
+    return "the fork was repaired automatically";
 }
 
 Json side_json(const fleet::ListedSide& side) {

@@ -243,7 +243,8 @@ std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& o
             printable(options.revision, 80)
         ),
         fmt::format(
-            "journal revisions: {}; for files of your own add --dir", fmt::join(known, ", ")
+            "journal revisions: {}; to use your own revision files, add --dir",
+            fmt::join(known, ", ")
         )
     );
 }
@@ -257,14 +258,18 @@ void compat_of(Context& context, const CompatOptions& options) {
         {{"revision", options.revision},
          {"requires_journal", required},
          {"blockers", preflight::blockers_json(found)}},
-        found.empty() ? fmt::format("no journal writes or holds pours from before {}\n", required)
-                      : fmt::format(
-                            "{}{} migrations that require {}. If a controller won't return, retire "
-                            "it: `tapline-central controllers retire NAME --reason WHY`\n",
-                            blockers_text(found),
-                            counted(found.size(), "journal blocks", "journals block"),
-                            required
-                        )
+        found.empty()
+            ? fmt::format(
+                  "no journal is at a revision before {0} or holds pours from before {0}\n",
+                  required
+              )
+            : fmt::format(
+                  "{}{} migrations that require {}. If a controller won't return, retire "
+                  "it: `tapline-central controllers retire NAME --reason WHY`\n",
+                  blockers_text(found),
+                  counted(found.size(), "journal blocks", "journals block"),
+                  required
+              )
     );
     context.exit_code = found.empty() ? 0 : 1;
 }

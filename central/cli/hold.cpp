@@ -70,7 +70,7 @@ std::string keepers_text(const std::vector<hold::Keeper>& keepers) {
     std::string text;
     for (const hold::Keeper& one : keepers) {
         text += fmt::format(
-            "  {}  {}, {} there, room {}\n",
+            "  {}  {}, {} on the device, disk space {}\n",
             one.controller,
             one.is_away() ? "away"
             : one.told    ? "notified"

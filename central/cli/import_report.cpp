@@ -135,7 +135,9 @@ std::string revisions_text(const std::vector<ImportedFiles>& all) {
         const alembic::AlembicRevision& facts = each.revision.facts;
         if (each.files.size() > 1) {
             text += fmt::format(
-                "{}: {} files, because it commits in between\n", facts.id, each.files.size()
+                "{}: split into {} files, because the revision commits partway through\n",
+                facts.id,
+                each.files.size()
             );
         }
         if (!each.revision.downgrade.irreversible.empty()) {
@@ -207,7 +209,7 @@ std::string summary_text(const std::vector<StepProof>& proofs) {
     );
     for (const auto& [outcome, count] : counts) {
         if (outcome != Outcome::equal && count > 0) {
-            text += fmt::format("; {} {}", count, words(outcome));
+            text += fmt::format("; {1}: {0}", count, words(outcome));
         }
     }
     return text + "\n";

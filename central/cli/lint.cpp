@@ -151,7 +151,7 @@ std::string lint_text(const lint::Report& report) {
     }
     for (const lint::UnusedAllowance& each : report.unused) {
         text += fmt::format(
-            "{}:{}: 'allow {}' silences nothing; remove it\n", each.file, each.line, each.hazard
+            "{}:{}: 'allow {}' matches no finding; remove it\n", each.file, each.line, each.hazard
         );
     }
     return text + fmt::format(

@@ -175,7 +175,7 @@ int run_program(int argc, char** argv) {
         return app.exit(success);
     } catch (const CLI::ParseError& error) {
         return report_error(
-            context, {ErrorKind::usage, "usage", error.what(), "see --help of the verb"}
+            context, {ErrorKind::usage, "usage", error.what(), "run the command with --help"}
         );
     } catch (const Error& error) {
         // With --current no database is asked.

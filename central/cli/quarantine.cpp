@@ -92,7 +92,9 @@ std::string result_line(const settle::MoveResult& result) {
     }
     if (result.outcome == "duplicate") {
         return fmt::format(
-            "{}: already in the table pours ({}), nobody charged", result.id, result.pour_id
+            "{}: the table pours already has this pour ({}), so nobody was charged",
+            result.id,
+            result.pour_id
         );
     }
     if (result.outcome == "settled") {
@@ -203,7 +205,7 @@ void retry(Context& context, const QuarantineOptions& options) {
         throw Error(
             ErrorKind::usage,
             "usage",
-            "retry takes one of ID, --all and --code",
+            "give either an ID, or --all or --code",
             "see `quarantine retry --help`"
         );
     }

@@ -165,20 +165,21 @@ std::string account_text(const AccountReport& report) {
         return text +
                "  the opening value is unknown: the row was inserted while triggers were off\n";
     }
-    text += fmt::format("  {:>12}  opening, {}\n", value(*account.opening), account.opened_at);
+    text +=
+        fmt::format("  {:>12}  opening value at {}\n", value(*account.opening), account.opened_at);
     if (guest || account.change_count > 0) {
         text += fmt::format(
-            "  {:>12}  {}, {}\n",
+            "  {:>12}  {} ({})\n",
             (account.changes < 0 ? "" : "+") + value(account.changes),
             guest ? "top-ups" : "flow without a sale",
             account.change_count
         );
     }
     text += fmt::format(
-        "  {:>12}  receipts, {}\n", "-" + value(account.receipts), account.receipt_count
+        "  {:>12}  receipts ({})\n", "-" + value(account.receipts), account.receipt_count
     );
     text += fmt::format(
-        "  {:>12}  pours of the bar's own program, {}\n",
+        "  {:>12}  pours of the bar's own program ({})\n",
         "-" + value(account.own_pours),
         account.own_pour_count
     );
@@ -295,7 +296,7 @@ Json journal_json(const reconcile::JournalState& state) {
 std::string day_text(const reconcile::TapDay& day) {
     std::string text = fmt::format(
         "tap {}: {}, {} ml, {}\n"
-        "  receipts {}, {} ml, {}; the bar's own program {}, {} ml, {}\n",
+        "  with a receipt: {} ({} ml, {}); by the bar's own program: {} ({} ml, {})\n",
         day.tap_id,
         counted(day.rows, "pour"),
         day.volume_ml,
@@ -308,7 +309,7 @@ std::string day_text(const reconcile::TapDay& day) {
         settle::money_text(day.own_cents)
     );
     if (day.uncertain > 0) {
-        text += fmt::format("  of uncertain time: {}\n", day.uncertain);
+        text += fmt::format("  pours with an uncertain time: {}\n", day.uncertain);
     }
     if (day.waiting > 0) {
         text += fmt::format("  waiting in quarantine: {}, {} ml\n", day.waiting, day.waiting_ml);

@@ -53,12 +53,12 @@ void RekeyOutput::add_plan(
                 {"more_bytes", cost->more_bytes},
                 {"work_ms", cost->work_ms}};
             text += fmt::format(
-                ", {} MiB more, at least {:.1f} s of work",
+                ", needs {} MiB more disk space and at least {:.1f} s of work",
                 (cost->more_bytes >> 20) + 1,
                 static_cast<double>(cost->work_ms) / 1'000
             );
         } else {
-            text += ", no estimate without a temporary table";
+            text += ", no estimate because a temporary table can't be created";
         }
         text += member.group == 0 ? "\n" : fmt::format("; promoted in group {}\n", member.group);
         for (const rekey::Pair& pair : member.pairs) {

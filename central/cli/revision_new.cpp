@@ -220,7 +220,7 @@ void draft_and_write(const Context& context, const NewOptions& options, const Pl
         throw Error(
             ErrorKind::usage,
             "autogenerate",
-            "--autogenerate writes the SQL itself",
+            "--autogenerate and --from write the SQL, so you can't supply your own",
             "leave --sql, --downgrade-sql and --irreversible out, and edit the file afterwards"
         );
     }

@@ -153,7 +153,9 @@ void check_rules(Context& context, const RulesOptions& options) {
     offline::Trial trial = offline::try_rules(session, options.pour);
     if (trial.faults.empty() && !name.empty() && trial.rules != name) {
         trial.faults.push_back(fmt::format(
-            "the rules {} fit these tables, and {} don't: compare `Needs`", trial.rules, name
+            "the rules {} fit these tables, but the rules {} don't: compare their `Needs` lines",
+            trial.rules,
+            name
         ));
     }
     const bool kept = options.keep && trial.faults.empty();
@@ -174,7 +176,9 @@ void check_rules(Context& context, const RulesOptions& options) {
                   "the rules {} are kept, and `serve` uses them; the test pours were rolled back\n",
                   name
               )
-            : fmt::format("the rules {} settle pours; nothing was changed\n", trial.rules);
+            : fmt::format(
+                  "the rules {} settled the test pours; nothing was changed\n", trial.rules
+              );
     context.exit_code = trial.faults.empty() ? 0 : 1;
     print(
         context,

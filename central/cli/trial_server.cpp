@@ -140,7 +140,7 @@ TrialServer::TrialServer(
     // Between versions only rows could be counted, and a step may use what the other doesn't know.
     if (const int there = server.server_version() / 10'000; there != major) {
         no_server(
-            url.empty() ? why : "another one was named",
+            url.empty() ? why : "another server was named with --scratch-url or scratch_url",
             fmt::format("it has version {}, but the bar's database has version {}", there, major)
         );
     }

@@ -30,7 +30,7 @@ void require_word(
     throw Error(
         ErrorKind::refused,
         "not_confirmed",
-        typed.empty() ? fmt::format("{}: nobody confirmed it", what)
+        typed.empty() ? fmt::format("{}: no confirmation word was given", what)
                       : fmt::format("{}: the confirmation word was wrong", what),
         fmt::format(
             "nothing was done; type {} at the terminal, or give --confirm {}", wanted, wanted

@@ -435,7 +435,7 @@ void throw_with_mend(const Context& context, const RevisionOptions& options, con
         }
     } catch (const Error& why) {
         // The first error is the one that counts; its own hint names `recognise`.
-        hint = fmt::format("{} (which failed just now: {})", error.hint(), why.what());
+        hint = fmt::format("{} (`recognise` was tried and failed: {})", error.hint(), why.what());
     }
     throw Error(error.kind(), error.code(), error.what(), hint, error.sqlstate());
 }
