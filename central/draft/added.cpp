@@ -98,7 +98,7 @@ std::string properties(Builder& builder, const std::string& object) {
             fmt::format("ALTER {} OWNER TO {};", spoken(word), identifier(owner)),
             "",
             fmt::format(
-                "its owner is {}, who needn't exist elsewhere: decide who should own it", owner
+                "its owner {} may not exist on other servers: decide who should own it", owner
             )
         );
     }
@@ -169,9 +169,7 @@ void Builder::added(const std::string& object) {
     } else if (word.kind == "event trigger") {
         add_event_trigger(*this, object);
     } else {
-        propose(
-            object, "", "", "it is new, and has to be written by hand: drafts don't know this kind"
-        );
+        propose(object, "", "", "drafts can't create this kind of object: write the SQL by hand");
     }
 }
 

@@ -163,9 +163,9 @@ Proposal propose_column(const Differences& d) {
         up.push_back(head + "TYPE " + value_of(d.found, "type") + ";");
         down.push_back(head + "TYPE " + value_of(d.expected, "type") + ";");
         decide.emplace_back(
-            "its type changes: decide whether every value that is there fits and whether the table "
-            "may be "
-            "rewritten (`lint` tells); else add a column, fill it by a batch step and switch over"
+            "the column's type changes: check that all existing values fit and that a table "
+            "rewrite is acceptable (`lint` reports a rewrite). If not, add a new column, fill it "
+            "with a batch step and switch the clients to it"
         );
     }
     if (d.has("not null")) {
@@ -173,10 +173,10 @@ Proposal propose_column(const Differences& d) {
         up.push_back(head + (set ? "SET NOT NULL;" : "DROP NOT NULL;"));
         down.push_back(head + (set ? "DROP NOT NULL;" : "SET NOT NULL;"));
         decide.emplace_back(
-            set ? "it is to be NOT NULL: decide what rows without a value get; then a CHECK (… IS "
-                  "NOT NULL) "
-                  "NOT VALID, its VALIDATE in a later revision, and SET NOT NULL reads nothing"
-                : "it may be NULL from now on: decide whether all its readers can handle NULL"
+            set ? "the column becomes NOT NULL: decide which value replaces existing NULLs. Then "
+                  "add CHECK (… IS NOT NULL) NOT VALID and VALIDATE it in a later revision, so "
+                  "that SET NOT NULL needs no table scan"
+                : "the column becomes nullable: check that all clients can handle NULL"
         );
     }
     if (d.has("default")) {
@@ -187,13 +187,15 @@ Proposal propose_column(const Differences& d) {
         up.push_back(head + set(d.found));
         down.push_back(head + set(d.expected));
         decide.emplace_back(
-            "its default changes: decide whether clients that don't name the column are meant to "
-            "write "
-            "something else"
+            "the column's default changes: check that clients which omit the column should get the "
+            "new default"
         );
     }
     if (decide.empty()) {
-        return {"", "", "it differs: decide what is meant and write it by hand"};
+        return {
+            "",
+            "",
+            "drafts can't make this change: check that it is intended, and write the SQL by hand"};
     }
     return {joined(up, "\n"), joined(down, "\n"), joined(decide, "; ")};
 }
@@ -204,7 +206,7 @@ Proposal propose_routine(Builder& builder, const Differences& d) {
     return {
         routine_sql(d.object, wanted, true),
         routine_sql(d.object, head, true),
-        "its behaviour changes: decide whether that suits all its callers"};
+        "the routine changes: check that this suits all its callers"};
 }
 
 Proposal propose_view(Builder& builder, const Differences& d) {
@@ -216,8 +218,8 @@ Proposal propose_view(Builder& builder, const Differences& d) {
     return {
         sql(builder.wanted(d.object).attributes),
         sql(builder.sides.head.objects.at(d.object).attributes),
-        "its query changes: decide whether that suits all its readers. OR REPLACE accepts new "
-        "columns at the end only; anything else needs DROP and CREATE"};
+        "the view's query changes: check that this suits all its readers. OR REPLACE can only add "
+        "columns at the end; other column changes need DROP and CREATE"};
 }
 
 Proposal propose_anything(Builder& builder, const Differences& d) {
@@ -235,30 +237,33 @@ Proposal propose_anything(Builder& builder, const Differences& d) {
         return {
             drop + add_constraint_sql(d.word, value_of(d.found, "definition")),
             drop + add_constraint_sql(d.word, value_of(d.expected, "definition")),
-            "it rejects different rows from now on: decide what becomes of rows that it would "
-            "refuse; add the new one NOT VALID under another name and validate it before you drop "
-            "the old one"};
+            "the constraint's definition changes: decide what happens to existing rows that "
+            "violate it. Add the new constraint NOT VALID under another name and validate it, then "
+            "drop the old one"};
     }
     if (d.word.kind == "type" && d.has("values")) {
         return {
             "",
             "",
-            "values are gone or in another order, which PostgreSQL can't do to an enumeration: "
-            "decide whether rows hold them; create a new type and a column of that type, then "
-            "switch over"};
+            "PostgreSQL can't remove or reorder the values of an enum: check which rows use them. "
+            "Create a new type and a column of that type, then switch the clients to it"};
     }
     const std::string& of = builder.wanted(d.object).of;
     if (d.word.kind == "index" && builder.sides.head.objects.at(d.object).of != of) {
-        return {"", "", fmt::format("it depends on {} now: decide first what becomes of that", of)};
+        return {
+            "", "", fmt::format("the index now belongs to {}: decide about that object first", of)};
     }
     if (d.word.kind == "index" && d.has("definition")) {
         return {
             value_of(d.found, "definition") + ";",
             "",
-            "its definition changes: build the new one CONCURRENTLY under another name, then drop "
-            "the old one"};
+            "the index's definition changes: build the new index CONCURRENTLY under another name, "
+            "then drop the old one"};
     }
-    return {"", "", "it differs: decide what is meant and write it by hand"};
+    return {
+        "",
+        "",
+        "drafts can't make this change: check that it is intended, and write the SQL by hand"};
 }
 
 std::string difference_text(const Differences& d) {
@@ -271,7 +276,7 @@ std::string difference_text(const Differences& d) {
         constexpr std::size_t longest = 120;
         const bool fits = value->second.size() <= longest &&
                           value->second.find_first_of("\r\n") == std::string::npos;
-        return fits ? value->second : std::string("another one");
+        return fits ? value->second : std::string("[too long to show]");
     };
     for (const std::string& name : attribute_names(d.expected, d.found)) {
         lines.push_back(

@@ -105,7 +105,8 @@ Item& Builder::put(Item item) {
     // A carriage return inside a printed definition would end a line of the file.
     if (item.up.find('\r') != std::string::npos) {
         item.decide =
-            "its definition holds a carriage return, which a revision file can't: write it by hand";
+            "its definition contains a carriage return, which a revision file can't store: write "
+            "the SQL by hand";
         item.up.clear();
         item.down.clear();
     }

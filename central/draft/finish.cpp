@@ -88,7 +88,7 @@ bool propose_unreadable(
         const std::string rest = what.substr(file.file.name.size() + 1);
         const std::size_t item = item_at(file, std::atoi(rest.c_str()), items.size());
         if (item < items.size() && !items[item].proposed()) {
-            items[item].decide = "PostgreSQL can't read what was drafted: " + rest;
+            items[item].decide = "PostgreSQL can't read the drafted SQL: " + rest;
             return true;
         }
     }
@@ -120,7 +120,7 @@ bool propose_hazards(
             const bool back = each.direction == revision::Direction::downgrade;
             items[item].decide = fmt::format(
                 "{}{} ({}). The safe way: {}",
-                back ? "in the downgrade " : "",
+                back ? "in the downgrade, " : "",
                 each.message,
                 lint::to_string(each.hazard),
                 each.safe_way
@@ -140,7 +140,7 @@ void propose_failure(
         }
         const std::size_t item = item_at(file, failure.line, items.size());
         if (item < items.size() && !items[item].proposed()) {
-            items[item].decide = "it didn't run when it was tried: " + failure.message;
+            items[item].decide = "it didn't run in the draft's trial: " + failure.message;
             return;
         }
     }
@@ -173,8 +173,9 @@ bool propose_left(std::vector<Item>& items, const std::vector<catalog::Finding>&
         Item item{.object = finding.object, .rank = Rank::proposal};
         const std::set<std::string> names = attribute_names(finding.expected, finding.found);
         item.decide = fmt::format(
-            "the draft doesn't cover this difference: {} ({}): write what is missing by hand",
-            finding.change == catalog::Change::removed ? "away" : "as wanted",
+            "the draft doesn't cover this difference: the object still has to be {} ({}). Write "
+            "the missing SQL by hand",
+            finding.change == catalog::Change::removed ? "removed" : "created or changed",
             fmt::join(names, ", ")
         );
         items.push_back(std::move(item));

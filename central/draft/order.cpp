@@ -115,8 +115,9 @@ void propose_dependents(std::vector<Item>& items, const Needs& needs) {
                 // Only what makes something holds others up: a proposed comment doesn't.
                 const bool makes = !items[maker].provides.empty() || !items[maker].column.empty();
                 if (!items[i].proposed() && items[maker].proposed() && makes) {
-                    items[i].decide =
-                        fmt::format("it needs {}, which isn't decided", items[maker].object);
+                    items[i].decide = fmt::format(
+                        "it depends on {}: decide about that object first", items[maker].object
+                    );
                     again = true;
                 }
             }
@@ -132,7 +133,9 @@ void propose_later_steps(std::vector<Item>& items) {
         }
         for (Item& item : items) {
             if (item.object == first.object && !item.proposed()) {
-                item.decide = "it is part of a proposal that isn't decided yet";
+                item.decide =
+                    "this step belongs to another proposal for the same object: decide that "
+                    "proposal first";
             }
         }
     }

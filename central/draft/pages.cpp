@@ -21,7 +21,7 @@ constexpr std::string_view guard =
 // A body may name what is made after it; PostgreSQL looks at it when it runs.
 constexpr std::string_view unchecked_bodies = "SET LOCAL check_function_bodies = off;\n\n";
 
-constexpr std::string_view no_way_back = "PostgreSQL can't take a value out of an enumeration";
+constexpr std::string_view no_way_back = "PostgreSQL can't remove a value from an enum";
 
 bool is_off(Stage stage, bool downgrade) {
     return stage == Stage::indexes ||
@@ -57,7 +57,7 @@ class Writer {
                 continue;
             }
             if (item.proposed()) {
-                page_.sql += wrapped(plain("Back from " + item.object + ":"));
+                page_.sql += wrapped(plain("Downgrade for " + item.object + ":"));
                 page_.sql += commented(item.down) + "\n";
             } else {
                 put(*index, item.down);

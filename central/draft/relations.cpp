@@ -52,12 +52,11 @@ void add_key(Builder& builder, const std::string& object, const KeyText& key) {
             object,
             add_constraint_sql(word, full_key(key, is)),
             drop_sql(object),
-            partitioned ? "it is new on a partitioned table, where no index is built concurrently: "
-                          "build one "
-                          "on each partition and attach it, or choose a quiet hour"
-                        : "it is new, and a column of it may be NULL: decide how the rows that are "
-                          "there get "
-                          "values, then build its index CONCURRENTLY and add the key USING INDEX"
+            partitioned
+                ? "the index of a new key can't be built concurrently on a partitioned table: "
+                  "build an index on each partition and attach it, or choose a quiet hour"
+                : "a column of the new primary key allows NULL: decide how existing rows get "
+                  "values. Then build the index CONCURRENTLY and add the key USING INDEX"
         );
         return;
     }
@@ -91,7 +90,8 @@ void add_key(Builder& builder, const std::string& object, const KeyText& key) {
     item.up = with_properties(builder, add_constraint_sql(word, definition), object);
     // The index goes with the constraint, and the file below this one expects it.
     constexpr std::string_view why =
-        "PostgreSQL drops the index with its constraint; the revision below this one expects it";
+        "PostgreSQL drops the index with its constraint, but the previous revision expects the "
+        "index";
     index.erase(index.find(" CONCURRENTLY"), std::string_view(" CONCURRENTLY").size());
     item.down = fmt::format(
         "{0}\n-- tapline: allow blocks_writes: {1}\n-- tapline: allow slow_work_under_lock: "
@@ -232,9 +232,8 @@ void add_constraint(Builder& builder, const std::string& object) {
             object,
             add_constraint_sql(word, definition),
             drop_sql(object),
-            "it is new on a partitioned table, which takes no foreign key NOT VALID, so every row "
-            "is "
-            "looked up while nobody can write: add it NOT VALID to each partition and validate it "
+            "a partitioned table doesn't accept a NOT VALID foreign key, so writes are blocked "
+            "while every row is checked. Add the key NOT VALID to each partition and validate it "
             "there first, or choose a quiet hour"
         );
         return;
@@ -285,10 +284,9 @@ void add_index(Builder& builder, const std::string& object) {
             object,
             definition + ";",
             drop_sql(object),
-            "it is new on a partitioned table, where no index is built concurrently: this makes it "
-            "on the "
-            "parent alone; build it CONCURRENTLY on each partition, then ALTER INDEX … ATTACH "
-            "PARTITION"
+            "an index can't be built concurrently on a partitioned table, so this SQL creates it "
+            "on the parent only. Build it CONCURRENTLY on each partition, then run ALTER INDEX … "
+            "ATTACH PARTITION"
         );
         return;
     }
@@ -312,7 +310,8 @@ void add_index(Builder& builder, const std::string& object) {
             object,
             settings.substr(1),
             "",
-            "a setting of the table or of the statistics on its columns: decide whether it is meant"
+            "the new index comes with a table setting or a statistics target: decide whether that "
+            "is intended"
         );
     }
     item.provides.insert({word.schema, word.name});

@@ -18,20 +18,20 @@ std::string table_drop(const Word& word) {
 
 std::string advice(const Word& word) {
     if (word.part_kind == "column" || word.kind == "table") {
-        return "it isn't wanted any more, and what it holds would be lost: decide whether it may "
-               "go, "
-               "who still reads it, and drop it in a later revision of Phase: contract";
+        return "it isn't in the wanted schema, but dropping it deletes its data. Check that nobody "
+               "needs the data or still reads it, then drop it in a later revision with Phase: "
+               "contract";
     }
     if (word.part_kind == "constraint" || word.part_kind == "trigger" ||
         word.part_kind == "policy") {
-        return "it isn't wanted any more: decide whether the rows that it rejects may be accepted "
-               "from now on";
+        return "it isn't in the wanted schema: decide whether the rows that it rejects may be "
+               "accepted from now on";
     }
     if (word.kind == "index") {
-        return "it isn't wanted any more: decide whether any query needs it; DROP INDEX "
-               "CONCURRENTLY, in a revision with transaction=off, blocks no clients";
+        return "it isn't in the wanted schema: check that no query needs it. DROP INDEX "
+               "CONCURRENTLY in a revision with transaction=off blocks no clients";
     }
-    return "it isn't wanted any more: decide whether anything still uses it";
+    return "it isn't in the wanted schema: check that nothing still uses it";
 }
 
 }  // namespace

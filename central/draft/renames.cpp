@@ -109,9 +109,9 @@ std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
                 rename_sql(from, word),
                 rename_sql(word, from),
                 fmt::format(
-                    "it should give way to {}, which has the same shape: decide whether it was "
-                    "renamed{}. If not, make the new one in a revision, and drop the old one in a "
-                    "later one of Phase: contract",
+                    "the wanted schema has {} instead, with the same shape: decide whether this is "
+                    "a rename{}. If not, create the new object now, and drop the old one in a "
+                    "later revision with Phase: contract",
                     to,
                     breaks ? " (clients that use the old name fail from then on)" : ""
                 )

@@ -112,7 +112,7 @@ void add_routine(Builder& builder, const std::string& object) {
     const std::string create = routine_sql(object, builder.wanted(object).attributes, false);
     if (create.empty()) {
         builder.propose(
-            object, "", "", "it is new; a routine of this kind has to be written by hand"
+            object, "", "", "drafts can't create this kind of routine: write the SQL by hand"
         );
         return;
     }

@@ -187,7 +187,7 @@ void add_table(Builder& builder, const std::string& object) {
     const catalog::Attributes& is = builder.wanted(object).attributes;
     if (is.contains("of type") || word.kind != "table") {
         builder.propose(
-            object, "", "", "it is new; a table of this kind has to be written by hand"
+            object, "", "", "drafts can't create this kind of table: write the SQL by hand"
         );
         return;
     }
@@ -228,9 +228,8 @@ void add_table(Builder& builder, const std::string& object) {
     const Word parent = read_word("table " + value_of(is, "partition of"));
     if (partition && builder.sides.head.objects.contains(parent.whole())) {
         item.down =
-            "-- tapline: allow blocks_reads_and_writes: the partition came with this revision; a "
-            "way "
-            "back can wait for a quiet moment\n" +
+            "-- tapline: allow blocks_reads_and_writes: this revision added the partition, and a "
+            "downgrade can wait for a quiet moment\n" +
             item.down;
     }
     item.provides.insert({word.schema, word.name});
@@ -256,10 +255,9 @@ void propose_not_null(Builder& builder, const std::string& object, const Word& w
         object,
         alter_column(word) + "SET NOT NULL;",
         alter_column(word) + "DROP NOT NULL;",
-        "it is to be NOT NULL, and rows that are there have no value: decide which they get (a "
-        "batch step in a revision of its own, or a DEFAULT), have a CHECK (… IS NOT NULL) added "
-        "NOT "
-        "VALID and validated, then SET NOT NULL reads nothing"
+        "the new column is NOT NULL, but existing rows have no value for it: fill it with a "
+        "DEFAULT, or with a batch step in a separate revision. Then add CHECK (… IS NOT NULL) NOT "
+        "VALID and VALIDATE it in a later revision, so that SET NOT NULL needs no table scan"
     );
 }
 

@@ -30,7 +30,10 @@ void add_type(Builder& builder, const std::string& object) {
         put_type(builder, object, fmt::format("{}({});", head, value_of(is, "attributes")));
         if (is.contains("attribute comments")) {
             builder.propose(
-                object, "", "", "comments on its attributes: write COMMENT ON COLUMN for each"
+                object,
+                "",
+                "",
+                "the type's attributes have comments: write COMMENT ON COLUMN for each by hand"
             );
         }
     } else if (kind == "range") {
@@ -43,7 +46,9 @@ void add_type(Builder& builder, const std::string& object) {
         append(list, "multirange_type_name", value_of(is, "multirange"));
         put_type(builder, object, fmt::format("{}RANGE ({});", head, list));
     } else {
-        builder.propose(object, "", "", "it is new; a type of this kind has to be written by hand");
+        builder.propose(
+            object, "", "", "drafts can't create this kind of type: write the SQL by hand"
+        );
     }
 }
 

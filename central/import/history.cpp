@@ -130,7 +130,7 @@ std::vector<AlembicRevision> read_history(std::string_view text) {
     std::set<std::string> ids;
     for (const AlembicRevision& each : revisions) {
         if (!ids.insert(each.id).second) {
-            fail(fmt::format("Alembic's history has {} twice", each.id));
+            fail(fmt::format("Alembic's history lists revision {} twice", each.id));
         }
     }
     std::reverse(revisions.begin(), revisions.end());
@@ -166,7 +166,7 @@ std::vector<AlembicRevision> in_order(std::vector<AlembicRevision> revisions) {
             }
         }
         if (sorted.size() == before) {
-            fail("the revisions of Alembic's history depend on each other in a circle");
+            fail("the revisions in Alembic's history have a circular dependency");
         }
     }
     return sorted;

@@ -154,8 +154,8 @@ Project::Project(ProjectOptions options)
         throw Error(
             ErrorKind::storage,
             "file_write",
-            fmt::format("{} can't be made", name),
-            "check the space and the permissions there"
+            fmt::format("the temporary directory {} can't be created", name),
+            "check the free space and the permissions of its parent directory"
         );
     }
     scratch_ = name;
@@ -231,7 +231,7 @@ std::vector<AlembicRevision> Project::revisions() const {
         throw Error(
             ErrorKind::usage,
             "no_revisions",
-            fmt::format("Alembic knows no revision in {}", options_.directory.string()),
+            fmt::format("Alembic finds no revisions in {}", options_.directory.string()),
             "check that script_location in the ini file names the directory with env.py and "
             "versions/"
         );
@@ -280,7 +280,7 @@ Half Project::render_one(const AlembicRevision& revision, Direction direction, R
             }
             half.problem = step->second.problem;
         } else if (end.exit_code == 0) {
-            half.problem = "Alembic renders nothing for it";
+            half.problem = "Alembic's --sql output doesn't contain this step";
         } else if (failed_here || found.order.empty()) {
             half.problem = reason_of(end, revision.path);
             if (!up && raised_by_author(end, revision.path)) {
@@ -288,7 +288,7 @@ Half Project::render_one(const AlembicRevision& revision, Direction direction, R
             }
         } else {
             half.problem = fmt::format(
-                "Alembic renders {} before it, and that fails: {}",
+                "Alembic has to generate the SQL of {} before this step, and that fails: {}",
                 found.order.back().second,
                 reason_of(end, {})
             );
@@ -328,7 +328,8 @@ std::vector<Imported> Project::render(const std::vector<AlembicRevision>& revisi
             ErrorKind::refused,
             "version_table",
             "this project's Alembic doesn't keep its version in public.alembic_version",
-            "take version_table and version_table_schema out of its env.py, and rename the table"
+            "remove version_table and version_table_schema from env.py, and rename the version "
+            "table to public.alembic_version"
         );
     }
     return imported;
@@ -370,7 +371,7 @@ std::filesystem::path find_program(const std::string& text) {
     throw Error(
         ErrorKind::usage,
         "no_program",
-        fmt::format("there is no program {}", text),
+        fmt::format("the program {} wasn't found or isn't executable", text),
         "name the project's own Alembic: --alembic VENV/bin/alembic"
     );
 }

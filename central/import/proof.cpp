@@ -104,12 +104,11 @@ void Proof::check_target() {
         throw Error(
             ErrorKind::refused,
             "alembic_elsewhere",
-            "this project's env.py doesn't use tapline's test database, so nothing is "
-            "run "
-            "online",
-            "env.py has to take its URL from sqlalchemy.url or from DATABASE_URL (for another "
-            "variable, give --url-variable NAME) and its version from public.alembic_version; or "
-            "import with --no-verify"
+            "this project's env.py doesn't connect to tapline's test database, so no migration is "
+            "run with Alembic",
+            "make env.py read its URL from sqlalchemy.url or DATABASE_URL (for another variable, "
+            "give --url-variable NAME) and keep its version in public.alembic_version. Or import "
+            "with --no-verify"
         );
     }
 }
@@ -254,7 +253,8 @@ StepProof Proof::up(const AlembicRevision& revision) {
     const std::vector<std::string> files = files_of(revision.id);
     if (files.empty() || has_guard(revision.id, Direction::upgrade)) {
         proof.outcome = Outcome::not_imported;
-        proof.reason = files.empty() ? "it has no file" : "its SQL is to be written by hand";
+        proof.reason = files.empty() ? "the revision has no imported file"
+                                     : "the step's SQL has to be written by hand";
     } else {
         proof.reason = run_ours(revision.id, Direction::upgrade);
         proof.outcome = proof.reason.empty() ? Outcome::equal : Outcome::ours_fails;
@@ -276,7 +276,7 @@ StepProof Proof::down(const AlembicRevision& revision) {
     const bool by_hand = has_guard(revision.id, Direction::downgrade);
     if (by_hand || irreversible(revision.id)) {
         proof.outcome = by_hand ? Outcome::not_imported : Outcome::no_way_back;
-        proof.reason = by_hand ? "its SQL is to be written by hand" : "";
+        proof.reason = by_hand ? "the step's SQL has to be written by hand" : "";
         go_back_to_before(revision.id);
         return proof;
     }
@@ -289,7 +289,7 @@ StepProof Proof::down(const AlembicRevision& revision) {
         proof.outcome = Outcome::alembic_fails;
     } else if (files_of(revision.id).empty()) {
         proof.outcome = Outcome::not_imported;
-        proof.reason = "it has no file";
+        proof.reason = "the revision has no imported file";
     } else {
         proof.reason = run_ours(revision.id, Direction::downgrade);
         proof.outcome = proof.reason.empty() ? Outcome::equal : Outcome::ours_fails;
@@ -315,8 +315,8 @@ void Proof::explain(StepProof& proof) const {
         const revision::Section& section = set_.front().lineage.at(id).section(proof.direction);
         if (section.raw.find("%%") != std::string::npos) {
             proof.notes.emplace_back(
-                "its SQL has %%: Alembic doubles each % unless env.py configures its offline mode "
-                "with dialect_opts={\"paramstyle\": \"named\"}"
+                "the step's SQL contains %%: Alembic doubles each % unless env.py configures its "
+                "offline mode with dialect_opts={\"paramstyle\": \"named\"}"
             );
             return;
         }

@@ -256,7 +256,7 @@ class Reader {
         }
         fill(step, all);
         if (result.steps.contains(open.name)) {
-            step.problem = "it appears twice in Alembic's output";
+            step.problem = "the step appears twice in Alembic's output";
         } else {
             result.order.push_back(open.name);
         }
@@ -266,13 +266,15 @@ class Reader {
     [[nodiscard]] static std::string problem_of(const Parsed& parsed) {
         if (parsed.bookkeeping || parsed.touches_version) {
             return fmt::format(
-                "it changes {} by itself: '{}'", version_table, beginning(parsed.text)
+                "the step changes Alembic's own table {}: '{}'",
+                version_table,
+                beginning(parsed.text)
             );
         }
         if (!parsed.never.empty()) {
             return fmt::format(
-                "no section can contain '{}': it can't run in a transaction, and after a crash "
-                "tapline couldn't tell whether it ran",
+                "'{}' can't be imported: it can't run in a transaction, and after a crash tapline "
+                "couldn't tell whether it ran",
                 parsed.never
             );
         }

@@ -98,8 +98,8 @@ DataDifferences compare_data(const DatabaseData& alembic, const DatabaseData& ou
             if (own != mine->second.fleeting.end() && own->second != sum &&
                 theirs.rows == mine->second.rows) {
                 differences.notes.push_back(fmt::format(
-                    "table {} column {}: is it a timestamp or a random id that is generated while "
-                    "the step runs?",
+                    "table {} column {}: the values differ between Alembic and tapline, which is "
+                    "expected if the step generates timestamps or random ids",
                     name,
                     column
                 ));

@@ -26,8 +26,8 @@ void whole_table(Statement& s, const std::string& table, const std::string& verb
     s.find(
         Hazard::whole_table_write,
         "table " + table,
-        s.looped ? fmt::format("{} in a loop, so it runs once per row", verb)
-                 : fmt::format("{} of an unbounded number of rows", verb)
+        s.looped ? fmt::format("{} is inside a loop, so it runs once per row", verb)
+                 : fmt::format("{} may affect any number of rows", verb)
     );
 }
 
@@ -72,7 +72,7 @@ void judge_delete(Statement& s, Node node) {
     if (!s.catalog.existing(table)) {
         return;
     }
-    s.find(Hazard::data_loss, "table " + table, "rows are gone");
+    s.find(Hazard::data_loss, "table " + table, "the deleted rows are lost");
     if (is_unbounded(s, node, table, node["usingClause"])) {
         whole_table(s, table, "DELETE");
     }
@@ -119,7 +119,7 @@ void judge_merge(Statement& s, Node node) {
     }
     for (const Node each : node["mergeWhenClauses"].items()) {
         if (each["commandType"].text() == "CMD_DELETE") {
-            s.find(Hazard::data_loss, "table " + table, "rows are gone");
+            s.find(Hazard::data_loss, "table " + table, "the deleted rows are lost");
         }
     }
 }

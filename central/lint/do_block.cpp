@@ -125,7 +125,7 @@ void Block::judge_dynamic(Node expression, int line, bool looped) {
         whole_.find(
             Hazard::cannot_be_checked,
             "DO block",
-            fmt::format("line {} of the block puts its SQL together at run time", line)
+            fmt::format("line {} of the block builds its SQL at run time", line)
         );
         return;
     }

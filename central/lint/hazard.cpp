@@ -74,8 +74,7 @@ constexpr std::array policies = {
         block,
         "every row stays locked until the end, and the table swells to twice its size",
         "for UPDATE and INSERT, use a batch step ('-- tapline: batch …'); run DELETE and MERGE "
-        "from "
-        "a separate program, a few rows at a time"},
+        "from a separate program, a few rows at a time"},
     HazardPolicy{
         Hazard::data_loss,
         "data_loss",
@@ -94,7 +93,7 @@ constexpr std::array policies = {
         "relaxes_integrity",
         warn,
         "nothing fails now, but invalid rows may be stored unnoticed",
-        "put the new guard in place before you remove the old one"},
+        "add the new constraint or trigger before you remove the old one"},
     HazardPolicy{
         Hazard::access_change,
         "access_change",
@@ -143,7 +142,7 @@ constexpr std::array policies = {
         "name_truncated",
         warn,
         "the statement runs, but a later use of the full name may refer to another object",
-        "at most 63 bytes"},
+        "use a name of at most 63 bytes"},
     HazardPolicy{
         Hazard::settling_rules_broken,
         "settling_rules_broken",

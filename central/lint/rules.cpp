@@ -70,8 +70,8 @@ void drop_owned(Statement& s, Node) {
     s.find(Hazard::access_change, "objects of a role", "its privileges are revoked");
 }
 
-void outside_transaction(Statement& s, Node node) {
-    s.refuse_in_transaction("server", node.type());
+void outside_transaction(Statement& s, Node) {
+    s.refuse_in_transaction("server", "this statement");
 }
 
 void alter_database(Statement& s, Node node) {
@@ -149,7 +149,11 @@ void copy(Statement& s, Node node) {
     s.lock(table, Lock::row_exclusive);
     if (s.catalog.existing(table)) {
         s.grows_with("table " + table);
-        s.find(Hazard::whole_table_write, "table " + table, "COPY of as many rows as the file has");
+        s.find(
+            Hazard::whole_table_write,
+            "table " + table,
+            "COPY writes all rows of the file in one statement"
+        );
     }
 }
 

@@ -35,7 +35,10 @@ void judge_slow(Statement& s) {
     s.find(
         Hazard::slow_work_under_lock,
         s.slow,
-        fmt::format("an earlier statement has locked {}, so nobody can use it meanwhile", stopped)
+        fmt::format(
+            "an earlier statement has locked {}, so nobody can use it during this slow statement",
+            stopped
+        )
     );
 }
 
@@ -149,7 +152,11 @@ void judge_names(Statement& s, const std::string& sql) {
             s.find(
                 Hazard::name_truncated,
                 name,
-                fmt::format("{} bytes long, cut to '{}'", name.size(), clip(name, max_name_bytes))
+                fmt::format(
+                    "the name is {} bytes long, so PostgreSQL cuts it to '{}'",
+                    name.size(),
+                    clip(name, max_name_bytes)
+                )
             );
         }
     }
