@@ -36,8 +36,7 @@ std::string too_few_people(const Context& context, const change::Change& found) 
                ? ""
                : fmt::format(
                      "the change needs {} different people in its roles, but has only {}. Another "
-                     "person must first "
-                     "run `change approve {} --as ROLE`\n",
+                     "person must first run `change approve {} --as ROLE`\n",
                      wanted,
                      found.persons(),
                      found.id

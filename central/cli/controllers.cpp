@@ -149,8 +149,7 @@ void retire(const Context& context, const ControllerFlags& flags) {
         {{"retired", flags.name}},
         fmt::format(
             "{} is retired and no longer blocks a contract migration. Any pours that it still "
-            "sends are kept in "
-            "quarantine (`tapline-central quarantine list`)\n",
+            "sends are kept in quarantine (`tapline-central quarantine list`)\n",
             flags.name
         )
     );
