@@ -35,7 +35,7 @@ std::string too_few_people(const Context& context, const change::Change& found) 
     return found.state != change::State::approved || found.persons() >= wanted
                ? ""
                : fmt::format(
-                     "the change needs {} different people in its roles, but has only {}. Another "
+                     "the change needs {} people in its roles, but has only {}. Another "
                      "person must first run `change approve {} --as ROLE`\n",
                      wanted,
                      found.persons(),
