@@ -47,7 +47,7 @@ class CarriedPours(CarryCase):
         lose = ("--lose", "public.beverages", "--lose", "amounts")
         message = self.refused("would_be_lost", *BACK, "--charge-again", *lose)["message"]
         self.assertIn("pours (bar-1 has a journal that was last heard at ", message)
-        self.assertIn("its pours 11 to 30 come back only if it does", message)
+        self.assertIn("its pours 11 to 30 come back only if that journal reconnects", message)
         self.agent.start()
         said = self.good(*BACK, "--charge-again", *lose, "--lose", "pours")
         self.assertEqual((said["carried"]["pours"], said["carried"]["added"]), (0, {"public.guests": 1, "public.cards": 1}))

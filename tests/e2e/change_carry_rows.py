@@ -132,7 +132,7 @@ class CarriedRows(CarryCase):
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", "SELECT 1;"))
         self.stage.cluster.rows("CREATE TABLE plain (id int)")
         self.good("environment", "production")
-        for table, why in (("public.missing", "isn't there"), ("public.plain", "isn't a table with a primary key"), ("public.Odd Name", "isn't a valid name")):
+        for table, why in (("public.missing", "doesn't exist"), ("public.plain", "isn't a table with a primary key"), ("public.Odd Name", "isn't a valid name")):
             self.settings(self.SETTINGS + f'carry = ["{table}"]\n')
             code, said, _ = self.verb("change", "plan", "--title", "x", "--dir", self.files)
             self.assertEqual((code, said["error"]["kind"]), (2, "bad_carry"))

@@ -65,7 +65,7 @@ class Guidance(ChangeCase):
         self.addCleanup(waiting.kill)
         os.close(its_end)
         shown = b""
-        while b"to go on" not in shown:
+        while b"to continue" not in shown:
             shown += os.read(terminal, 4096)
         return waiting
 
@@ -116,7 +116,7 @@ class Guidance(ChangeCase):
         for role in ("reviewer", "operator", "incident-owner"):
             self.good("change", "approve", "--as", role)
         self.assertEqual(self.run_it()[0], 0)
-        self.assertIn("only after c0002", self.text("status", "c0001"))
+        self.assertIn("first roll back the later change c0002", self.text("status", "c0001"))
         self.assertIn("`change recover c0002`", self.refused("not_the_newest", "change", "recover", "c0001")["hint"])
 
     @begins_with(ChangeCase.is_backed_up)

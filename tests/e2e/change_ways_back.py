@@ -127,7 +127,7 @@ class WaysBack(ChangeCase):
         self.prepared()
         self.assertEqual(self.run_it()[0], 0)
         self.stage.cluster.rows("INSERT INTO memo VALUES (2, 'longer than that')")
-        self.assertIn("public.memo (taking down aaaa changes its rows)", self.refused("would_be_lost", *BACK)["message"])
+        self.assertIn("public.memo (the downgrade of aaaa changes its rows)", self.refused("would_be_lost", *BACK)["message"])
         self.assertEqual((self.heads(), self.state()["state"]), (["aaaa"], "closed"))
         self.stage.cluster.rows("DELETE FROM memo WHERE id = 2")
         self.assertEqual(self.good(*BACK)["way"], "downgrade")

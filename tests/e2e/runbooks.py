@@ -121,7 +121,7 @@ class AtTerminal(ChangeCase):
                 shown += os.read(master, 65536).decode(errors="replace")
             except OSError:  # the last one has closed the terminal
                 break
-            asked = re.findall(r"Type (\S+) to go on: ", shown)
+            asked = re.findall(r"Type (\S+) to continue: ", shown)
             if len(asked) > answered:
                 answered += 1
                 os.write(master, (asked[-1] + "\n").encode())

@@ -111,7 +111,7 @@ TEST_CASE("Script.AnotherDatabaseThanItWasMadeForIsLeftAlone") {
     const revision::LineageSet set = room.load();
     const Ran behind = psql(room.database, script(set, Direction::upgrade, "aaaa:bbbb"));
     CHECK(behind.code == 3);
-    CHECK(behind.output.find("is at {}, and the script goes on from {aaaa}") != std::string::npos);
+    CHECK(behind.output.find("is at {}, but the script starts from {aaaa}") != std::string::npos);
     CHECK(room.database.connect()
               .run("SELECT to_regclass('tapline.revision_log') IS NULL")[0]
               .boolean(0));
@@ -162,7 +162,7 @@ TEST_CASE("Script.WhileARunnerIsAtWorkItDoesNothing") {
     other.run(fmt::format("SELECT pg_advisory_lock({})", revision::runner_lock_key));
     const Ran ran = psql(room.database, script(room.load(), Direction::upgrade, "base:heads"));
     CHECK(ran.code == 3);
-    CHECK(ran.output.find("another upgrade of this database runs") != std::string::npos);
+    CHECK(ran.output.find("another upgrade of this database is running") != std::string::npos);
 }
 
 }  // namespace tapline::test

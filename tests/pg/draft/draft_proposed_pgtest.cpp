@@ -344,7 +344,7 @@ TEST_CASE("Draft.RefusesADatabaseThatStandsElsewhere") {
     CHECK(made.code == 3);
     const json error = json::parse(made.out)["error"];
     CHECK(error["kind"] == "not_at_head");
-    CHECK(error["message"].get<std::string>().find("stands at base") != std::string::npos);
+    CHECK(error["message"].get<std::string>().find("is at base") != std::string::npos);
     CHECK(project.files() == 1);
     made = run_central(
         {"revision", "-m", "x", "--autogenerate", "--sql", "x", "--dir", project.path()},

@@ -37,7 +37,7 @@ TEST_CASE("The words hold the figures that a person asks for") {
     REQUIRE(words.size() == 3);
     CHECK(
         words[0] ==
-        "A pour is safe on this card after 24 ms usually, 49 ms for one in a hundred, 1200 ms at "
+        "Saving a pour on this card takes 24 ms usually, 49 ms for one in a hundred, 1200 ms at "
         "worst."
     );
     CHECK(words[1].find("7 pours a second") != std::string::npos);

@@ -54,13 +54,13 @@ TEST_CASE("A mark by somebody else means that it runs, whatever else is known") 
     evidence.watched = 3'200ms;
     auto check = judge(evidence);
     CHECK(check.verdict == Verdict::fail);
-    CHECK(has(check.measured, "pour 7 was marked `rejected` after 3.2 s (the test pour)"));
+    CHECK(has(check.measured, "marked pour 7 as `rejected` after 3.2 s (the test pour)"));
     evidence.mark = journal::Mark{5, "new", 2};
     evidence.programs.clear();
     evidence.server = OldServer::not_known;
     check = judge(evidence);
     CHECK(check.verdict == Verdict::fail);
-    CHECK(has(check.measured, "attempts of pour 5 rose by 2"));
+    CHECK(has(check.measured, "raised the attempts of pour 5 by 2"));
 }
 
 TEST_CASE("What proves nothing is unknown, and says why") {
