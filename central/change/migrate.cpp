@@ -294,7 +294,7 @@ class Migration final : private revision::Company {
              {"message",
               fmt::format(
                   "{}: {}",
-                  seen.advice == Advice::recover ? "take it back now" : "decide",
+                  seen.advice == Advice::recover ? "roll it back now" : "decide",
                   fmt::join(seen.reasons, "; ")
               )}}
         );

@@ -23,7 +23,7 @@ const std::map<std::string, std::string>& default_texts() {
         {"progress", "{change} is running on {database}: {detail}"},
         {"finished", "{change} is done on {database}: {title}"},
         {"failed", "{change} FAILED on {database}: {detail}"},
-        {"recovered", "{change} was taken back, {database} is as it was before: {detail}"}};
+        {"recovered", "{change} was rolled back, {database} is as it was before: {detail}"}};
     return texts;
 }
 

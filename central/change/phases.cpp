@@ -120,7 +120,7 @@ void take_phases_back(
     retreat_to(site, plan, partly ? target : start_of(plan));
     end_hold(site.connect, "change " + record.id());
     require_no_drift(site, plan);
-    const std::string message = fmt::format("it was taken back to {}: {}", target, why);
+    const std::string message = fmt::format("it was rolled back to {}: {}", target, why);
     if (partly) {
         record.add("stepped_back", {{"to", target}, {"message", message}});
     } else {

@@ -186,7 +186,7 @@ std::string report_markdown(
         change.id,
         plain(plan.title),
         plain(plan.database),
-        taken_back_now ? "being taken back" : to_string(change.state),
+        taken_back_now ? "being rolled back" : to_string(change.state),
         cut && change.state != State::failed ? ", but its process has ended" : "",
         plain(plan.digest)
     );

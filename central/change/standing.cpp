@@ -208,7 +208,7 @@ std::string finish_rollback(const Change& found) {
 
 void add_rollback_under_way(const Change& found, const std::string& way, Standing& standing) {
     standing.text += fmt::format(
-        "{} ({}) is being taken back by {} since {}\n{}\n"
+        "{} ({}) is being rolled back by {} since {}\n{}\n"
         "next: wait until the rollback has finished\n",
         found.id,
         found.planned().title,
@@ -216,7 +216,7 @@ void add_rollback_under_way(const Change& found, const std::string& way, Standin
         found.taken_back_by.at,
         way
     );
-    standing.json["next"] = "wait: it is being taken back";
+    standing.json["next"] = "wait: it is being rolled back";
 }
 
 /// -> what to do next

@@ -144,7 +144,7 @@ void print_changes(const Context& context, const LookOptions& options) {
         const bool turned = !found.taken_back_by.who.empty();
         std::string_view remark;
         if (turned) {
-            remark = at_work ? " (it is being taken back)"
+            remark = at_work ? " (it is being rolled back)"
                              : " (the rollback was interrupted: see `change status`)";
         } else if (!at_work && (found.state == change::State::running || found.state == change::State::verifying)) {
             remark = " (the run was interrupted: see `change status`)";
@@ -186,7 +186,7 @@ void report_change(const Context& context, const LookOptions& options) {
     const bool cut = !busy && (turned || found.state == change::State::running ||
                                found.state == change::State::verifying);
     const std::string next = busy && turned
-                                 ? "wait: it is being taken back"
+                                 ? "wait: it is being rolled back"
                                  : change::next_among(options.common.changes(context), found, cut);
     std::string text = change::report_markdown(found, record.events(), cut, next, busy && turned) +
                        change::review_sections(record, found);

@@ -95,7 +95,7 @@ std::int64_t settle_refused(const Context& context, const std::string& change) {
         settle::QuarantineFilter filter;
         filter.code = "settle_error";
         const settle::OperatorWord word{
-            operator_name(), change + " was taken back", context.settings().price_from_journal};
+            operator_name(), change + " was rolled back", context.settings().price_from_journal};
         settle::retry_all(session, filter, word, [&settled](const settle::MoveResult& result) {
             settled += result.outcome == "waiting" ? 0 : 1;
         });

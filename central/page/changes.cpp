@@ -128,7 +128,7 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
     const bool recovering = summary.state == "recovering";
     details.failure = recovering ? "" : found.failure;
     details.next =
-        recovering ? "wait: it is being taken back" : change::next_among(directory, found, cut);
+        recovering ? "wait: it is being rolled back" : change::next_among(directory, found, cut);
     details.review = change::review_text(record, found);
     details.report = change::report_markdown(found, events, cut, details.next, recovering) +
                      change::review_sections(record, found);

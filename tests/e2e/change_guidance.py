@@ -94,7 +94,7 @@ class Guidance(ChangeCase):
         with open(self.stage.path("changes/lock"), "rb") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # as if its process were still alive
             for text in (self.text("list"), self.text("report")):
-                self.assertIn("being taken back", text)
+                self.assertIn("being rolled back", text)
                 self.assertNotRegex(text, "failed|didn't finish")
         self.commit(bbbb=LATER)
         self.assertIn("added after it was planned", self.text("run", "--gates"))

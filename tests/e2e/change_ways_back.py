@@ -69,7 +69,7 @@ class WaysBack(ChangeCase):
         with open(self.stage.path("changes/lock"), "rb") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # as a colleague who is taking it back
             said = self.verb("change", "status")[1]
-            self.assertEqual((said["taken_back_now"], said["next"]), (True, "wait: it is being taken back"))
+            self.assertEqual((said["taken_back_now"], said["next"]), (True, "wait: it is being rolled back"))
         self.assertEqual(self.verb("change", "status")[1]["taken_back_now"], False)
         kept = self.good(*BACK, "--restore")["kept_as"]
         self.assertEqual([one["database"] for one in self.good("change", "status")["kept_databases"]], [kept])

@@ -405,7 +405,7 @@ class People(PageCase):
         with open(self.stage.path("changes/lock"), "rb") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)  # as if its process were still alive
             self.assertFalse([kind for kind, _ in site.get("/").needs() if kind.startswith("change")])
-            self.assertIn("being taken back", site.get("/changes").text())
+            self.assertIn("being rolled back", site.get("/changes").text())
             self.assertNotRegex(site.get("/change?id=c0001").text(), "failed|didn't finish")
 
 
