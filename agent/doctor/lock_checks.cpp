@@ -83,7 +83,7 @@ Check by_locks(const Look& look, const std::string& journal) {
             " keeps a read transaction open; if that process then writes, SQLite says \"database "
             "is locked\" at once",
         fmt::format(
-            "If it is the tap's program: {}. Otherwise stop that process.",
+            "If that process is the tap's program, correct it: {}. Otherwise stop the process.",
             journal::read_then_write_advice
         ),
         ""};

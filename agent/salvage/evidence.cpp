@@ -17,7 +17,7 @@ std::string_view words_of(Doubt doubt) {
         case Doubt::invalid:
             return "a row that the validator refuses";
         case Doubt::unindexed:
-            return "the index doesn't confirm this row's id";
+            return "no index entry confirms this row's id";
         case Doubt::second:
             return "a different row has the same seq";
         case Doubt::id_only:

@@ -369,13 +369,13 @@ void Upkeep::look_at_room(const journal::Counts& counts) {
     const auto level = status_.room > before ? spdlog::level::warn : spdlog::level::info;
     spdlog::log(
         level,
-        "{}: room on the card is {}: {} MiB free{} ({})",
+        "{}: room on the card is {}: {} MiB free{}{}",
         status_.file,
         name_of(status_.room),
         counts.free_bytes >> 20U,
         status_.days_left ? fmt::format(", about {} of pours", counted(*status_.days_left, "day"))
                           : "",
-        what_to_do(status_.room)
+        status_.room == Room::ample ? "" : fmt::format(" ({})", what_to_do(status_.room))
     );
     if (status_.room >= Room::scarce && before < Room::scarce) {
         prune_at_ = clock_.now_mono();

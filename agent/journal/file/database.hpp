@@ -31,9 +31,9 @@ inline constexpr std::chrono::milliseconds default_busy_timeout{5000};
 
 /// Of a file without SQLite's header.
 inline constexpr std::string_view not_sqlite_hint =
-    "Check the path. If it is the tap's journal, its header is damaged: leave its -wal beside it; "
-    "the "
-    "running agent salvages both by itself, or: `tapline-agent journal salvage`.";
+    "Check the path. If this is the tap's journal, its header is damaged. Leave its -wal beside "
+    "it. The running agent salvages both by itself. If no agent is running, run "
+    "`tapline-agent journal salvage`.";
 
 /// storage_corrupt/"damaged": the agent salvages the file.
 [[nodiscard]] Error damaged_error(const std::string& what);

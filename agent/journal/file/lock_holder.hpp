@@ -19,11 +19,11 @@ inline constexpr std::string_view open_write_advice =
     "End the open transaction of that process (COMMIT or ROLLBACK in a forgotten sqlite3 shell or "
     "DB Browser), or the process itself.";
 inline constexpr std::string_view sole_user_advice =
-    "If it is the tap's program: take PRAGMA locking_mode=EXCLUSIVE out of it and restart it. Else "
-    "end that process.";
+    "If that process is the tap's program, remove PRAGMA locking_mode=EXCLUSIVE from it and "
+    "restart it. Otherwise end that process.";
 inline constexpr std::string_view read_then_write_advice =
-    "a program that reads before it writes begins with BEGIN IMMEDIATE, and reads each SELECT to "
-    "its end";
+    "a program that reads before it writes must start with BEGIN IMMEDIATE and fetch all rows of "
+    "each SELECT";
 
 struct LockedBytes {
     std::int64_t first = 0;
