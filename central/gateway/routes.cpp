@@ -80,7 +80,7 @@ bool is_json(std::string_view content_type) {
 
 std::vector<std::string> split_path(std::string_view target) {
     const auto path = target.substr(0, target.find('?'));
-    return path.empty() ? std::vector<std::string>() : split_at(path.substr(1), '/');
+    return path.starts_with('/') ? split_at(path.substr(1), '/') : std::vector<std::string>();
 }
 
 /// What a TLS connection lacks for anything but enrolling; nullopt when it has a certificate that

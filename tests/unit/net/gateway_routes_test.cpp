@@ -257,6 +257,7 @@ TEST_CASE("Routes: unknown paths are 404") {
         "/v1/journals",
         "/v1/journals/x/1",
         "/healthz/",
+        "xhealthz",
         "/v1/journals/11111111-2222-4333-8444-555555555555/1/pours/"
     );
     check_problem(gateway.ask(http::Request("GET", target)), 404, "not_found", "wait");
