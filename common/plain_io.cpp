@@ -3,13 +3,24 @@
 #include <cerrno>
 #include <fstream>
 
+#include "common/error.hpp"
+
 #include <unistd.h>
 
 namespace tapline {
 
 std::string file_text(const std::filesystem::path& path) {
     std::ifstream in(path, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
+    try {
+        return {std::istreambuf_iterator<char>(in), {}};
+    } catch (const std::ios_base::failure& failure) {
+        throw Error(
+            ErrorKind::storage,
+            "read_file",
+            path.string() + " can't be read: " + failure.code().message(),
+            "Check that the path names a file and that its disk works."
+        );
+    }
 }
 
 void write_to_pipe(int descriptor, std::string_view text) noexcept {

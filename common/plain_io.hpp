@@ -9,7 +9,7 @@
 namespace tapline {
 
 /// The whole file, or "" if it can't be opened. The caller has to know that its size is limited.
-/// A read error throws std::ios_failure, so that nobody mistakes a part for the whole.
+/// A read error throws Error{storage, "read_file"}, so that nobody takes a part for the whole.
 [[nodiscard]] std::string file_text(const std::filesystem::path& path);
 
 /// Writes the whole text to a pipe. It gives up silently if the reader has gone.

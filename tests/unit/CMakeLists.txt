@@ -1,3 +1,3 @@
 tapline_tests(common_tests unit SANITIZED
-    SOURCES pour_test.cpp row_hash_test.cpp wire_test.cpp backoff_test.cpp config_test.cpp run_on_test.cpp log_test.cpp small_machine_test.cpp
+    SOURCES pour_test.cpp row_hash_test.cpp wire_test.cpp backoff_test.cpp config_test.cpp run_on_test.cpp log_test.cpp strings_test.cpp small_machine_test.cpp
     LINK tapline_common)

@@ -1,0 +1,40 @@
+#include "common/strings.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "common/plain_io.hpp"
+
+using namespace tapline;  // NOLINT(google-build-using-namespace): test file
+
+TEST_CASE("Trimming keeps inner blanks and leaves nothing of a blank text") {
+    CHECK(trimmed(" \ta b\r\n") == "a b");
+    CHECK(trimmed(" \n").empty());
+    CHECK(trimmed("\ta ", " ") == "\ta");
+}
+
+TEST_CASE("Splitting keeps empty parts, so joining gives the text back") {
+    for (const std::string text : {"", ",", "a,,b", ",a,"}) {
+        CHECK(joined(split_at(text, ','), ",") == text);
+    }
+    CHECK(split_at("a,,b", ',').size() == 3);
+}
+
+TEST_CASE("A quoted name can't end its own quotes") {
+    CHECK(in_marks(R"(a"b'c)", '"') == R"("a""b'c")");
+}
+
+TEST_CASE("Changing the case leaves bytes outside ASCII alone") {
+    CHECK(lower_case("BÄR@[Z") == "bÄr@[z");
+    CHECK(upper_case("bär`{z") == "BäR`{Z");
+}
+
+TEST_CASE("A list is cut only past its limit, and says how much is left out") {
+    CHECK(first_few({"a", "b"}, 2) == "a, b");
+    CHECK(first_few({"a", "b", "c"}, 2) == "a, b and 1 more");
+    CHECK(first_few({"a", "b", "c"}, 1, "; ") == "a; and 2 more");
+}
+
+TEST_CASE("A file that opens but can't be read is an error that names it") {
+    CHECK(file_text("/proc/self/missing").empty());
+    CHECK_THROWS_WITH(file_text("/proc/self"), "/proc/self can't be read: Is a directory");
+}
