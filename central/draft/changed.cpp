@@ -276,7 +276,7 @@ std::string difference_text(const Differences& d) {
         constexpr std::size_t longest = 120;
         const bool fits = value->second.size() <= longest &&
                           value->second.find_first_of("\r\n") == std::string::npos;
-        return fits ? value->second : std::string("[too long to show]");
+        return fits ? value->second : std::string("[not shown]");
     };
     for (const std::string& name : attribute_names(d.expected, d.found)) {
         lines.push_back(

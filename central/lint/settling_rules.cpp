@@ -241,8 +241,7 @@ void judge_left_settling_rules(Statement& s) {
             Hazard::settling_rules_broken,
             *each,
             "the upgrade adds or changes these rules, but this downgrade doesn't undo that; the "
-            "rules may then not fit the tables, and the next upgrade fails because their name is "
-            "taken",
+            "rules may then not fit the tables, and a repeated INSERT of them fails",
             fmt::format(
                 "DELETE FROM {} WHERE name = '{}', or restore the previous body with UPDATE",
                 table_name,

@@ -114,7 +114,7 @@ Error lost(const std::string& message, const std::string& sqlstate) {
         ErrorKind::unreachable,
         "connection_lost",
         "the connection to PostgreSQL broke: " + message,
-        "uncommitted changes were rolled back; try again when the server is back",
+        "anything that wasn't committed is rolled back; try again when the server is back",
         sqlstate};
 }
 
