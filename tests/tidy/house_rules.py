@@ -60,7 +60,7 @@ FENCES = {
     r"<libpq-fe.h": ("central/pg/", "bench/"),
     r"<pqxx/": ("central/metrics/",),
     r"<SQLiteCpp": ("agent/journal/", "bench/"),
-    r"<pg_query.h": ("central/revision/alone", "central/revision/cluster_wide", "central/catalog/normalise", "central/lint/node"),
+    r"<pg_query.h": ("central/revision/parse_tree", "central/lint/node"),
     r"<prometheus/": ("central/metrics/",),
     r"<(sodium|qrencode).h": ("central/page/",),
     r"<spdlog/spdlog.h": ("common/spdlog",),
