@@ -86,6 +86,11 @@ PhaseWatch::PhaseWatch(const Site& site, Record& record) : site_(site), record_(
         stored.at("seconds").get_to(baseline_.seconds);
         stored.at("index_bytes").get_to(baseline_.index_bytes);
     }
+    if (!baseline_.seconds.contains("settling (p99)")) {
+        std::cerr << "warning: this change won't notice if settling becomes slower. That needs the "
+                     "setting `metrics`, and 500 settled batches between the start of `serve` and "
+                     "the conversion's first change.\n";
+    }
 }
 
 Health PhaseWatch::health(pg::Session& session) const {

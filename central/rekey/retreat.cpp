@@ -86,6 +86,27 @@ bool pass_over_validation(pg::Session& session, const revision::Lineage& lineage
     return true;
 }
 
+void go_down(
+    revision::Runner& runner,
+    const revision::Lineage& lineage,
+    const Conversion& conversion,
+    const std::string& target
+) {
+    // Each further round has passed over one statement, so the files bound this loop.
+    for (;;) {
+        try {
+            runner.downgrade(target);
+            return;
+        } catch (const Error& error) {
+            if (error.sqlstate() != "23503" ||
+                lineage.with_ancestors({target}).contains(conversion.name + "_dual") ||
+                !pass_over_validation(runner.session(), lineage)) {
+                throw;
+            }
+        }
+    }
+}
+
 }  // namespace
 
 std::string step_before(const Position& position, std::size_t phases) {
@@ -113,19 +134,16 @@ void retreat(
     if (position.half && position.half->direction == Direction::upgrade) {
         turn_around(runner, lineage, position.half->id);
     }
-    // Each further round has passed over one statement, so the files bound this loop.
-    for (;;) {
-        try {
-            runner.downgrade(target);
-            return;
-        } catch (const Error& error) {
-            if (error.sqlstate() != "23503" ||
-                lineage.with_ancestors({target}).contains(position.conversion.name + "_dual") ||
-                !pass_over_validation(runner.session(), lineage)) {
-                throw;
-            }
+    const std::string expand = position.conversion.name + "_expand";
+    if (!lineage.with_ancestors({target}).contains(expand) && step_before(position, 0) != target) {
+        // A uuid that was written with triggers off is only in its row, and that column is about
+        // to be dropped. Finding those reads every table, so the later phases go back first.
+        if (lineage.with_ancestors({step_before(position, 1)}).contains(expand)) {
+            go_down(runner, lineage, position.conversion, expand);
         }
+        mend_maps(runner.session(), position.conversion);
     }
+    go_down(runner, lineage, position.conversion, target);
 }
 
 std::int64_t chosen_keys(pg::Session& session, const Conversion& conversion) {

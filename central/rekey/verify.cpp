@@ -231,12 +231,10 @@ bool is_mendable(const Remark& finding) {
     return has({"unfilled", "map_differs", "receipts"}, finding.code);
 }
 
-void mend_rows(pg::Session& session, const Position& position) {
-    const Conversion& conversion = position.conversion;
-    const bool paired = position.has_done(Stage::expand) && !position.has_done(Stage::contract);
-    // All maps come first, because references are filled from them.
+void mend_maps(pg::Session& session, const Conversion& conversion) {
     for (const Member& member : conversion.members) {
-        if (paired && conversion.is_uuid() && member.has_key) {
+        if (conversion.is_uuid() && member.has_key &&
+            parts_of(session, conversion, member).has_columns) {
             const Pair& key = member.pairs.front();
             by_blocks(session, member.name, [&](const std::string& range) {
                 return fmt::format(
@@ -250,6 +248,14 @@ void mend_rows(pg::Session& session, const Position& position) {
                 );
             });
         }
+    }
+}
+
+void mend_rows(pg::Session& session, const Position& position) {
+    const Conversion& conversion = position.conversion;
+    const bool paired = position.has_done(Stage::expand) && !position.has_done(Stage::contract);
+    if (paired) {
+        mend_maps(session, conversion);  // first, because references are filled from the maps
     }
     for (const Member& member : conversion.members) {
         if (paired && position.has_done(Stage::fill)) {

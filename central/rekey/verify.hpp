@@ -31,6 +31,10 @@ struct Verified {
 /// Whether mend_rows removes such a finding.
 [[nodiscard]] bool is_mendable(const Remark& finding);
 
+/// Corrects the maps from the rows, in the tables that have their new columns. Throws as
+/// pg::Session.
+void mend_maps(pg::Session& session, const Conversion& conversion);
+
 /// Fills missing values, corrects the maps from the rows and translates receipts. It commits a few
 /// blocks at a time, so it can be killed and repeated. Throws as pg::Session.
 void mend_rows(pg::Session& session, const Position& position);

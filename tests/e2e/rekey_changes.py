@@ -143,9 +143,13 @@ class Changes(RekeyCase):
     def test_broken_integrity_takes_back_every_phase_of_the_change(self):
         self.ready("rekey1_promote")
         run = self.watching()
-        self.rows(UNPAIR)
+        chosen = self.one("SELECT gen_random_uuid()::text")
+        self.rows(UNPAIR + "; INSERT INTO guests (guest_id, guest_uuid, name) VALUES (777, %s, 'loaded')", (chosen,))
         self.assertEqual((run.wait(120), self.head(), self.findings()), (5, "rekey1_map", set()))
         self.assertEqual(self.heard, ["planned", "started", "watch", "failed", "failed"])
+        self.assertEqual(self.rows("SELECT new_key::text FROM tapline_rekey1.map1_guests WHERE old_id = 777"),
+                         [(chosen,)])
+        self.assertIn("won't notice if settling", pathlib.Path(self.directory, "spawned.log").read_text())
 
     @only_long("rekey_changes.broken_integrity_takes_back_every_phase_of_the_change")
     def test_failing_transactions_take_back_the_phase_that_is_under_way(self):
