@@ -1,5 +1,7 @@
 #include "central/rekey/contract.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/draft/name.hpp"
@@ -49,13 +51,28 @@ constexpr std::string_view functions_sql = R"sql(
                     AND (g.oid IS NOT NULL OR p.prosrc ~* m.name_pattern)))sql";
 
 // The new columns are the last ones, so such an INSERT would put its values into other columns.
+constexpr std::string_view positional_pattern =
+    R"sql(('insert[[:space:]]+into([[:space:]]+[^[:space:](]*)?' || m.name_pattern
+                || '[[:space:](]*(as[[:space:]]+[^[:space:](]+[[:space:](]+)?'
+                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'))sql";
 constexpr std::string_view positional_sql = R"sql(
         UNION SELECT format('the function %s inserts into %s without a column list', p.oid::regproc, m.name)
         FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
         WHERE p.pronamespace::regnamespace::text !~ '^tapline($|_rekey)' AND p.oid::regproc::text <> ALL ({ignored})
-            AND p.prosrc ~* ('insert[[:space:]]+into([[:space:]]+[^[:space:](]*)?' || m.name_pattern
-                || '[[:space:](]*(as[[:space:]]+[^[:space:](]+[[:space:](]+)?'
-                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'))sql";
+            AND p.prosrc ~* {positional})sql";
+constexpr std::string_view positional_rules_sql =
+    "SELECT format('the settling rules insert into %s without a column list', m.name) "
+    "FROM {}.member m WHERE $1 ~* {} ORDER BY 1";
+
+// The old column takes its sequence along. PostgreSQL records no use of it in a function's text.
+constexpr std::string_view sequences_sql = R"sql(
+        UNION SELECT format('the function %s uses the sequence %I, which the contract drops', f.oid::regproc, s.relname)
+        FROM {schema}.pair p JOIN {schema}.member m USING (member)
+        JOIN pg_attribute a ON a.attrelid = to_regclass(m.name) AND quote_ident(a.attname) = p.old_column
+        JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = a.attrelid AND d.refobjsubid = a.attnum
+        JOIN pg_class s ON d.classid = 'pg_class'::regclass AND s.oid = d.objid AND s.relkind = 'S'
+        JOIN pg_proc f ON f.oid >= 16384 AND strpos(lower(f.prosrc), lower(s.relname)) > 0
+        WHERE f.pronamespace::regnamespace::text !~ '^tapline_rekey' AND f.oid::regproc::text <> ALL ({ignored}))sql";
 
 constexpr std::string_view guard_sql = R"sql(
 DECLARE
@@ -96,7 +113,9 @@ std::string blockers_sql(const Conversion& conversion, const ContractTerms& term
         fmt::runtime(std::string(dependents_sql)
                          .append(functions_sql)
                          .append(positional_sql)
-                         .append(conversion.is_uuid() ? users_sql : "")),
+                         .append(conversion.is_uuid() ? users_sql : "")
+                         .append(conversion.is_uuid() ? sequences_sql : "")),
+        fmt::arg("positional", positional_pattern),
         fmt::arg("schema", conversion.schema()),
         fmt::arg("name", conversion.name),
         fmt::arg("quiet", terms.quiet.count()),
@@ -259,6 +278,11 @@ Names contract_blockers(
         blockers_sql(conversion, terms),
         max_old_uses
     )));
+    const auto in_rules =
+        fmt::format(positional_rules_sql, conversion.schema(), positional_pattern);
+    std::ranges::move(
+        texts_of(session.query(in_rules, sql_of_rules(session))), std::back_inserter(blockers)
+    );
     if (std::string rules = old_columns_in_rules(session, conversion); !rules.empty()) {
         blockers.insert(blockers.begin(), std::move(rules));
     }

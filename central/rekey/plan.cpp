@@ -258,6 +258,7 @@ class Planner {
                 continue;
             }
             add(Twin::Kind::foreign, key.name);
+            note_changed_behaviour(member, key);
             if (key.columns.size() > 1) {
                 note(
                     "composite",
@@ -274,6 +275,34 @@ class Planner {
             } else if (table.primary() != nullptr && table.primary()->columns == key.columns) {
                 note(
                     "one_to_one", member, "its primary key is also a foreign key to " + key.parent
+                );
+            }
+        }
+    }
+
+    void note_changed_behaviour(const Member& member, const ForeignKey& key) {
+        if (key.actions.ends_with("DEFERRABLE")) {
+            note(
+                "deferred_by_name",
+                member,
+                "SET CONSTRAINTS " + key.name +
+                    " won't defer the copy of that key; programs must use SET CONSTRAINTS ALL"
+            );
+        }
+        // The references are in the order in which they act, and a key that is added again is last.
+        for (const ForeignKey& other : schema_.tables.at(member.name).references) {
+            if (&other > &key && other.parent == key.parent &&
+                key.actions.find(" ON ") != std::string::npos &&
+                renamed(joined(other.columns), member.renames()) == joined(other.columns)) {
+                note(
+                    "key_order",
+                    member,
+                    fmt::format(
+                        "{0} will act before {1} and may then refuse a delete or update; create "
+                        "{0} again directly after the promotion",
+                        other.name,
+                        key.name
+                    )
                 );
             }
         }

@@ -20,6 +20,9 @@ SELECT c.oid::regclass, CASE WHEN c.reltuples > 0 THEN c.reltuples::bigint ELSE 
     CASE WHEN c.relkind = 'p' OR c.relispartition THEN 'is partitioned, so PostgreSQL can''t build its indexes concurrently'
         WHEN EXISTS (SELECT FROM pg_inherits WHERE c.oid IN (inhrelid, inhparent)) THEN 'has a parent or child table (INHERITS)'
         WHEN c.reloftype <> 0 THEN 'was created from a type (CREATE TABLE OF), so no column can be added'
+        WHEN EXISTS (SELECT FROM pg_type t JOIN pg_attribute a ON a.atttypid IN (t.oid, t.typarray)
+                JOIN pg_class o ON o.oid = a.attrelid WHERE t.oid = c.reltype AND o.relkind <> 'v')
+            THEN 'is the type of a column, whose stored rows would lose their keys at the contract'
         WHEN c.relforcerowsecurity THEN 'has FORCE ROW LEVEL SECURITY, which would hide rows from the fill phase'
         WHEN EXISTS (SELECT FROM pg_rewrite WHERE ev_class = c.oid) THEN 'has a rewrite rule, which could redirect the updates of the fill phase'
         WHEN c.relreplident = 'i' THEN 'has an index as its replica identity'
@@ -46,6 +49,11 @@ constexpr std::string_view columns_sql = R"sql(
 SELECT a.attrelid::regclass, quote_ident(a.attname), format_type(a.atttypid, NULL), a.attnotnull,
     a.atthasdef OR a.attidentity <> '',
     coalesce(CASE WHEN a.attgenerated <> '' THEN 'is a generated column'
+            WHEN EXISTS (SELECT FROM pg_publication_rel r JOIN pg_index i ON i.indrelid = r.prrelid AND i.indisprimary
+                    WHERE r.prrelid = a.attrelid AND a.attnum = ANY (i.indkey)
+                        AND coalesce(to_jsonb(r) ->> 'prattrs', to_jsonb(r) ->> 'prqual') IS NOT NULL)
+                THEN 'is in the primary key of a table that is published with a column list or a row filter, '
+                    'so every UPDATE would fail after the promotion; publish the whole table'
             WHEN a.attname ~ '[[:cntrl:]]' THEN 'has a control character in its name' END,
         (SELECT min(format('is in the UPDATE OF list of the trigger %I, which would miss writes to the new column; '
             'give the trigger a WHEN condition instead', tgname)) FROM pg_trigger WHERE tgrelid = a.attrelid AND a.attnum = ANY (tgattr)),

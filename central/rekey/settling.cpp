@@ -69,6 +69,16 @@ std::vector<WireColumn> columns_on_the_wire(pg::Session& session) {
     return rules == nullptr ? std::vector<WireColumn>{} : wire_columns(rules->facts.sql);
 }
 
+std::string sql_of_rules(pg::Session& session) {
+    std::string all;
+    if (const bar::Rules* rules = present_rules(session)) {
+        for (const bar::Text* text : bar::texts_of(*rules)) {
+            all += text->sql + "\n;\n";
+        }
+    }
+    return all;
+}
+
 std::string old_columns_in_rules(pg::Session& session, const Conversion& conversion) {
     const bar::Rules* rules = present_rules(session);
     if (rules == nullptr || !conversion.is_uuid()) {

@@ -12,6 +12,9 @@ namespace tapline::rekey {
 /// The columns that hold the number of a tap. Journals and row hashes carry it, so it must stay.
 [[nodiscard]] std::vector<WireColumn> columns_on_the_wire(pg::Session& session);
 
+/// All statements of the present rules in one text.
+[[nodiscard]] std::string sql_of_rules(pg::Session& session);
+
 /// A sentence that names the old columns that the present rules use; empty: they use none.
 /// Call it outside a transaction.
 [[nodiscard]] std::string old_columns_in_rules(pg::Session& session, const Conversion& conversion);

@@ -204,6 +204,36 @@ class Rekey(RekeyCase):
         self.rows("ALTER TABLE visits REPLICA IDENTITY FULL")
         self.assertEqual(self.good("rekey", "plan")["refused"], [])
 
+    def test_keys_whose_promotion_or_contract_would_break_something_else_are_refused(self):
+        self.create("".join(f"CREATE TABLE {name} (id serial PRIMARY KEY, n int);"
+                            for name in ("listed", "filtered", "whole", "stored", "in_array"))
+                    + "CREATE TABLE history (one stored, many in_array[]);")
+        self.rows("CREATE PUBLICATION some_rows FOR TABLE listed (id), filtered WHERE (id > 0), whole")
+        self.assertEqual(coded(self.good("rekey", "plan")["refused"]),
+                         {("unsupported", name) for name in ("listed", "filtered", "stored", "in_array")})
+
+    def test_the_plan_names_foreign_keys_that_will_act_differently(self):
+        self.create(SMALL + """ALTER TABLE guests ADD UNIQUE (name);
+            CREATE TABLE visits (id text PRIMARY KEY, guest_id int REFERENCES guests DEFERRABLE);
+            CREATE TABLE tabs (id text PRIMARY KEY, name text REFERENCES guests (name),
+                guest_id int REFERENCES guests ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED);
+            ALTER TABLE cards ADD name text REFERENCES guests (name);""")
+        self.assertEqual(coded(self.good("rekey", "plan", "--table", "guests")["notes"]),
+                         {("self_reference", "guests"), ("deferred_by_name", "visits"), ("key_order", "cards")})
+
+    def test_a_function_that_uses_the_sequence_of_an_old_key_blocks_the_contract(self):
+        self.small_at("rekey1_promote", "CREATE FUNCTION newest() RETURNS bigint LANGUAGE plpgsql AS "
+                                        "$$ BEGIN RETURN currval('guests_guest_id_seq'); END $$;")
+        self.assertIn("newest uses the sequence guests_guest_id_seq", self.blocked_by("--ignore", "edited"))
+        self.contract("--ignore", "edited", "--ignore", "newest")
+
+    def test_settling_rules_that_insert_by_position_block_the_contract_of_a_bigint(self):
+        self.create()
+        self.up(self.write_phases(KEYS, "--to", "bigint")[-1])
+        self.rows("UPDATE tapline.settling_rules SET body = regexp_replace(body, %s, 'INTO pours')",
+                  (r"INTO pours \([^)]*\)",))
+        self.assertIn("the settling rules insert into public.pours without a column list", self.blocked_by())
+
     def test_two_references_never_get_the_same_new_name(self):
         self.small_at("rekey1_dual", "ALTER TABLE guests ADD host int REFERENCES guests;")
         self.assertEqual(self.rows("UPDATE guests SET host = 1, host_id = 2 WHERE guest_id = 1 "
