@@ -115,8 +115,8 @@ void add_doctor_verb(CLI::App& app, int& exit_code) {
     verb->footer(
         "Works without the agent and without a network; changes nothing. Run it as root for full "
         "results.\n"
-        "A check that doesn't answer in time is `unknown`, unless the timeout itself shows a "
-        "problem.\n"
+        "A check that times out reports `unknown`.\nIf being that slow is itself a fault, the "
+        "check reports `warn` or `fail`.\n"
         "Example:\n"
         "  sudo tapline-agent doctor --journal /var/lib/tap/journal.db\n"
         "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."

@@ -191,7 +191,7 @@ void add_journal_stats(CLI::App& journal_verbs, int& exit_code) {
         "--json", arguments->json, "Print one JSON object, with the log and clock records"
     );
     verb->footer(
-        "Only reads; works while the agent runs. Totals use the journal's own columns.\n"
+        "Only reads; works while the agent runs. Totals add up what the tap recorded.\n"
         "A value that isn't an integer counts as 0. Example:\n"
         "  tapline-agent journal stats local_journal.db"
     );

@@ -52,7 +52,9 @@ void add_run_verb(CLI::App& app, int& exit_code) {
     );
     verb->add_option("--state-dir", flags->state_dir, "Directory for the key and certificate");
     verb->add_option(
-        "--retry-base-ms", flags->retry_base_ms, "Initial upper limit of the delay before a retry"
+        "--retry-base-ms",
+        flags->retry_base_ms,
+        "Longest delay before the first retry; it doubles with each failure"
     );
     verb->add_option("--retry-cap-ms", flags->retry_cap_ms, "Maximum delay before a retry");
     verb->add_option(

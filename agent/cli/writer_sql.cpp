@@ -41,8 +41,8 @@ void add_writer_sql(CLI::App& verb, WriterSql& options) {
     verb.add_option(
         "--writer-sql",
         options.file,
-        "File with the tap program's SQL on pours, each statement ended by ';'. The upgrade is "
-        "refused if it would break a statement"
+        "File with the tap program's SQL on pours, each statement ended by ';'. Adoption and "
+        "upgrades must not break any of them"
     );
     verb.add_option(
         "--config",

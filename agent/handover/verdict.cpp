@@ -122,8 +122,8 @@ std::string how_to_switch_off(const std::vector<TapProgram>& programs, WriterRel
     switch (release) {
         case WriterRelease::honours_settings:
             return fmt::format(
-                "The journal's newest pour comes from a release with a setting that turns the old "
-                "sync loop off: {}.",
+                "Judging by the newest pour, the tap's program has a setting for its old sync "
+                "loop. To turn the loop off, {}.",
                 settings
             );
         case WriterRelease::before_settings:

@@ -235,7 +235,7 @@ class Measuring {
                 "roles",
                 false,
                 fmt::format(
-                    "{}: {}, but {} are required (setting: people)",
+                    "{}. These roles are held by {}, but the setting `people` requires {}",
                     named,
                     counted(input_.change.persons(), "person", "people"),
                     wanted

@@ -85,7 +85,12 @@ void add_accepted_verb(CLI::App& app, Context& context) {
     list->callback([&context] { show_accepted(context); });
 
     const auto options = std::make_shared<WithdrawOptions>();
-    CLI::App* verb = add_verb(*family, context, "withdraw", "report an object's differences again");
+    CLI::App* verb = add_verb(
+        *family,
+        context,
+        "withdraw",
+        "stop accepting an object's differences, so that `check` reports them again"
+    );
     verb->add_option("object", options->object, "the object's name, as shown in the list")
         ->required();
     add_reason_option(*verb, options->reason);

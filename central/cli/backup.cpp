@@ -48,7 +48,8 @@ void mark_verified(const Context& context, const std::string& id) {
 
 void add_backup_verbs(CLI::App& app, Context& context) {
     CLI::App* family = app.add_subcommand(
-        "backup", "take, verify and restore backups; verified ones let devices prune"
+        "backup",
+        "take, verify and restore backups; devices may delete pours that are in a verified backup"
     );
     family->require_subcommand(1);
     family->footer(

@@ -141,7 +141,8 @@ void add_change_verbs(CLI::App& app, Context& context) {
     family->require_subcommand(1);
     family->footer(
         "`change status` shows the next step. Runbooks: docs/runbooks/.\n"
-        "  change plan, rehearse, approve (each role), run; recover if the run fails"
+        "The steps are: plan, rehearse, approve (once per role), run. If the run fails, use "
+        "`change recover`."
     );
     add_change_plan(*family, context);
     add_change_rehearse(*family, context);

@@ -241,7 +241,9 @@ void add_change_looks(CLI::App& family, Context& context) {
         verb->callback([&context, options, run] { run(context, *options); });
         return verb;
     };
-    add("approve", "approve a change in one of its roles, under your name", approve_change)
+    add("approve",
+        "approve a change as reviewer, operator or incident owner; your name is recorded",
+        approve_change)
         ->add_option("--as", options->role, "reviewer, operator, incident-owner")
         ->required()
         ->check(CLI::IsMember({"reviewer", "operator", "incident-owner"}));

@@ -294,7 +294,8 @@ void add_change_recover(CLI::App& family, Context& context) {
     verb->add_flag(
         "--charge-again",
         options->charge_again,
-        "don't carry pours over in a restore: taps resend them, at the backup's prices"
+        "don't copy newer pours into the restored database; taps resend them, and they are charged "
+        "at the backup's prices"
     );
     verb->add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
         ->type_name("NAME");

@@ -219,7 +219,8 @@ void add_forks_verbs(CLI::App& family, Context& context) {
         ->type_name("N");
     add_reason_option(*verb, flags->reason);
     verb->footer(
-        "Each side continues in its own epoch. Other sides are refused; they keep their pours, and "
+        "Each side that you choose continues in its own epoch (a separate part of the journal's "
+        "history). The other sides are refused; they keep their pours, and "
         "a later grant can admit them."
     );
     verb->callback([&context, flags] { grant_epoch(context, *flags); });

@@ -238,8 +238,8 @@ std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& o
         ErrorKind::usage,
         "not_found",
         fmt::format(
-            "{} is neither a journal revision that central settles nor a contract with `Requires "
-            "Journal`",
+            "{} is not a journal revision that this central supports, nor a revision with a "
+            "`Requires Journal` line",
             printable(options.revision, 80)
         ),
         fmt::format(
@@ -283,8 +283,8 @@ void add_fleet_verbs(CLI::App& app, Context& context) {
     family->footer(
         "OLDEST: the revision of the oldest pour that isn't acked yet. ROOM: free space, and how "
         "long it lasts.\n"
-        "Controllers not heard for 3 minutes are listed below the table, with any upgrade that may "
-        "be the cause.\n"
+        "Controllers that have been silent for 3 minutes are listed below the table.\nIf an "
+        "upgrade may explain the silence, the list says so.\n"
         "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
     );
     const auto options = std::make_shared<CompatOptions>();
@@ -292,7 +292,8 @@ void add_fleet_verbs(CLI::App& app, Context& context) {
         *family,
         context,
         "compat",
-        "list the journals that block a contract; exit 1 if there are any",
+        "list the journals that are too old for a contract (a revision that drops an old format); "
+        "exit 1 if there are any",
         options->files
     );
     add_database_options(*verb, context);

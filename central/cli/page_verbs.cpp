@@ -177,7 +177,9 @@ void add_people_verbs(CLI::App& app, Context& context) {
     }
     for (CLI::App* verb : {adding, password}) {
         verb->add_flag(
-            "--by-proxy", flags->by_proxy, "no password: a trusted proxy names this person"
+            "--by-proxy",
+            flags->by_proxy,
+            "no password: this person logs in through a trusted proxy"
         );
     }
     const CLI::IsMember is_role({"see", "settle", "approve"});
@@ -187,8 +189,8 @@ void add_people_verbs(CLI::App& app, Context& context) {
         ->add_option(
             "--server-user",
             flags->server_user,
-            "this person's login on the server, if it isn't the account's name; it stops authors "
-            "from reviewing their own changes"
+            "this person's login on the server, if it differs from the account's name. Central "
+            "links the two names, so that nobody can review their own change"
         )
         ->type_name("NAME");
     role->add_option("role", flags->role, "the new role")->required()->check(is_role);
@@ -202,8 +204,9 @@ void add_people_verbs(CLI::App& app, Context& context) {
 void add_bar_verb(CLI::App& family, Context& context) {
     const auto name = std::make_shared<std::string>();
     const auto controllers = std::make_shared<std::vector<std::string>>();
-    CLI::App* verb =
-        add_verb(family, context, "bar", "set the bar under which the page shows devices");
+    CLI::App* verb = add_verb(
+        family, context, "bar", "assign devices to a bar; the web page groups them by bar"
+    );
     verb->add_option("bar", *name, "the bar's name; '' for none")->required();
     verb->add_option("names", *controllers, "the controllers")->required();
     verb->footer("Example:\n  tapline-central controllers bar 'Old Town' tap-1 tap-2");

@@ -355,7 +355,7 @@ void add_reconcile_verb(CLI::App& app, Context& context) {
     verb->add_option(
             "--price",
             options->price.per_liter,
-            "the price per litre before t0008 began to record prices"
+            "the price per litre for pours that are older than the price history"
     )
         ->check(CLI::Range(0.0, 99'999'999.0))
         ->type_name("MONEY");

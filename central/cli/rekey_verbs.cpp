@@ -340,7 +340,10 @@ void add_rekey_write_options(CLI::App& verb, RekeyOptions& options) {
         ->type_name("24h")
         ->needs(contract);
     verb.add_option(
-            "--ignore", options.ignored, "a program or function that must not block the contract"
+            "--ignore",
+            options.ignored,
+            "with --contract: ignore this program or function, although it seems to use an old "
+            "column"
     )
         ->type_name("NAME")
         ->needs(contract);

@@ -219,7 +219,11 @@ void add_trial_verb(
     )
         ->required(keep)
         ->type_name("FILE");
-    verb->add_option("--card", options->pour.card_uid, "a card that can pay, as a tap reads it")
+    verb->add_option(
+            "--card",
+            options->pour.card_uid,
+            "the number of a card that can pay, in the form that a tap reports"
+    )
         ->required()
         ->type_name("UID");
     verb->add_option("--tap", options->pour.tap_id, "a tap with a keg")
@@ -285,7 +289,7 @@ void add_rules_verbs(CLI::App& app, Context& context) {
         *family,
         context,
         "start",
-        "create the schema tapline beside your own tables",
+        "create tapline's tables, in the schema `tapline`, beside your own",
         "Example:\n"
         "  tapline-central rules start\n"
         "Existing tables aren't changed. For the bar's standard tables, `upgrade` does this."

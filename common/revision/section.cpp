@@ -38,7 +38,7 @@ std::chrono::milliseconds required_duration(
             source,
             line,
             fmt::format(
-                "{}= a duration from {}ms to {}h, written 500ms, 2s, 5min or 1h",
+                "a duration from {1}ms to {2}h after {0}=, such as 500ms, 2s, 5min or 1h",
                 argument.first,
                 at_least_ms,
                 max_duration_hours

@@ -124,7 +124,9 @@ std::string flipped_schema(Database& database) {
     for (const auto& [text, name] : found) {
         for (const auto& [right, right_name] : known) {
             if (const auto bits = flipped_bits(text, right)) {
-                return fmt::format("the text of {} has flipped bits ({})", right_name, *bits);
+                return fmt::format(
+                    "the SQL that defines {} is damaged (flipped bits: {})", right_name, *bits
+                );
             }
         }
     }
