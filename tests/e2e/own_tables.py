@@ -200,7 +200,7 @@ class OwnTables(unittest.TestCase):
         mistakes = (
             ("c.credit - i.amount", "c.credit - i.amount * 100", "`charge` changed the balance"),
             ("b.left_ml - i.ml", "b.left_ml - i.ml / 1000 * 1000", "`draw` changed the keg"),
-            (",\n    -- the visit, where you have visits\n    NULL::text", "", "another number of columns"),
+            (",\n    -- the visit, if you have visits\n    NULL::text", "", "another number of columns"),
             ("(c.credit * 100)::bigint", "c.credit", "column 10 of a result should be an integer"),
             ("ON CONFLICT (pour_id) DO NOTHING", "", "no ON CONFLICT"),
             ("b.left_ml - i.ml", "b.left_ml", "`draw` changed the keg"),
