@@ -3,9 +3,9 @@
 #include <cerrno>
 #include <fstream>
 
-#include "common/error.hpp"
-
 #include <unistd.h>
+
+#include "common/error.hpp"
 
 namespace tapline {
 
