@@ -160,7 +160,7 @@ TEST_CASE("a journal whose header is gone isn't told to part with its -wal") {
     overwrite(file, 0, std::string(100, '\0'));
     const auto refusal = refused(dir, file);
     CHECK(refusal.code == "not_a_database");
-    CHECK(refusal.hint.find("leave its -wal") != std::string::npos);
+    CHECK(refusal.hint.find("Leave its -wal") != std::string::npos);
 }
 
 TEST_CASE("a damaged file is left alone") {
