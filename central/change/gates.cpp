@@ -149,12 +149,10 @@ class Measuring {
     }
 
     Gate plan() {
-        const auto left = steps_to_do(plan_, input_.set, heads_);
-        const bool before_stamp = !plan_.stamp.empty() && heads_ == plan_.rows_before;
-        const bool same = digest_of(plan_) == plan_.digest &&
-                          (before_stamp ? has_planned_steps(plan_, input_.set) : left.has_value());
+        const auto left = steps_to_do(plan_, input_.set, stamped_heads());
+        const bool same = digest_of(plan_) == plan_.digest && left.has_value();
         if (!same && digest_of(plan_) == plan_.digest &&
-            steps_to_do(plan_, input_.set, heads_, NewerFiles::left_out)) {
+            steps_to_do(plan_, input_.set, stamped_heads(), NewerFiles::left_out)) {
             return {
                 "plan",
                 false,
@@ -165,11 +163,7 @@ class Measuring {
         return {
             "plan",
             same,
-            same ? fmt::format(
-                       "steps left: {} of {}",
-                       before_stamp ? plan_.steps.size() : left->size(),
-                       plan_.steps.size()
-                   )
+            same ? fmt::format("steps left: {} of {}", left->size(), plan_.steps.size())
                  : "the files or the database have changed since the change was planned",
             same ? ""
             : input_.change.state < State::running
