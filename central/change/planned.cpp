@@ -126,6 +126,34 @@ LineageSet planned_files(const Plan& plan) {
     return revision::load_lineages(options);
 }
 
+LineageSet files_to_run(const Plan& plan) {
+    LineageSet set = planned_files(plan);
+    if (set.back().name != revision::LineageName::tapline || set.size() != plan.begins_at.size() ||
+        steps_to_do(plan, set, plan.begins_at)) {
+        return set;
+    }
+    revision::Lineage& ours = set.back().lineage;
+    std::vector<std::string> ends = plan.begins_at.back();
+    for (const PlannedStep& step : plan.steps) {
+        if (step.lineage == revision::to_string(set.back().name)) {
+            ends.push_back(step.id);
+        }
+    }
+    std::erase_if(ends, [&](const std::string& id) { return ours.find(id) == nullptr; });
+    std::vector<revision::Revision> known;
+    revision::IdSet elsewhere;
+    for (const std::string& id : ours.with_ancestors(ends)) {
+        known.push_back(ours.at(id));
+        for (std::string& need : ours.needs_elsewhere(id)) {
+            elsewhere.insert(std::move(need));
+        }
+    }
+    if (!known.empty()) {
+        ours = revision::Lineage(std::move(known), elsewhere);
+    }
+    return set;
+}
+
 std::vector<PlannedStep> step_keys(const LineageSet& set, const std::vector<PartStep>& steps) {
     std::vector<PlannedStep> keys;
     for (const PartStep& step : steps) {

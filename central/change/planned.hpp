@@ -59,6 +59,10 @@ class DatabaseLock {
 /// The files that a change was planned with, as they are now.
 [[nodiscard]] revision::LineageSet planned_files(const Plan& plan);
 
+/// The same, for rehearsing and running. A newer release brings revisions of the lineage tapline
+/// along, which nobody can remove and nobody has approved, so they are left out.
+[[nodiscard]] revision::LineageSet files_to_run(const Plan& plan);
+
 /// What runs and what it is, so that another file is another plan.
 [[nodiscard]] std::vector<PlannedStep> step_keys(
     const revision::LineageSet& set, const std::vector<revision::PartStep>& steps

@@ -64,7 +64,7 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     const change::Change found = change::fold(record.id(), record.events());
     refuse_finished_change(found, "rehearsed");
     const change::Plan& plan = found.planned();
-    const revision::LineageSet set = change::planned_files(plan);
+    const revision::LineageSet set = change::files_to_run(plan);
     if (!change::steps_to_do(plan, set, plan.begins_at)) {
         change::refuse_other_plan(found);
     }

@@ -90,7 +90,7 @@ void run_change(Context& context, const RunOptions& options) {
     const change::MigrateOptions how = options.read();
     check_options(found, options);
     const change::Plan& plan = found.planned();
-    const revision::LineageSet set = change::planned_files(plan);
+    const revision::LineageSet set = change::files_to_run(plan);
     const change::Site site = options.common.site(context);
     const change::DatabaseLock alone(site.connect);
     const change::GateInput input{

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 import unittest
 
 import psycopg2
@@ -9,6 +10,7 @@ import psycopg2
 from lab import wait_until
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
+from lab.programs import ROOT
 
 HAZARD = revision("aaaa", "0001_m1_baseline", "ALTER TABLE pours ALTER COLUMN volume_ml TYPE bigint;",
                   "ALTER TABLE pours ALTER COLUMN volume_ml TYPE int;")
@@ -159,6 +161,28 @@ class Gates(ChangeCase):
         self.assertEqual((code, self.heads()), (3, []), said)
         gates = self.verb("change", "run", "--gates")[1]["gates"]
         self.assertEqual([gate["gate"] for gate in gates if not gate["open"]], ["lint"])
+
+    def test_a_file_that_is_newer_than_the_plan_stops_a_change_before_its_stamp(self):
+        self.commit(aaaa=MORE)
+        self.stage.cluster.rows("DELETE FROM alembic_version")
+        self.prepared("--stamp", "0001_m1_baseline")
+        self.commit(bbbb=revision("bbbb", "aaaa", "CREATE TABLE later (id int);", "DROP TABLE later;"))
+        code, said, _ = self.run_it()
+        self.assertEqual((code, self.heads()), (3, []), said)
+
+    def test_a_change_runs_as_planned_by_a_release_that_has_more_revisions_of_its_own(self):
+        older = os.path.join(self.files, "tapline")
+        shutil.copytree(os.path.join(ROOT, "migrations/postgres/tapline"), older,
+                        ignore=lambda _, names: [name for name in names if name >= "t0009"])
+        self.good("downgrade", "t0008_rules", "--lineage", "tapline")
+        self.commit(aaaa=MORE)
+        self.prepared()
+        shutil.rmtree(older)  # the built-in revisions take over
+        self.commit()
+        self.good("change", "rehearse")
+        code, said, errors = self.run_it()
+        self.assertEqual(code, 0, (said, errors))
+        self.assertEqual(self.verb("current", "--dir", self.files)[1]["current"], ["aaaa", "t0008_rules"])
 
     def test_an_allow_that_no_approver_has_seen_opens_no_gate(self):
         update = "UPDATE beverages SET name = name;"
