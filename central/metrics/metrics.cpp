@@ -20,6 +20,20 @@ namespace {
 const prometheus::Histogram::BucketBoundaries bounds{
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30};
 
+/// A change has to see settling's p99 rise by 20 %, so up to a second these bounds are about 10 %
+/// apart. They include all of `bounds`, which dashboards may name.
+prometheus::Histogram::BucketBoundaries settling_bounds() {
+    prometheus::Histogram::BucketBoundaries fine;
+    for (const double per_second : {10'000.0, 1'000.0, 100.0}) {
+        for (const int step : {10, 11, 12, 13, 14, 15, 17, 19, 21, 23, 25, 27,
+                               30, 33, 36, 40, 45, 50, 55, 60, 66, 73, 81, 90}) {
+            fine.push_back(step / per_second);
+        }
+    }
+    fine.insert(fine.end(), std::ranges::upper_bound(bounds, fine.back()), bounds.end());
+    return fine;
+}
+
 double seconds(std::chrono::nanoseconds took) {
     return std::chrono::duration<double>(took).count();
 }
@@ -81,7 +95,7 @@ class Metrics::Impl {
             .Name("tapline_settle_seconds")
             .Help("Time from the decoded batch to its outcome, waiting included.")
             .Register(registry)
-            .Add({}, bounds);
+            .Add({}, settling_bounds());
 };
 
 Metrics::Metrics() : impl_(std::make_unique<Impl>()) {}

@@ -1,4 +1,5 @@
 // /metrics over a real socket: the format, the numbers, and who can't ask.
+#include <cmath>
 #include <regex>
 #include <sstream>
 
@@ -71,6 +72,40 @@ TEST_CASE("Metrics: answers are counted by outcome and code, their time in a his
     CHECK(line_of(text, "tapline_settle_seconds_bucket{le=\"0.005\"}").ends_with(" 2"));
     CHECK(line_of(text, "tapline_settle_seconds_bucket{le=\"+Inf\"}").ends_with(" 3"));
     CHECK(line_of(text, "tapline_request_seconds_count{route=\"pours\"}").ends_with(" 1"));
+}
+
+TEST_CASE("Metrics: settling's buckets show a rise of 20 %, and keep the bounds of older releases"
+) {
+    const auto bucket_of = [](std::chrono::microseconds took) {
+        Metrics metrics;
+        metrics.batch(1, tapline::wire::Ack{}, took);
+        const std::string text = metrics.text(Moment{});
+        const auto first = text.find("\"} 1\n", text.find("tapline_settle_seconds_bucket"));
+        const auto label = text.rfind('"', first - 1) + 1;
+        return text.substr(label, first - label);
+    };
+    for (std::chrono::microseconds took = 1ms; took < 1s; took += took / 20) {
+        CHECK(bucket_of(took) != bucket_of(took + took / 5));
+    }
+    for (const std::string bound :
+         {"0.001",
+          "0.0025",
+          "0.005",
+          "0.01",
+          "0.025",
+          "0.05",
+          "0.1",
+          "0.25",
+          "0.5",
+          "1",
+          "2.5",
+          "5",
+          "10",
+          "30"}) {
+        CHECK(
+            bucket_of(std::chrono::microseconds(std::lround(std::stod(bound) * 1e6) - 1)) == bound
+        );
+    }
 }
 
 TEST_CASE("Metrics: every line is one that Prometheus reads, every family is named once") {
