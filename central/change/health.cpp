@@ -176,6 +176,25 @@ void read_metrics(const std::string& text, Health& health) {
     }
 }
 
+std::int64_t batches_in(const Health& health) {
+    return health.settled_within.empty() ? 0 : health.settled_within.rbegin()->second;
+}
+
+double interpolated_p99(Health from, const Health& to) {
+    const double rank = 0.99 * static_cast<double>(batches_in(to) - batches_in(from));
+    double lower = 0;
+    double below = 0;
+    for (const auto& [bound, total] : to.settled_within) {
+        const auto within = static_cast<double>(total - from.settled_within[bound]);
+        if (within >= rank) {
+            return lower + (bound - lower) * (rank - below) / (within - below);
+        }
+        lower = bound;
+        below = within;
+    }
+    return lower;
+}
+
 Health measure_counters(pg::Session& session, const std::string& metrics) {
     Health health;
     const pg::Result transactions = session.run(transactions_sql);
@@ -241,25 +260,26 @@ Judgement judge(
 
 void Pace::note(const Health& now) {
     constexpr std::int64_t too_few = 20;
-    const auto batches = [](const Health& health) {
-        return health.settled_within.empty() ? 0 : health.settled_within.rbegin()->second;
-    };
-    const std::int64_t count = batches(now) - batches(last_);
+    const std::int64_t count = batches_in(now) - batches_in(last_);
     if (count < 0) {  // central was restarted, or didn't answer
         last_ = now;
     }
-    if (count < too_few || batches(usual_) < too_few) {
+    if (count < too_few || batches_in(usual_) < too_few) {
         return;
     }
     const double mean_s = (now.settling_s - last_.settling_s) / static_cast<double>(count);
-    const double usual_s = usual_.settling_s / static_cast<double>(batches(usual_));
+    const double usual_s = usual_.settling_s / static_cast<double>(batches_in(usual_));
+    const double factor = static_cast<double>(100 + slower_percent_) / 100;
+    // The last bound within the limit. Wide buckets may have none between the usual p99 and the
+    // limit, and then the usual p99's own bucket counts.
     const auto usual_p99 = p99({}, usual_);
     if (usual_p99 && now.settled_within.contains(*usual_p99)) {
-        const std::int64_t within =
-            now.settled_within.at(*usual_p99) - last_.settled_within[*usual_p99];
+        const double limit_s = std::max(*usual_p99, interpolated_p99({}, usual_) * factor);
+        const auto& [bound, total] = *std::prev(now.settled_within.upper_bound(limit_s));
+        const std::int64_t within = total - last_.settled_within[bound];
         tail_debt_ = std::max<std::int64_t>(0, tail_debt_ + (count - within) * 100 - count);
     }
-    if (mean_s * 100 > usual_s * static_cast<double>(100 + slower_percent_) || tail_debt_ >= 100) {
+    if (mean_s > usual_s * factor || tail_debt_ >= 100) {
         rest_percent_ = std::min<std::int64_t>(rest_percent_ * 2, 800);
         tail_debt_ = 0;
     } else if (tail_debt_ == 0) {

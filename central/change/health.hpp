@@ -35,6 +35,13 @@ struct Health {
 /// Of the text alone. Pure.
 void read_metrics(const std::string& text, Health& health);
 
+/// How many batches of pours were settled.
+[[nodiscard]] std::int64_t batches_in(const Health& health);
+
+/// Seconds within which 99 % of the batches between two measurements were settled, estimated inside
+/// its bucket. There must be at least one such batch.
+[[nodiscard]] double interpolated_p99(Health from, const Health& to);
+
 /// When to say what, in percent.
 struct WatchPolicy {
     std::int64_t failing = 10;     ///< of transactions or requests: take it back
@@ -76,8 +83,8 @@ class Pace {
     Health last_;
     std::int64_t slower_percent_;
     std::int64_t rest_percent_ = 100;
-    /// One call has too few batches for a p99. So a batch above the usual p99 adds 100 here, and
-    /// every batch takes 1 away.
+    /// One call has too few batches for a p99. So a batch above the p99's limit adds 100 here,
+    /// and every batch takes 1 away.
     std::int64_t tail_debt_ = 0;
 };
 

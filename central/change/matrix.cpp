@@ -13,26 +13,6 @@ constexpr std::int64_t fewest_batches = 500;
 constexpr std::int64_t fewest_statements = 1'000;
 constexpr std::int64_t small_index_bytes = 1 << 20;
 
-std::int64_t batches_in(const Health& health) {
-    return health.settled_within.empty() ? 0 : health.settled_within.rbegin()->second;
-}
-
-/// Each bucket's bound is at least twice the last, so bounds alone can't tell 20 % from 50 %.
-double interpolated_p99(Health from, const Health& to) {
-    const double rank = 0.99 * static_cast<double>(batches_in(to) - batches_in(from));
-    double lower = 0;
-    double below = 0;
-    for (const auto& [bound, total] : to.settled_within) {
-        const auto within = static_cast<double>(total - from.settled_within[bound]);
-        if (within >= rank) {
-            return lower + (bound - lower) * (rank - below) / (within - below);
-        }
-        lower = bound;
-        below = within;
-    }
-    return lower;
-}
-
 }  // namespace
 
 Figures Meter::read(const Health& now) {

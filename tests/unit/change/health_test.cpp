@@ -76,6 +76,28 @@ TEST_CASE("Pace.SeesASlowTailThatNeitherTheMeanNorOneLookShows") {
     CHECK(rest_with_one_slow_batch_in(200) == 25);
 }
 
+TEST_CASE("Pace.LetsTheP99RiseByTheAllowedShareAndNoFurther") {
+    // Every batch took at most 10 ms before the change. Now one in twenty takes `slow_s`.
+    const auto rest_with_a_tail_of = [](double slow_s) {
+        Health health;
+        for (const double bound_s : {0.009, 0.01, 0.011, 0.012, 0.013, 30.0}) {
+            health.settled_within[bound_s] = bound_s < 0.01 ? 950 : 1'000;
+        }
+        health.settling_s = 5;
+        Pace pace(health, health, 20);
+        for (int look = 0; look < 50; ++look) {
+            for (auto& [bound_s, batches] : health.settled_within) {
+                batches += bound_s < slow_s ? 38 : 40;
+            }
+            health.settling_s += 0.2;
+            pace.note(health);
+        }
+        return pace.rest_percent();
+    };
+    CHECK(rest_with_a_tail_of(0.011) == 25);
+    CHECK(rest_with_a_tail_of(0.013) == 800);
+}
+
 TEST_CASE("Health: a tenth of all transactions that fail says recover, a few that do say nothing") {
     const Health released = counted(1'000, 100);
     CHECK(after({}, released, counted(2'000, 200)) == Advice::recover);
