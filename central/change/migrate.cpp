@@ -261,10 +261,10 @@ class Migration final : private revision::Company {
             const pg::Transaction one_moment(
                 session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"
             );
-            others.look(session);
+            const Fingerprint rows = others.look_at_all(session, columns.get<Columns>());
             record_.add(
                 "left",
-                {{"rows", fingerprint(session, columns.get<Columns>())},
+                {{"rows", rows},
                  {"snapshot", pg::snapshot_of(session)},
                  {"others_wrote", others.wrote()}}
             );

@@ -69,10 +69,26 @@ void OthersWatch::compare(const Fingerprint& now) {
     suspect_ = false;
 }
 
+bool OthersWatch::is_watched(const std::string& name) const {
+    return !wrote_.contains(name) && (is_written(writes_, name) || is_new(name));
+}
+
 void OthersWatch::look(pg::Session& session) {
     compare(fingerprint(session, base_, [this](const std::string& name) {
-        return !wrote_.contains(name) && (is_written(writes_, name) || is_new(name));
+        return is_watched(name);
     }));
+}
+
+Fingerprint OthersWatch::look_at_all(pg::Session& session, const Columns& base) {
+    Fingerprint all = fingerprint(session, base);
+    if (base != base_) {  // somebody altered a table between the first look and the backup
+        look(session);
+        return all;
+    }
+    Fingerprint watched = all;
+    std::erase_if(watched, [this](const auto& sum) { return !is_watched(sum.first); });
+    compare(watched);
+    return all;
 }
 
 void OthersWatch::look_at_new(pg::Session& session) {

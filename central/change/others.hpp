@@ -25,7 +25,10 @@ class OthersWatch {
     /// to be written by others isn't read again.
     void look(pg::Session& session);
 
-    /// The same for the tables and columns that the change has added.
+    /// The same, and it returns fingerprint(session, base) without reading the tables again.
+    [[nodiscard]] Fingerprint look_at_all(pg::Session& session, const Columns& base);
+
+    /// The same as look() for the tables and columns that the change has added.
     void look_at_new(pg::Session& session);
 
     /// Until the next look the change commits in pieces. What it fills of its new tables and
@@ -41,6 +44,7 @@ class OthersWatch {
   private:
     void compare(const Fingerprint& now);
     [[nodiscard]] bool is_new(const std::string& name) const;
+    [[nodiscard]] bool is_watched(const std::string& name) const;
     void suspect_all();
 
     const Writes& writes_;
