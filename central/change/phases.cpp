@@ -23,8 +23,21 @@ const std::string& start_of(const Plan& plan) {
     return plan.begins_at.front().front();
 }
 
+/// Taps are served during a rollback of phases, so its index builds must leave them a core.
+class OpenBar final : public revision::Company {
+    bool before_piece(const std::string& /*step*/, std::size_t /*statement*/) override {
+        return true;
+    }
+
+    void after_page(std::chrono::microseconds /*took*/) override {}
+
+    void before_last_pages() override {}
+};
+
 void retreat_to(const Site& site, const Plan& plan, const std::string& target) {
+    OpenBar bar;
     revision::RunOptions run = site.run;
+    run.company = &bar;
     run.discard_rows = true;  // of the maps, which the caller has looked at
     rekey::retreat(planned_files(plan), run, target);
 }

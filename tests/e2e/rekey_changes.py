@@ -140,6 +140,18 @@ class Changes(RekeyCase):
         self.assertEqual((self.head(), self.one("SELECT count(*) FROM guests WHERE name = 'Cem'")), ("start", 1))
         self.good("audit", "verify")
 
+    def test_a_rollback_builds_its_index_without_parallel_workers(self):
+        self.ready("rekey1_promote", start="rekey1_dual")
+        self.assertEqual(self.run_it()[0], 0)
+        self.rows("""CREATE FUNCTION tapline.tell() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF current_query() ~ 'CONCURRENTLY' THEN
+                RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers');
+            END IF; END $$;
+            CREATE EVENT TRIGGER tell ON ddl_command_start WHEN TAG IN ('CREATE INDEX')
+            EXECUTE FUNCTION tapline.tell()""")
+        self.verb(*RECOVER, "--phases", "current")  # it reports the event trigger as drift
+        self.assertEqual(set(re.findall(r"workers: (\d)", pathlib.Path(self.cluster.log).read_text())), {"0"})
+
     def test_broken_integrity_takes_back_every_phase_of_the_change(self):
         self.ready("rekey1_promote")
         run = self.watching()
