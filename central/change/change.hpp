@@ -71,6 +71,11 @@ struct Change {
     [[nodiscard]] const Plan& planned() const;
     [[nodiscard]] std::vector<std::string> missing_roles() const;
 
+    /// What the record says of the rollback that has to be finished; null: there is none.
+    [[nodiscard]] const Json& unfinished_rollback() const {
+        return taken_back_by.who.empty() ? interrupted : rollback;
+    }
+
     /// It can't start, because its last rehearsal failed.
     [[nodiscard]] bool is_stopped_by_rehearsal() const {
         return state == State::planned && !rehearsal_failure.empty();

@@ -143,24 +143,25 @@ void take_phases_back(
     notify(site.settings, record, partly ? "failed" : "recovered", partly ? message : why);
 }
 
-PhasesBack find_phases(pg::Session& session, const Record& record, std::size_t count) {
-    const Plan plan = fold(record.id(), record.events()).planned();
-    const auto refuse = [&](const char* why) {
+PhasesBack find_phases(
+    pg::Session& session, const Record& record, std::size_t count, const std::string& why
+) {
+    const Change change = fold(record.id(), record.events());
+    const Plan& plan = change.planned();
+    const auto refuse = [&](const char* reason) {
         return Error(
             ErrorKind::refused,
             "no_such_phase",
-            fmt::format("--phases doesn't apply to {}: {}", record.id(), why),
+            fmt::format("--phases doesn't apply to {}: {}", record.id(), reason),
             "nothing was changed; leave out --phases to roll back the whole change"
         );
     };
     const auto position = plan.conversion.empty() ? std::nullopt : rekey::find_position(session);
-    // A repeated command must end where the killed one would have, and not further down.
-    std::string begun;
-    for (const Event& event : record.events()) {
-        if (event.kind == "recovering" || event.kind == "stepped_back" || event.kind == "started") {
-            begun = event.kind == "recovering" ? event.data.value("to", "") : "";
-        }
-    }
+    // A repeated command must end where the killed one would have, and not further down. The
+    // target of another command, or of the watch, may be much further down than this one asks for.
+    const Json& cut = change.unfinished_rollback();
+    const std::string begun =
+        cut.is_object() && cut.value("why", "") == why ? cut.value("to", "") : "";
     if (!position || (begun.empty() && !has_step(plan, rekey::step_before(*position, 0)))) {
         throw refuse("the change hasn't applied any generated phase of a key conversion");
     }

@@ -32,7 +32,10 @@ struct PhasesBack {
     std::string earlier_change;  ///< that has one of the phases; empty: none
 };
 
-/// For the newest one or two phases. Changes nothing. Throws Error{refused, "no_such_phase"}.
-[[nodiscard]] PhasesBack find_phases(pg::Session& session, const Record& record, std::size_t count);
+/// For the newest one or two phases. why: as for take_phases_back. Changes nothing. Throws
+/// Error{refused, "no_such_phase"}.
+[[nodiscard]] PhasesBack find_phases(
+    pg::Session& session, const Record& record, std::size_t count, const std::string& why
+);
 
 }  // namespace tapline::change

@@ -155,11 +155,6 @@ void add_lost_files_of_others(const Record& record, Standing& standing) {
     }
 }
 
-/// What the record says of the rollback that has to be finished; null: there is none.
-const Json& unfinished_rollback(const Change& found) {
-    return found.taken_back_by.who.empty() ? found.interrupted : found.rollback;
-}
-
 /// Only losses that somebody has accepted already: nobody may be led to accept one unseen.
 std::string lose_options(const Change& found) {
     std::string text;
@@ -181,7 +176,7 @@ std::string lose_options(const Change& found) {
 /// Empty: no command of a person is unfinished.
 std::string finish_rollback(const Change& found) {
     constexpr std::string_view asked_for = "asked for by";
-    const Json& begun = unfinished_rollback(found);
+    const Json& begun = found.unfinished_rollback();
     if (begun.is_null()) {
         return {};
     }
@@ -232,7 +227,7 @@ std::string add_busy(const Holder& holder, Standing& standing) {
 }
 
 void add_rollback_attempts(const Change& found, Standing& standing) {
-    const bool unfinished = !unfinished_rollback(found).is_null();
+    const bool unfinished = !found.unfinished_rollback().is_null();
     standing.json["rollback_unfinished"] = unfinished;
     if (unfinished && found.state == State::closed) {
         standing.text +=

@@ -166,13 +166,14 @@ void recover_phases(
     change::Record& record,
     change::Lock& lock
 ) {
-    const auto back = change::find_phases(session, record, options.phases == "current" ? 1 : 2);
+    const std::string why = "asked for by --phases " + options.phases;
+    const auto back =
+        change::find_phases(session, record, options.phases == "current" ? 1 : 2, why);
     const std::string database = change::identify(session).name;
     require_word(
         database, options.common.confirm, database + " will be rolled back to " + back.target
     );
     const change::Site site = options.common.site(context);
-    const std::string why = "asked for by --phases " + options.phases;
     lock.work_on(record.id());
     change::take_phases_back(site, record, back.target, why);
     if (!back.earlier_change.empty()) {

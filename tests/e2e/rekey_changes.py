@@ -140,6 +140,18 @@ class Changes(RekeyCase):
         self.assertEqual((self.head(), self.one("SELECT count(*) FROM guests WHERE name = 'Cem'")), ("start", 1))
         self.good("audit", "verify")
 
+    def test_finishing_one_phase_of_the_watchs_rollback_leaves_the_earlier_change_alone(self):
+        self.ready("rekey1_dual")
+        self.assertEqual(self.run_it()[0], 0)
+        self.prepared("--to", "rekey1_promote")
+        run = self.watching()
+        self.rows(TRIGGERS_OFF + "UPDATE guests SET invited_by = 9999, invited_by_uuid = gen_random_uuid()")
+        self.assertNotEqual(run.wait(120), 0)  # the orphans stop the rollback at its validation
+        self.assertEqual(self.good("rekey", "status")["half_done"]["direction"], "downgrade")
+        self.rows(TRIGGERS_OFF + "UPDATE guests SET invited_by = NULL, invited_by_uuid = NULL")
+        self.good(*RECOVER, "--phases", "current")
+        self.assertEqual((self.head(), self.good("change", "status", "c0001")["state"]), ("rekey1_dual", "closed"))
+
     def test_a_rollback_builds_its_index_without_parallel_workers(self):
         self.ready("rekey1_promote", start="rekey1_dual")
         self.assertEqual(self.run_it()[0], 0)
