@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/backup/take.hpp"
 #include "central/change/notice.hpp"
 #include "central/change/way_back.hpp"
 #include "central/rekey/files.hpp"
@@ -116,7 +117,11 @@ void take_conversion_back(
 }
 
 void take_phases_back(
-    const Site& site, Record& record, const std::string& target, const std::string& why
+    const Site& site,
+    Record& record,
+    const std::string& target,
+    const std::string& why,
+    bool after_later_change
 ) {
     const Plan plan = fold(record.id(), record.events()).planned();
     pg::Session session(site.connect);
@@ -130,7 +135,16 @@ void take_phases_back(
     }
     const bool partly = has_step(plan, target);
     record.add("recovering", {{"way", "downgrade"}, {"why", why}, {"to", target}});
-    retreat_to(site, plan, partly ? target : start_of(plan));
+    const std::string heads = backup::heads_of(session);
+    const std::string half_done = half_done_step(session);
+    try {
+        retreat_to(site, plan, partly ? target : start_of(plan));
+    } catch (const Error& error) {
+        if (!after_later_change && is_untouched(site.connect, heads, half_done)) {
+            record.add("stays", {{"why", without_rows(error.what())}});
+        }
+        throw;
+    }
     end_hold(site.connect, "change " + record.id());
     require_no_drift(site, plan);
     const std::string message = fmt::format("it was rolled back to {}: {}", target, why);

@@ -181,7 +181,7 @@ void recover_phases(
         earlier.id = back.earlier_change;
         change::Record other = earlier.record(context, change::Record::Trust::any);
         lock.work_on(other.id());
-        change::take_phases_back(site, other, back.target, why);
+        change::take_phases_back(site, other, back.target, why, /*after_later_change=*/true);
     }
     print(
         context,

@@ -18,6 +18,7 @@ from lab.programs import ROOT, TapSim, clean_environment, program
 from lab.rekey_case import CARDS, EXAMPLE, TRIGGERS_OFF, RekeyCase
 
 RECOVER = "change", "recover", "--confirm", WORD
+TWO_PHASES = "--phases", "current-and-previous"
 UNPAIR = TRIGGERS_OFF + "UPDATE guests SET invited_by_uuid = gen_random_uuid()"
 
 
@@ -45,6 +46,13 @@ class Changes(RekeyCase):
 
     def events(self, *change):
         return [event["event"] for event in self.good("change", "report", *change)["events"]]
+
+    def settle_by_uuid(self):
+        tap = self.pouring(self.serve().url)
+        wait_until(lambda: self.one("SELECT count(*) FROM tapline.receipt"), 60, "a pour is settled")
+        tap.stop()
+        self.rows("UPDATE tapline.receipt r SET guest_id = guest_uuid FROM guests g "
+                  "WHERE g.guest_id::text = r.guest_id")  # as rules by uuid leave them
 
     def watching(self):
         run = self.spawn("change", "run", "--confirm", WORD, "--watch", "10m")
@@ -120,16 +128,14 @@ class Changes(RekeyCase):
         self.prepared("--to", "rekey1_promote")
         self.assertEqual(self.run_it()[0], 0)
         self.rows("INSERT INTO guests (name, guest_uuid) VALUES ('Cem', gen_random_uuid())")
-        two = *RECOVER, "--phases", "current-and-previous"
+        two = *RECOVER, *TWO_PHASES
         self.assertEqual(self.verb(*two, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
         self.assertIn("`change recover c0002 --phases current-and-previous`", self.state()["next"])
         self.good(*two)
-        tap = self.pouring(self.serve().url)
-        wait_until(lambda: self.one("SELECT count(*) FROM tapline.receipt"), 60, "a pour is settled")
-        tap.stop()
-        self.rows("UPDATE tapline.receipt r SET guest_id = guest_uuid FROM guests g "
-                  "WHERE g.guest_id::text = r.guest_id")  # as rules by uuid leave them
+        self.settle_by_uuid()
         self.refused("receipts_untranslated", *RECOVER, "c0001", "--phases", "current")
+        refused = self.verb("change", "status", "c0001")[1]
+        self.assertEqual((refused["rollback_unfinished"], "receipts" in refused["rollback_refused"]), (False, True))
         self.good("rekey", "repair", "--rows", "--confirm", WORD)
         states = [self.verb("change", "status", change)[1]["state"] for change in ("c0001", "c0002")]
         self.assertEqual((self.head(), states), ("rekey1_indexes", ["failed", "recovered"]))
@@ -151,6 +157,38 @@ class Changes(RekeyCase):
         self.rows(TRIGGERS_OFF + "UPDATE guests SET invited_by = NULL, invited_by_uuid = NULL")
         self.good(*RECOVER, "--phases", "current")
         self.assertEqual((self.head(), self.good("change", "status", "c0001")["state"]), ("rekey1_dual", "closed"))
+
+    def test_a_repeated_rollback_keeps_its_target_after_it_has_undone_a_half_done_phase(self):
+        self.ready("rekey1_promote")
+        self.assertEqual(self.run_it()[0], 0)
+        self.good(*RECOVER, "--phases", "current")
+        report = self.session("report")
+        report.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")  # the index build waits for it
+        run = self.spawn("change", "run", "--confirm", WORD)
+        wait_until(lambda: self.good("rekey", "status")["half_done"], 60, "the promotion begins")
+        run.kill()
+        report.execute("COMMIT")
+        wait_until(lambda: not self.good("rekey", "status")["running"], 30, "its sessions end")
+        self.rows("""CREATE FUNCTION tapline.fail() RETURNS event_trigger LANGUAGE plpgsql AS
+                $$ BEGIN ASSERT current_query() !~ 'DROP NOT NULL'; END $$;
+            CREATE EVENT TRIGGER fail ON ddl_command_start EXECUTE FUNCTION tapline.fail()""")
+        self.assertNotEqual(self.verb(*RECOVER, *TWO_PHASES)[0], 0)
+        self.assertEqual((self.head(), self.good("rekey", "status")["half_done"]), ("rekey1_dual", None))
+        self.rows("DROP FUNCTION tapline.fail CASCADE")
+        self.good(*RECOVER, *TWO_PHASES)
+        self.assertEqual(self.head(), "rekey1_indexes")
+
+    def test_a_repeated_rollback_keeps_its_target_in_the_earlier_change(self):
+        self.ready("rekey1_indexes")
+        self.assertEqual(self.run_it()[0], 0)
+        self.prepared("--to", "rekey1_dual")
+        self.assertEqual(self.run_it()[0], 0)
+        self.settle_by_uuid()
+        self.refused("receipts_untranslated", *RECOVER, *TWO_PHASES)
+        self.assertEqual(self.head(), "rekey1_indexes")
+        self.good("rekey", "repair", "--rows", "--confirm", WORD)
+        self.good(*RECOVER, "c0001", *TWO_PHASES)
+        self.assertEqual(self.head(), "rekey1_fill")
 
     def test_a_rollback_builds_its_index_without_parallel_workers(self):
         self.ready("rekey1_promote", start="rekey1_dual")
