@@ -15,6 +15,7 @@
 #include "central/preflight/hazards.hpp"
 #include "central/preflight/uncommitted.hpp"
 #include "central/revision/fleet_gate.hpp"
+#include "central/revision/half_done.hpp"
 #include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -149,6 +150,18 @@ class Measuring {
     }
 
     Gate plan() {
+        for (const auto& part : input_.set) {
+            const auto half = revision::HalfDoneLedger(session_).find(part.name, half_done_);
+            if (half && half->direction == revision::Direction::downgrade) {
+                return {
+                    "plan",
+                    false,
+                    fmt::format("the rollback of {} is half done", half->id),
+                    plan_.conversion.empty()
+                        ? "finish the rollback with `change recover`, then plan again"
+                        : "finish that phase with `change recover --phases current` first"};
+            }
+        }
         const auto left = steps_to_do(plan_, input_.set, stamped_heads());
         const bool same = digest_of(plan_) == plan_.digest && left.has_value();
         if (!same && digest_of(plan_) == plan_.digest &&

@@ -155,6 +155,8 @@ class Changes(RekeyCase):
         self.assertNotEqual(run.wait(120), 0)  # the orphans stop the rollback at its validation
         self.assertEqual(self.good("rekey", "status")["half_done"]["direction"], "downgrade")
         self.rows(TRIGGERS_OFF + "UPDATE guests SET invited_by = NULL, invited_by_uuid = NULL")
+        self.assertEqual([gate["how"] for gate in self.run_it()[1]["gates"] if gate["gate"] == "plan"],
+                         ["finish that phase with `change recover --phases current` first"])
         self.good(*RECOVER, "--phases", "current")
         self.assertEqual((self.head(), self.good("change", "status", "c0001")["state"]), ("rekey1_dual", "closed"))
 
