@@ -48,7 +48,8 @@ constexpr std::string_view functions_sql = R"sql(
         WHERE p.pronamespace::regnamespace::text !~ '^tapline_rekey' AND p.oid::regproc::text <> ALL ({ignored})
             AND (replace(encode(g.tgargs, 'escape'), chr(92) || '000', ' ') ~* m.old_pattern
                 OR p.pronamespace::regnamespace::text <> 'tapline' AND p.prosrc ~* m.old_pattern
-                    AND (g.oid IS NOT NULL OR p.prosrc ~* m.name_pattern)))sql";
+                    AND (g.oid IS NOT NULL OR concat_ws(' ', p.prosrc, pg_get_function_arguments(p.oid),
+                        pg_get_function_result(p.oid)) ~* m.name_pattern)))sql";
 
 // The new columns are the last ones, so such an INSERT would put its values into other columns.
 constexpr std::string_view positional_pattern =

@@ -221,6 +221,15 @@ class Rekey(RekeyCase):
         self.assertEqual(coded(self.good("rekey", "plan", "--table", "guests")["notes"]),
                          {("self_reference", "guests"), ("deferred_by_name", "visits"), ("key_order", "cards")})
 
+    def test_a_function_that_takes_or_returns_a_row_and_names_its_old_key_blocks_the_contract(self):
+        self.small_at("rekey1_promote", """
+            CREATE FUNCTION takes(c cards) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN c.card_id; END';
+            CREATE FUNCTION gives() RETURNS cards LANGUAGE plpgsql AS
+                'DECLARE c record := other(); BEGIN c.card_id := 1; RETURN c; END';""")
+        blockers = self.blocked_by("--ignore", "edited")
+        for name in "takes", "gives":
+            self.assertIn(f"the function {name} names an old column of public.cards", blockers)
+
     def test_a_function_that_uses_the_sequence_of_an_old_key_blocks_the_contract(self):
         self.small_at("rekey1_promote", "CREATE FUNCTION newest() RETURNS bigint LANGUAGE plpgsql AS "
                                         "$$ BEGIN RETURN currval('guests_guest_id_seq'); END $$;")
