@@ -55,7 +55,9 @@ constexpr std::string_view functions_sql = R"sql(
 constexpr std::string_view positional_pattern =
     R"sql(('insert[[:space:]]+into([[:space:]]+[^[:space:](]*)?' || m.name_pattern
                 || '[[:space:](]*(as[[:space:]]+[^[:space:](]+[[:space:](]+)?'
-                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'))sql";
+                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'
+                || '|merge[[:space:]]+into([[:space:]]+only)?([[:space:]]+[^[:space:](]*)?' || m.name_pattern
+                || '[^;]*[[:<:]]insert[[:space:]]+(overriding|values)[[:>:]]'))sql";
 constexpr std::string_view positional_sql = R"sql(
         UNION SELECT format('the function %s inserts into %s without a column list', p.oid::regproc, m.name)
         FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384

@@ -174,7 +174,9 @@ class Rekey(RekeyCase):
 
     def test_an_insert_by_position_is_announced_and_blocks_the_contract_from_a_function(self):
         inserts = {"bare": "INSERT INTO cards VALUES (7, 1)", "quoted": 'insert into public."cards" AS c (SELECT 7, 1)',
-                   "listed": "INSERT INTO cards(table_no) VALUES (1)", "other": "INSERT INTO old_cards VALUES (1)"}
+                   "listed": "INSERT INTO cards(table_no) VALUES (1)", "other": "INSERT INTO old_cards VALUES (1)",
+                   "merged": "MERGE INTO cards USING guests ON false WHEN NOT MATCHED THEN INSERT VALUES (7, 1)",
+                   "named": "MERGE INTO cards USING guests ON false WHEN NOT MATCHED THEN INSERT (place) VALUES (1)"}
         self.create(SMALL + "".join(f"CREATE FUNCTION {name}() RETURNS void LANGUAGE plpgsql AS 'BEGIN {sql}; END';"
                                     for name, sql in inserts.items()))
         notes = self.good("rekey", "plan", "--table", "cards", "--to", "bigint")["notes"]
@@ -182,8 +184,8 @@ class Rekey(RekeyCase):
         self.up(self.write_phases("cards", "--to", "bigint")[-1])
         self.assertEqual(self.good("rekey", "status")["contract_blockers"],
                          [f"the function {name} inserts into public.cards without a column list"
-                          for name in ("bare", "quoted")])
-        self.contract("--ignore", "bare", "--ignore", "quoted")
+                          for name in ("bare", "merged", "quoted")])
+        self.contract("--ignore", "bare", "--ignore", "merged", "--ignore", "quoted")
 
     def test_the_plan_names_what_would_break_at_the_expand_or_stop_the_fill(self):
         self.create(SMALL + """ALTER TABLE guests ADD CHECK (name <> 'Ben') NOT VALID;
