@@ -16,6 +16,7 @@ namespace {
 constexpr std::int64_t slice_blocks = 64;
 constexpr std::int64_t mended_blocks = 16;
 
+constexpr const char* short_lock_sql = "SET LOCAL lock_timeout = '500ms'; ";
 constexpr std::string_view blocks_sql =
     "SELECT pg_relation_size($1::regclass) / current_setting('block_size')::int";
 // $1 table, $2 names. Even a validated key has orphans if rows were written with triggers off.
@@ -155,9 +156,7 @@ void by_blocks(
 ) {
     const std::int64_t blocks = session.query(blocks_sql, table)[0].integer(0);
     for (std::int64_t first = 0; first < blocks; first += mended_blocks) {
-        session.run(
-            "SET LOCAL lock_timeout = '500ms'; " + statement(in_blocks(first, mended_blocks))
-        );
+        session.run(short_lock_sql + statement(in_blocks(first, mended_blocks)));
     }
 }
 
@@ -236,7 +235,7 @@ void mend_maps(pg::Session& session, const Conversion& conversion) {
         if (conversion.is_uuid() && member.has_key &&
             parts_of(session, conversion, member).has_columns) {
             const Pair& key = member.pairs.front();
-            by_blocks(session, member.name, [&](const std::string& range) {
+            const auto remap = [&](const std::string& range) {
                 return fmt::format(
                     remap_sql,
                     conversion.map(key.key),
@@ -246,7 +245,11 @@ void mend_maps(pg::Session& session, const Conversion& conversion) {
                     range,
                     conversion.is_mismatched(member, key)
                 );
-            });
+            };
+            by_blocks(session, member.name, remap);
+            // Only one statement, with its one snapshot, finds the rows that were added or moved
+            // meanwhile. They are few, so it locks few entries of the map.
+            session.run(short_lock_sql + remap("true"));
         }
     }
 }

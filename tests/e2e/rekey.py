@@ -232,6 +232,17 @@ class Rekey(RekeyCase):
         for name in "takes", "gives":
             self.assertIn(f"the function {name} names an old column of public.cards", blockers)
 
+    def test_mending_a_map_finds_the_rows_that_a_loader_adds_meanwhile(self):
+        self.small_at("rekey1_dual")
+        load = "INSERT INTO guests (guest_uuid) SELECT gen_random_uuid() FROM generate_series(1, {})"
+        self.rows(f"""CREATE FUNCTION loads() RETURNS trigger SET session_replication_role = replica LANGUAGE plpgsql
+                AS 'BEGIN {load.format(5_000)}; RETURN NULL; END';
+            CREATE TRIGGER loads AFTER INSERT ON tapline_rekey1.map1_guests FOR EACH ROW WHEN (NEW.old_id = 3)
+                EXECUTE FUNCTION loads(); {TRIGGERS_OFF} {load.format(1)}; RESET session_replication_role""")
+        self.verb("rekey", "repair", "--rows")
+        self.assertEqual(self.one("SELECT count(*) FROM guests JOIN tapline_rekey1.map1_guests "
+                                  "ON (guest_id, guest_uuid) = (old_id, new_key)"), 5_003)
+
     def test_a_function_that_uses_the_sequence_of_an_old_key_blocks_the_contract(self):
         self.small_at("rekey1_promote", "CREATE FUNCTION newest() RETURNS bigint LANGUAGE plpgsql AS "
                                         "$$ BEGIN RETURN currval('guests_guest_id_seq'); END $$;")
