@@ -280,7 +280,12 @@ class Rekey {
         const rekey::Verified found = rekey::verify(session_, position);
         out_.add_remarks("findings", "findings (docs/rekey.md has the remedies)", found.findings);
         out_.json["functions_checked"] = found.functions_checked;
-        out_.text += found.findings.empty() ? "rows, keys and indexes are in order\n" : "";
+        // Later revisions may drop or rename what the contract has left, so only `check` can tell.
+        const char* sound = position.has_done(rekey::Stage::contract)
+                                ? "no row lacks its parent; `tapline-central check` compares keys "
+                                  "and indexes with the revisions\n"
+                                : "rows, keys and indexes are in order\n";
+        out_.text += found.findings.empty() ? sound : "";
         out_.text += found.functions_checked ? ""
                                              : "functions weren't checked, because the extension "
                                                "plpgsql_check isn't installed\n";
