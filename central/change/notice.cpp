@@ -18,8 +18,8 @@ const std::map<std::string, std::string>& default_texts() {
         {"watch", "Monitoring of {change} on {database} reports {detail}"},
         {"soon", "{change} begins within a day on {database}: {title}. {detail}"},
         {"started",
-         "{change} has begun on {database}: {title}. Taps keep pouring, and their pours wait on "
-         "the devices."},
+         "{change} has begun on {database}: {title}. Taps keep pouring. During a hold, their pours "
+         "wait on the devices."},
         {"progress", "{change} is running on {database}: {detail}"},
         {"finished", "{change} is done on {database}: {title}"},
         {"failed", "{change} FAILED on {database}: {detail}"},
