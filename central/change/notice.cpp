@@ -118,8 +118,7 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
     );
 }
 
-bool Hourly::is_due() {
-    const auto now = std::chrono::steady_clock::now();
+bool Hourly::is_due(std::chrono::steady_clock::time_point now) {
     if (now - last_ < std::chrono::hours(1)) {
         return false;
     }

@@ -30,7 +30,9 @@ void announce(const pg::ConnectOptions& connect, const Record& record);
 /// For a run that takes hours: true once an hour has passed since the last one.
 class Hourly {
   public:
-    [[nodiscard]] bool is_due();
+    [[nodiscard]] bool is_due(
+        std::chrono::steady_clock::time_point now = std::chrono::steady_clock::now()
+    );
 
   private:
     std::chrono::steady_clock::time_point last_ = std::chrono::steady_clock::now();
