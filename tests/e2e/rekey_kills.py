@@ -8,7 +8,7 @@ from lab import wait_until
 from lab.long_run import LONG, only_long
 from lab.rekey_case import SMALL, RekeyCase
 
-PAIRS = "SELECT count(*) FROM cards c JOIN guests g USING (guest_id, guest_uuid) WHERE card_uuid IS NOT NULL"
+PAIRS = "SELECT count(*) FROM cards c JOIN guests g USING (guest_id, {}) WHERE {} IS NOT NULL"
 # Stops the n-th DDL command or written page inside its statement, until it is killed.
 TRAP = """CREATE SEQUENCE tapline.countdown MINVALUE -1000000000 START 1;
 CREATE FUNCTION tapline.trap() RETURNS void
@@ -22,12 +22,14 @@ ALTER DATABASE bar SET client_connection_check_interval = '20ms'"""
 WAITS = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'tapline-central' AND wait_event = %s"
 
 
-class Kills(RekeyCase):
+class KillCase(RekeyCase):
+    TO, NEW_KEYS = "uuid", ("guest_uuid", "card_uuid")
+
     def setUp(self):
         super().setUp()
         self.create(SMALL)
         self.rows(TRAP)
-        self.steps = self.write_phases("guests,cards", "--rows", "2")  # cards has 20 pages
+        self.steps = self.write_phases("guests,cards", "--rows", "2", "--to", self.TO)  # cards has 20 pages
         self.ways = itertools.cycle(("back", "complete"))
 
     def between_statements(self, words, n):
@@ -53,7 +55,7 @@ class Kills(RekeyCase):
         half = status["half_done"]
         self.assertEqual(self.rows("SELECT revision_id, direction FROM tapline.revision_progress"),
                          [tuple(half.values())] if half else [])
-        for table, key in zip(status["tables"], ("guest_uuid", "card_uuid")):
+        for table, key in zip(status["tables"], self.NEW_KEYS):
             name = table["table"]
             left, there = self.rows(f"SELECT count(*) - count(j ->> %s), bool_or(j ? %s) FROM {name} t, to_jsonb(t) j",
                                     (key, key))[0]
@@ -69,7 +71,7 @@ class Kills(RekeyCase):
             self.assertEqual(self.head(), before if way == "back" else step)
         self.assertEqual(self.dump(), schemas[self.head()])
         if self.head() not in self.steps[:2]:
-            self.assertEqual(self.one(PAIRS), 40)
+            self.assertEqual(self.one(PAIRS.format(*self.NEW_KEYS)), 40)
 
     def campaign(self, kill, some, verb="upgrade"):
         self.up(self.steps[0])
@@ -90,6 +92,16 @@ class Kills(RekeyCase):
         print(f"{kills} kills")
         self.assertGreater(kills, 2)
 
+
+class Bigint(KillCase):
+    TO, NEW_KEYS = "bigint", ("guest_id_big", "card_id_big")
+
+    @only_long("rekey_kills.a_tool_killed_before_or_after_a_statement_is_repaired_to_a_whole_state")
+    def test_a_conversion_to_bigint_that_is_killed_in_a_statement_is_repaired_to_a_whole_state(self):
+        self.campaign(self.in_a_statement, ())
+
+
+class Kills(KillCase):
     def test_a_tool_killed_before_or_after_a_statement_is_repaired_to_a_whole_state(self):
         self.campaign(self.between_statements, (4,))
 
