@@ -105,8 +105,12 @@ WayBack choose_way_back(pg::Session& session, const Record& record, bool by_rest
     return choose(session, fold(record.id(), record.events()));
 }
 
-void require_recoverable(const std::string& directory, const Change& found) {
+void require_recoverable(
+    const std::string& directory, const Change& found, const std::string& phases
+) {
     const std::string newest = newest_begun(directory, found.planned());
+    // Without the option, the advice would roll back much more than was asked for.
+    const std::string instead = phases.empty() ? newest : newest + " --phases " + phases;
     const bool begun = found.state >= State::running && found.state <= State::failed;
     if (begun && newest != found.id) {
         throw Error(
@@ -120,7 +124,7 @@ void require_recoverable(const std::string& directory, const Change& found) {
             fmt::format(
                 "changes are rolled back newest first: begin with `change recover {}`. To keep "
                 "that change, fix forward instead: docs/runbooks/hotfix.md",
-                newest
+                instead
             )
         );
     }
@@ -134,7 +138,8 @@ void require_recoverable(const std::string& directory, const Change& found) {
             newest.empty()
                 ? "`tapline-central change list` shows all changes"
                 : fmt::format(
-                      "`change recover {}` rolls back the last change that is still applied", newest
+                      "`change recover {}` rolls back the last change that is still applied",
+                      instead
                   )
         );
     }

@@ -25,8 +25,11 @@ struct WayBack {
 [[nodiscard]] WayBack choose_way_back(pg::Session& session, const Record& record, bool by_restore);
 
 /// One that ended well is taken back as well, until the next one begins. directory: of the changes.
-/// Throws Error{refused, "not_the_newest" or "wrong_state"}.
-void require_recoverable(const std::string& directory, const Change& found);
+/// phases: the value of --phases, or empty. Throws Error{refused, "not_the_newest" or
+/// "wrong_state"}.
+void require_recoverable(
+    const std::string& directory, const Change& found, const std::string& phases
+);
 
 /// A change with another record, of another machine, may have come after it. Throws Error{refused,
 /// "not_the_newest"}.

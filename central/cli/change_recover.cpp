@@ -204,7 +204,7 @@ void recover(const Context& context, const RecoverOptions& options) {
     change::Lock lock(directory, "recover", change::change_author().who);
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record.id(), record.events());
-    change::require_recoverable(directory, found);
+    change::require_recoverable(directory, found, options.phases);
     const change::Plan& plan = found.planned();
     pg::Session session(context.connect_options());
     change::require_planned_database(session, plan);

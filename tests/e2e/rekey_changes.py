@@ -159,6 +159,8 @@ class Changes(RekeyCase):
                          ["finish that phase with `change recover --phases current` first"])
         self.good(*RECOVER, "--phases", "current")
         self.assertEqual((self.head(), self.good("change", "status", "c0001")["state"]), ("rekey1_dual", "closed"))
+        self.assertIn("`change recover c0001 --phases current`",
+                      self.refused("wrong_state", *RECOVER, "--phases", "current")["hint"])
 
     def test_a_repeated_rollback_keeps_its_target_after_it_has_undone_a_half_done_phase(self):
         self.ready("rekey1_promote")
@@ -189,7 +191,7 @@ class Changes(RekeyCase):
         self.refused("receipts_untranslated", *RECOVER, *TWO_PHASES)
         self.assertEqual(self.head(), "rekey1_indexes")
         self.good("rekey", "repair", "--rows", "--confirm", WORD)
-        self.good(*RECOVER, "c0001", *TWO_PHASES)
+        self.good(*RECOVER, *TWO_PHASES)
         self.assertEqual(self.head(), "rekey1_fill")
 
     def test_a_rollback_builds_its_index_without_parallel_workers(self):
