@@ -196,11 +196,18 @@ class SqliteJournal final : public Journal {
                                       // it
             }
         }
-        if (!key_of(database_.file())) {
+        const bool gone = !key_of(database_.file());
+        const bool lost = gone || files_.lost_journal();
+        // `rm` takes the files one by one, so the journal may have gone since the first look.
+        if (lost && files_.is_still_used()) {
+            save_removed(acked);
+            return false;
+        }
+        if (gone) {
             // The syncer may be waiting for central, and a kill meanwhile would lose the file.
             static_cast<void>(keep_unsent(acked));
         }
-        if (files_.lost_journal() || !witness_.is_ours() || newest < acked ||
+        if (lost || !witness_.is_ours() || newest < acked ||
             files_.should_leave(newest == acked) || follows_link(newest == acked)) {
             return true;
         }

@@ -12,6 +12,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/test_hook.hpp"
 
 namespace tapline::journal {
 
@@ -146,6 +147,7 @@ std::string UnsentKeeper::renew(Seq acked) {
     try {
         if (std::exchange(newest_at_last_look_, rows_.max_seq()) > acked) {
             copy = keep(acked);
+            test_slow_at("unsent.renewed");
         }
     } catch (const Error& failure) {
         if (!std::exchange(no_copy_told_, true)) {

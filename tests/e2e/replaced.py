@@ -292,6 +292,19 @@ class Replaced(unittest.TestCase):
         self.stage.central.start()
         wait_until(lambda: self.stage.settled() > before + 50, 60, "its pours arrive")
 
+    def test_a_journal_that_is_removed_while_its_removed_wal_is_saved_is_still_sent(self):
+        self.journal = self.stage.new_journal()
+        self.agent = self.stage.add_agent(self.journal, env={"TAPLINE_TEST_SLOW_AT": "unsent.renewed:1500"}).start()
+        tap = self.keep_pouring()
+        self.stage.central.sigkill()
+        os.remove(self.journal + "-wal")
+        wait_until(lambda: glob.glob(f"{self.journal}.tapline-backup-*Z"), 60, "it saves the pours")
+        os.remove(self.journal)
+        wait_until(lambda: "was replaced or" in self.agent.log_text(), 60, "it notices the removal")
+        self.stage.central.start()
+        poured = self.stage.settled() + len(tap.lines())
+        wait_until(lambda: self.stage.settled() > poured, 20, "later pours arrive")
+
     def test_status_names_a_trigger_that_trims_pours_and_came_after_the_adoption(self):
         sql(self.journal, "CREATE TRIGGER trim_old AFTER INSERT ON pours BEGIN DELETE FROM pours WHERE seq < new.seq - 99; END")
         self.assertIn("trim_old", self.trouble())
