@@ -86,6 +86,7 @@ class Changes(RekeyCase):
             done = subprocess.run(["sh", "-ec", block], cwd=self.directory, env=environment, timeout=300,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
             self.assertEqual(done.returncode, 0, done.stdout[-3_000:])
+            self.assertLess(done.stdout.count("\n"), 400, "a reader can follow the output")
         self.assertEqual(self.head(), "rekey1_contract")
         online = self.events("c0001") + self.events("c0002")
         self.assertEqual((online.count("held"), online.count("baseline")), (0, 1))
