@@ -57,6 +57,8 @@ void require_no_drift(const Site& site, const Plan& plan) {
 
 void refuse_to_lose_keys(pg::Session& session, const rekey::Conversion& conversion) {
     if (const std::int64_t chosen = rekey::chosen_keys(session, conversion); chosen > 0) {
+        const bool only_maps =
+            rekey::step_before(rekey::position_of(session), 0) == conversion.steps().front();
         throw Error(
             ErrorKind::refused,
             "would_be_lost",
@@ -66,7 +68,10 @@ void refuse_to_lose_keys(pg::Session& session, const rekey::Conversion& conversi
                 chosen
             ),
             fmt::format(
-                "--phases current keeps the maps. To accept the loss, add --lose {}",
+                "{}. To accept the loss, add --lose {}",
+                only_maps ? "only the maps are left; to keep them, copy them elsewhere first, or "
+                            "resume the conversion with `change run`"
+                          : "--phases current keeps the maps",
                 conversion.schema()
             )
         );
@@ -147,7 +152,7 @@ void take_phases_back(
     }
     end_hold(site.connect, "change " + record.id());
     require_no_drift(site, plan);
-    const std::string message = fmt::format("it was rolled back to {}: {}", target, why);
+    const std::string message = fmt::format("{}{}: {}", stepped_back_words, target, why);
     if (partly) {
         record.add("stepped_back", {{"to", target}, {"message", message}});
     } else {

@@ -3,12 +3,17 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "central/change/planned.hpp"
 #include "central/change/site.hpp"
 
 namespace tapline::change {
+
+/// Change records hold these words, and `change status` recognises them there.
+inline constexpr std::string_view stepped_back_words = "it was rolled back to ";
+inline constexpr std::string_view asked_for_phases = "asked for by --phases ";
 
 /// If the steps are such phases, it says so in the plan and puts them outside the hold.
 void place_phases(

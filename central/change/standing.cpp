@@ -1,17 +1,20 @@
 #include "central/change/standing.hpp"
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "central/change/lost_files.hpp"
+#include "central/change/phases.hpp"
 #include "central/change/rehearse.hpp"
 #include "central/change/report.hpp"
 #include "central/change/review.hpp"
 #include "central/change/way_back.hpp"
 #include "central/hold/hold.hpp"
+#include "central/revision/half_done.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -24,7 +27,18 @@ namespace {
 struct PlaceInPlan {
     std::string words;
     bool half_changed = false;
+    bool half_rolled_back = false;  ///< a step's downgrade is half done, so no run can start
 };
+
+bool is_on_its_way_down(pg::Session& session, const std::string& step) {
+    return std::ranges::any_of(
+        std::array{revision::LineageName::app, revision::LineageName::tapline},
+        [&](revision::LineageName lineage) {
+            const auto half = revision::HalfDoneLedger(session).find(lineage, step);
+            return half && half->direction == revision::Direction::downgrade;
+        }
+    );
+}
 
 /// How far the database has come in the plan. The record of a killed run can't know that.
 PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
@@ -32,7 +46,8 @@ PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
         pg::Session session(connect());
         require_planned_database(session, plan);
         if (const std::string half = half_done_step(session); !half.empty()) {
-            return {fmt::format("in the middle of {}", half), true};
+            return {
+                fmt::format("in the middle of {}", half), true, is_on_its_way_down(session, half)};
         }
         const revision::LineageSet set = planned_files(plan);
         if (!has_planned_steps(plan, set)) {
@@ -90,8 +105,9 @@ std::string hold_of(const Connect& connect) {
     }
 }
 
-void add_place_and_hold(const Connect& connect, const Plan& plan, Standing& standing) {
-    const PlaceInPlan place = place_of(connect, plan);
+void add_place_and_hold(
+    const Connect& connect, const Plan& plan, const PlaceInPlan& place, Standing& standing
+) {
     standing.json["database_is"] = place.words;
     standing.text += fmt::format("the database is {}\n", place.words);
     if (!plan.files.empty()) {
@@ -187,18 +203,31 @@ std::string finish_rollback(const Change& found) {
         return {};
     }
     return fmt::format(
-        "`change recover {}{}{}{}` finishes the rollback{}; {}",
+        "`change recover {}{}{}{}` finishes the rollback{}",
         found.id,
         way,
         begun.value("charge_again", false) ? " --charge-again" : "",
         lose_options(found),
-        found.refusal.empty() ? "" : " (if it lists more losses, add the options that it prints)",
-        found.state == State::closed
-            ? "to keep the change after all, do nothing"
-            : fmt::format(
-                  "only if you want to keep the change after all, run `change run {}`", found.id
-              )
+        found.refusal.empty() ? "" : " (if it lists more losses, add the options that it prints)"
     );
+}
+
+std::string finish_half_done_rollback(const Change& found) {
+    if (std::string finish = finish_rollback(found); !finish.empty()) {
+        return finish;
+    }
+    return found.planned().conversion.empty()
+               ? fmt::format("`change recover {}` finishes the rollback", found.id)
+               : fmt::format(
+                     "`change recover {} --phases current` finishes the rollback of this phase",
+                     found.id
+                 );
+}
+
+/// Somebody has rolled back some phases of a key conversion on purpose, so nothing has gone wrong.
+bool is_stepped_back_by_hand(const Change& found) {
+    return found.state == State::failed && found.failure.starts_with(stepped_back_words) &&
+           found.failure.find(asked_for_phases) != std::string::npos;
 }
 
 void add_rollback_under_way(const Change& found, const std::string& way, Standing& standing) {
@@ -265,10 +294,16 @@ std::string next_among(const std::string& directory, const Change& found, bool c
 }
 
 std::string next_of(const Change& found, bool cut) {
-    if (std::string finish = finish_rollback(found); !finish.empty()) {
-        return finish;
+    if (const std::string finish = finish_rollback(found); !finish.empty()) {
+        return found.state == State::closed
+                   ? finish + "; to keep the change after all, do nothing"
+                   : fmt::format(
+                         "{}; only if you want to keep the change after all, run `change run {}`",
+                         finish,
+                         found.id
+                     );
     }
-    if (cut) {
+    if (cut || is_stepped_back_by_hand(found)) {
         return fmt::format(
             "`change run {0}` resumes the change, and `change recover {0}` rolls it back", found.id
         );
@@ -404,11 +439,14 @@ Standing standing_of(
     }
     if (!found.failure.empty()) {
         standing.json["failure"] = found.failure;
-        standing.text += fmt::format("it failed: {}\n", found.failure);
+        standing.text += fmt::format(
+            "{}{}\n", is_stepped_back_by_hand(found) ? "" : "it failed: ", found.failure
+        );
     }
     add_rollback_attempts(found, standing);
+    const PlaceInPlan place = standing.attention ? place_of(connect, plan) : PlaceInPlan{};
     if (standing.attention) {
-        add_place_and_hold(connect, plan, standing);
+        add_place_and_hold(connect, plan, place, standing);
     }
     if (is_over(found.state)) {
         add_kept_databases(connect, plan, standing);
@@ -419,7 +457,8 @@ Standing standing_of(
         standing.json["lost_rows_files"] = lost_files_of(record);
         standing.text += lost_files_text(record);
     }
-    std::string next = next_among(directory, found, cut);
+    std::string next = place.half_rolled_back ? finish_half_done_rollback(found)
+                                              : next_among(directory, found, cut);
     if (next.starts_with("`change rehearse") && lacks_backup(backups, plan)) {
         next = "`backup take`, then " + next;
     }

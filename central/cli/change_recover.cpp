@@ -166,7 +166,7 @@ void recover_phases(
     change::Record& record,
     change::Lock& lock
 ) {
-    const std::string why = "asked for by --phases " + options.phases;
+    const std::string why = std::string(change::asked_for_phases) + options.phases;
     const auto back =
         change::find_phases(session, record, options.phases == "current" ? 1 : 2, why);
     const std::string database = change::identify(session).name;

@@ -9,6 +9,7 @@
 
 #include "central/access/environment.hpp"
 #include "central/access/maintainers.hpp"
+#include "central/change/planned.hpp"
 #include "central/cli/duration.hpp"
 #include "central/cli/interrupt.hpp"
 #include "central/cli/production_hints.hpp"
@@ -119,9 +120,18 @@ class Rekey {
         }
         out_.add_tables(session_, *position);
         out_.add_old_uses(session_, *position);
-        if (!position->running && !position->has_done(rekey::Stage::contract)) {
-            out_.add_command("next", "next", next_step(*position));
+        if (position->running || position->has_done(rekey::Stage::contract)) {
+            return;
         }
+        if (const std::string open = open_change(); !open.empty() && !position->half) {
+            out_.add_command("next", "a change is open; next", "change status " + open);
+            return;
+        }
+        const bool blocked =
+            !position->half && is_promoted(*position) && !out_.json["contract_blockers"].empty();
+        out_.add_command(
+            "next", blocked ? "next, once nothing blocks it" : "next", next_step(*position)
+        );
     }
 
     void verify() {
@@ -167,12 +177,39 @@ class Rekey {
                dir_option();
     }
 
+    /// No other change can be planned before it is over. Empty: there is none, or this user can't
+    /// read the records, which the conversion's status doesn't depend on.
+    std::string open_change() {
+        if (!is_production(session_)) {
+            return {};
+        }
+        try {
+            const change::DatabaseIdentity here = change::identify(session_);
+            change::Plan of_this_database;
+            of_this_database.cluster = here.cluster;
+            of_this_database.database = here.name;
+            const std::string& directory = context_.settings().change.directory;
+            for (const auto& found : change::changes_of_database(directory, of_this_database)) {
+                if (!change::is_over(found.state)) {
+                    return found.id;
+                }
+            }
+        } catch (const Error&) {
+            return {};
+        }
+        return {};
+    }
+
+    static bool is_promoted(const rekey::Position& position) {
+        return position.last_whole() == position.conversion.name + "_promote";
+    }
+
     std::string next_step(const rekey::Position& position) {
         const std::string& name = position.conversion.name;
         if (position.half) {
             return "rekey repair";
         }
-        if (position.last_whole() == name + "_promote") {
+        if (is_promoted(position)) {
             return "rekey write --contract" + dir_option();
         }
         return upgrade_to(name + (position.has_done(rekey::Stage::dual) ? "_promote" : "_dual"));

@@ -14,7 +14,7 @@ import unittest
 from lab import wait_until
 from lab.change_case import WORD
 from lab.long_run import only_long
-from lab.programs import ROOT, TapSim, clean_environment, program
+from lab.programs import ROOT, TapSim, clean_environment, program, run_command
 from lab.rekey_case import CARDS, EXAMPLE, TRIGGERS_OFF, RekeyCase
 
 RECOVER = "change", "recover", "--confirm", WORD
@@ -82,6 +82,8 @@ class Changes(RekeyCase):
                 tap = self.pouring(self.serve().url)
             if block is blocks[-1]:
                 self.refused("old_key_in_use", "rekey", "write", "--contract", "--dir", self.files)
+                status = run_command("tapline-central", ["rekey", "status"], env={"DATABASE_URL": self.url})
+                self.assertIn("next, once nothing blocks it: tapline-central rekey write --contract", status.stdout)
                 self.a_day_passes()
             done = subprocess.run(["sh", "-ec", block], cwd=self.directory, env=environment, timeout=300,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
@@ -131,7 +133,8 @@ class Changes(RekeyCase):
         self.rows("INSERT INTO guests (name, guest_uuid) VALUES ('Cem', gen_random_uuid())")
         two = *RECOVER, *TWO_PHASES
         self.assertEqual(self.verb(*two, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
-        self.assertIn("`change recover c0002 --phases current-and-previous`", self.state()["next"])
+        self.assertEqual(self.state()["next"],
+                         "`change recover c0002 --phases current-and-previous` finishes the rollback")
         self.good(*two)
         self.settle_by_uuid()
         self.refused("receipts_untranslated", *RECOVER, "c0001", "--phases", "current")
@@ -141,8 +144,13 @@ class Changes(RekeyCase):
         states = [self.verb("change", "status", change)[1]["state"] for change in ("c0001", "c0002")]
         self.assertEqual((self.head(), states), ("rekey1_indexes", ["failed", "recovered"]))
         self.good(*RECOVER, "c0001", "--phases", "current")
-        self.refused("would_be_lost", *RECOVER, "c0001")
+        self.assertEqual(self.good("rekey", "status")["next"], "tapline-central change status c0001")
+        self.assertEqual(self.state()["next"],
+                         "`change run c0001` resumes the change, and `change recover c0001` rolls it back")
+        self.assertIn("--phases current", self.refused("would_be_lost", *RECOVER, "c0001")["hint"])
         self.assertEqual(self.head(), "rekey1_fill")
+        self.good(*RECOVER, "c0001", *TWO_PHASES)
+        self.assertNotIn("--phases", self.refused("would_be_lost", *RECOVER, "c0001")["hint"])
         self.good(*RECOVER, "c0001", "--lose", "tapline_rekey1")
         self.assertEqual((self.head(), self.one("SELECT count(*) FROM guests WHERE name = 'Cem'")), ("start", 1))
         self.good("audit", "verify")
@@ -158,6 +166,8 @@ class Changes(RekeyCase):
         self.rows(TRIGGERS_OFF + "UPDATE guests SET invited_by = NULL, invited_by_uuid = NULL")
         self.assertEqual([gate["how"] for gate in self.run_it()[1]["gates"] if gate["gate"] == "plan"],
                          ["finish that phase with `change recover --phases current` first"])
+        self.assertEqual(self.state()["next"],
+                         "`change recover c0002 --phases current` finishes the rollback of this phase")
         self.good(*RECOVER, "--phases", "current")
         self.assertEqual((self.head(), self.good("change", "status", "c0001")["state"]), ("rekey1_dual", "closed"))
         self.assertIn("`change recover c0001 --phases current`",
