@@ -297,6 +297,9 @@ class Replaced(unittest.TestCase):
         self.agent = self.stage.add_agent(self.journal, env={"TAPLINE_TEST_SLOW_AT": "unsent.renewed:1500"}).start()
         tap = self.keep_pouring()
         self.stage.central.sigkill()
+        # The first look must find a pour to save: after a slowed look the agent rests for over a minute.
+        poured = len(tap.lines())
+        wait_until(lambda: len(tap.lines()) > poured + 1, 20, "a pour stays unsent")
         os.remove(self.journal + "-wal")
         wait_until(lambda: glob.glob(f"{self.journal}.tapline-backup-*Z"), 60, "it saves the pours")
         os.remove(self.journal)
