@@ -141,7 +141,7 @@ void UnsentKeeper::replace_copy(const std::function<std::string(const std::files
 std::string UnsentKeeper::renew(Seq acked) {
     const auto began = std::chrono::steady_clock::now();
     if (began < copy_again_at_) {
-        return {};
+        return kept_;
     }
     std::string copy;
     try {

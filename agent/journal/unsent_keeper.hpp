@@ -26,7 +26,8 @@ class UnsentKeeper {
     [[nodiscard]] std::string keep(Seq acked);
 
     /// Copies at once, and again whenever a pour has stayed unsent from one call to the next. A
-    /// failure is only logged, because the pours can still be sent from the open file.
+    /// failure is only logged, because the pours can still be sent from the open file. Between
+    /// copies it returns the last one.
     std::string renew(Seq acked);
 
   private:

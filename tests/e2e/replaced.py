@@ -304,6 +304,7 @@ class Replaced(unittest.TestCase):
         wait_until(lambda: glob.glob(f"{self.journal}.tapline-backup-*Z"), 60, "it saves the pours")
         os.remove(self.journal)
         wait_until(lambda: "was replaced or" in self.agent.log_text(), 60, "it notices the removal")
+        self.assertIn(f"are also in {self.journal}.tapline-backup-", self.agent.log_text())
         self.stage.central.start()
         poured = self.stage.settled() + len(tap.lines())
         wait_until(lambda: self.stage.settled() > poured, 20, "later pours arrive")
