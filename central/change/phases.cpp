@@ -78,6 +78,87 @@ void refuse_to_lose_keys(pg::Session& session, const rekey::Conversion& conversi
     }
 }
 
+/// Differs after any piece of a phase has been committed. Empty: the database can't be queried.
+std::string progress_of(const pg::ConnectOptions& connect) {
+    try {
+        pg::Session session(connect);
+        std::string progress = "at " + backup::heads_of(session);
+        for (const auto& half : revision::HalfDoneLedger(session).all(revision::LineageName::app)) {
+            progress += fmt::format(" {} {} {} {}", half.id, half.pieces, half.rows, half.started);
+        }
+        return progress;
+    } catch (const Error&) {
+        return {};
+    }
+}
+
+/// One change's part of a rollback of phases. The constructor refuses one that isn't proven.
+class Retreat {
+  public:
+    Retreat(const Site& site, Record& record, std::string target, std::string why)
+        : site_(site),
+          record_(record),
+          plan_(fold(record.id(), record.events()).planned()),
+          target_(std::move(target)),
+          why_(std::move(why)),
+          partly_(has_step(plan_, target_)) {
+        pg::Session session(site.connect);
+        if (const WayBack way = choose_way_back(session, record, false); way.way == Way::restore) {
+            throw Error(
+                ErrorKind::refused,
+                "no_way_back",
+                fmt::format(
+                    "change {} can't be rolled back phase by phase: {}", record.id(), way.why
+                ),
+                "run `tapline-central change recover` to restore the change's backup"
+            );
+        }
+    }
+
+    void begin() const {
+        record_.add("recovering", {{"way", "downgrade"}, {"why", why_}, {"to", target_}});
+    }
+
+    void go() const { retreat_to(site_, plan_, partly_ ? target_ : start_of(plan_)); }
+
+    /// The same, but a failure that changed nothing leaves the change in its earlier state.
+    void go_or_stay() const {
+        const std::string before = progress_of(site_.connect);
+        try {
+            go();
+        } catch (const Error& error) {
+            if (!before.empty() && progress_of(site_.connect) == before) {
+                record_.add("stays", {{"why", without_rows(error.what())}});
+            }
+            throw;
+        }
+    }
+
+    void check() const {
+        end_hold(site_.connect, "change " + record_.id());
+        require_no_drift(site_, plan_);
+    }
+
+    void end() const {
+        const std::string message = fmt::format("{}{}: {}", stepped_back_words, target_, why_);
+        if (partly_) {
+            record_.add("stepped_back", {{"to", target_}, {"message", message}});
+        } else {
+            record_.add("recovered", {{"way", "downgrade"}});
+            announce(site_.connect, record_);
+        }
+        notify(site_.settings, record_, partly_ ? "failed" : "recovered", partly_ ? message : why_);
+    }
+
+  private:
+    const Site& site_;
+    Record& record_;
+    Plan plan_;
+    std::string target_;
+    std::string why_;
+    bool partly_;  ///< some of the change's steps stay
+};
+
 }  // namespace
 
 void place_phases(
@@ -122,44 +203,36 @@ void take_conversion_back(
 }
 
 void take_phases_back(
-    const Site& site,
-    Record& record,
-    const std::string& target,
-    const std::string& why,
-    bool after_later_change
+    const Site& site, Record& record, const std::string& target, const std::string& why
 ) {
-    const Plan plan = fold(record.id(), record.events()).planned();
-    pg::Session session(site.connect);
-    if (const WayBack way = choose_way_back(session, record, false); way.way == Way::restore) {
-        throw Error(
-            ErrorKind::refused,
-            "no_way_back",
-            fmt::format("change {} can't be rolled back phase by phase: {}", record.id(), way.why),
-            "run `tapline-central change recover` to restore the change's backup"
-        );
-    }
-    const bool partly = has_step(plan, target);
-    record.add("recovering", {{"way", "downgrade"}, {"why", why}, {"to", target}});
-    const std::string heads = backup::heads_of(session);
-    const std::string half_done = half_done_step(session);
-    try {
-        retreat_to(site, plan, partly ? target : start_of(plan));
-    } catch (const Error& error) {
-        if (!after_later_change && is_untouched(site.connect, heads, half_done)) {
-            record.add("stays", {{"why", without_rows(error.what())}});
-        }
-        throw;
-    }
-    end_hold(site.connect, "change " + record.id());
-    require_no_drift(site, plan);
-    const std::string message = fmt::format("{}{}: {}", stepped_back_words, target, why);
-    if (partly) {
-        record.add("stepped_back", {{"to", target}, {"message", message}});
-    } else {
-        record.add("recovered", {{"way", "downgrade"}});
-        announce(site.connect, record);
-    }
-    notify(site.settings, record, partly ? "failed" : "recovered", partly ? message : why);
+    const Retreat retreat(site, record, target, why);
+    retreat.begin();
+    retreat.go_or_stay();
+    retreat.check();
+    retreat.end();
+}
+
+void take_phases_back(
+    const Site& site,
+    Record& later,
+    Record& earlier,
+    Lock& lock,
+    const std::string& target,
+    const std::string& why
+) {
+    const Retreat first(site, later, target, why);
+    const Retreat second(site, earlier, target, why);
+    first.begin();
+    first.go_or_stay();
+    first.check();
+    // One of the records must hold the target at every moment. Otherwise a command that is repeated
+    // after a kill would count its phases again from here.
+    second.begin();
+    first.end();
+    lock.work_on(earlier.id());
+    second.go();
+    second.check();
+    second.end();
 }
 
 PhasesBack find_phases(

@@ -28,14 +28,18 @@ void take_conversion_back(
 
 /// Back to the target, or to where the change began if the target is below that; records and
 /// announces it. Throws Error{refused, "no_way_back"} without a proven downgrade, and as above.
-/// after_later_change: the same command has already rolled back a later change, so it counts as
-/// unfinished even if it fails before it changes anything here.
+void take_phases_back(
+    const Site& site, Record& record, const std::string& target, const std::string& why
+);
+
+/// The same for a target that lies in the earlier of two changes.
 void take_phases_back(
     const Site& site,
-    Record& record,
+    Record& later,
+    Record& earlier,
+    Lock& lock,
     const std::string& target,
-    const std::string& why,
-    bool after_later_change = false
+    const std::string& why
 );
 
 struct PhasesBack {

@@ -175,13 +175,13 @@ void recover_phases(
     );
     const change::Site site = options.common.site(context);
     lock.work_on(record.id());
-    change::take_phases_back(site, record, back.target, why);
-    if (!back.earlier_change.empty()) {
+    if (back.earlier_change.empty()) {
+        change::take_phases_back(site, record, back.target, why);
+    } else {
         ChangeOptions earlier = options.common;
         earlier.id = back.earlier_change;
         change::Record other = earlier.record(context, change::Record::Trust::any);
-        lock.work_on(other.id());
-        change::take_phases_back(site, other, back.target, why, /*after_later_change=*/true);
+        change::take_phases_back(site, record, other, lock, back.target, why);
     }
     print(
         context,

@@ -25,10 +25,14 @@ UNPAIR = TRIGGERS_OFF + "UPDATE guests SET invited_by_uuid = gen_random_uuid()"
 class Changes(RekeyCase):
     def ready(self, target, *paging, start=None, matrix="", plan=()):
         heard = self.heard = []
+        kill_at = self.kill_at = {}  # the process that sends this notice is killed while it waits for the answer
 
         class Hook(http.server.BaseHTTPRequestHandler):
             def do_POST(self):
                 heard.append(json.loads(self.rfile.read(int(self.headers["Content-Length"])))["event"])
+                if heard[-1] in kill_at:
+                    kill_at.pop(heard[-1]).kill()
+                    return
                 self.send_response_only(204)
                 self.end_headers()
 
@@ -204,6 +208,16 @@ class Changes(RekeyCase):
         self.good("rekey", "repair", "--rows", "--confirm", WORD)
         self.good(*RECOVER, *TWO_PHASES)
         self.assertEqual(self.head(), "rekey1_fill")
+
+    def test_a_rollback_that_is_killed_between_two_changes_keeps_its_target(self):
+        self.ready("rekey1_fill")
+        self.assertEqual(self.run_it()[0], 0)
+        self.prepared("--to", "rekey1_indexes")
+        self.assertEqual(self.run_it()[0], 0)
+        rollback = self.kill_at["recovered"] = self.spawn(*RECOVER, *TWO_PHASES)
+        self.assertEqual((rollback.wait(120), self.head()), (-9, "rekey1_fill"))
+        self.good(*RECOVER, "c0001", *TWO_PHASES)
+        self.assertEqual(self.head(), "rekey1_expand")
 
     def test_a_rollback_builds_its_index_without_parallel_workers(self):
         self.ready("rekey1_promote", start="rekey1_dual")
