@@ -1,5 +1,6 @@
 #include "central/change/gates.hpp"
 
+#include <algorithm>
 #include <set>
 
 #include <fmt/format.h>
@@ -14,6 +15,7 @@
 #include "central/preflight/dry_run.hpp"
 #include "central/preflight/hazards.hpp"
 #include "central/preflight/uncommitted.hpp"
+#include "central/rekey/conversion.hpp"
 #include "central/revision/fleet_gate.hpp"
 #include "central/revision/half_done.hpp"
 #include "common/clock.hpp"
@@ -153,13 +155,16 @@ class Measuring {
         for (const auto& part : input_.set) {
             const auto half = revision::HalfDoneLedger(session_).find(part.name, half_done_);
             if (half && half->direction == revision::Direction::downgrade) {
+                // The phase may belong to an earlier change, which must not go back as a whole.
+                const bool own = std::ranges::count(plan_.steps, half->id, &PlannedStep::id) > 0;
+                const bool phase =
+                    own ? !plan_.conversion.empty() : rekey::read_step_name(half->id).has_value();
                 return {
                     "plan",
                     false,
                     fmt::format("the rollback of {} is half done", half->id),
-                    plan_.conversion.empty()
-                        ? "finish the rollback with `change recover`, then plan again"
-                        : "finish that phase with `change recover --phases current` first"};
+                    phase ? "finish that phase with `change recover --phases current` first"
+                          : "finish the rollback with `change recover`, then plan again"};
             }
         }
         const auto left = steps_to_do(plan_, input_.set, stamped_heads());

@@ -219,6 +219,24 @@ class Changes(RekeyCase):
         self.good(*RECOVER, "c0001", *TWO_PHASES)
         self.assertEqual(self.head(), "rekey1_expand")
 
+    def test_a_half_done_rollback_is_reported_as_such_while_a_later_change_is_planned(self):
+        self.ready("rekey1_promote", start="rekey1_dual")
+        self.assertEqual(self.run_it()[0], 0)
+        sql = pathlib.Path(self.directory, "later.sql")
+        sql.write_text("-- tapline: upgrade\nCREATE TABLE later (n int PRIMARY KEY);\n"
+                       "-- tapline: downgrade\nDROP TABLE later;\n")
+        self.good("revision", "-m", "later", "--lineage", "app", "--dir", self.files, "--sql", str(sql))
+        self.commit()
+        self.prepared()
+        one = *RECOVER, "c0001", "--phases", "current"
+        self.assertEqual(self.verb(*one, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
+        gates = self.verb("change", "run", "c0002", "--gates")[1]["gates"]
+        self.assertEqual([gate["how"] for gate in gates if gate["gate"] == "plan"],
+                         ["finish that phase with `change recover --phases current` first"])
+        self.rows(TRIGGERS_OFF + "UPDATE guests SET invited_by = 9999, invited_by_uuid = gen_random_uuid()")
+        self.assertNotEqual(self.verb(*one)[0], 0)  # it gets as far as the validation
+        self.assertNotIn("rollback_refused", self.verb("change", "status", "c0001")[1])
+
     def test_a_rollback_builds_its_index_without_parallel_workers(self):
         self.ready("rekey1_promote", start="rekey1_dual")
         self.assertEqual(self.run_it()[0], 0)
