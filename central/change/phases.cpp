@@ -228,8 +228,8 @@ void take_phases_back(
     // One of the records must hold the target at every moment. Otherwise a command that is repeated
     // after a kill would count its phases again from here.
     second.begin();
-    first.end();
     lock.work_on(earlier.id());
+    first.end();
     second.go();
     second.check();
     second.end();
@@ -265,7 +265,11 @@ PhasesBack find_phases(
         return {target, ""};
     }
     for (const Change& other : changes_of_database(record.directory().parent_path(), plan)) {
-        if (other.state == State::closed && other.planned().conversion == plan.conversion &&
+        // A kill may have come after this rollback was recorded in the earlier change too.
+        const Json& its = other.unfinished_rollback();
+        const bool follows = its.is_object() && its.value("to", "") == target;
+        if ((other.state == State::closed || follows) &&
+            other.planned().conversion == plan.conversion &&
             has_step(other.planned(), start_of(plan))) {
             return {target, other.id};
         }

@@ -214,6 +214,7 @@ class Changes(RekeyCase):
         self.assertEqual(self.run_it()[0], 0)
         self.prepared("--to", "rekey1_indexes")
         self.assertEqual(self.run_it()[0], 0)
+        self.assertEqual(self.verb(*RECOVER, *TWO_PHASES, env={"TAPLINE_TEST_STOP_AT": "change.recovering:2"})[0], -9)
         rollback = self.kill_at["recovered"] = self.spawn(*RECOVER, *TWO_PHASES)
         self.assertEqual((rollback.wait(120), self.head()), (-9, "rekey1_fill"))
         self.good(*RECOVER, "c0001", *TWO_PHASES)
