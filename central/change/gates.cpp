@@ -151,20 +151,26 @@ class Measuring {
                       "variable"};
     }
 
+    [[nodiscard]] const char* how_to_finish_rollback(const std::string& step) const {
+        const bool own = std::ranges::count(plan_.steps, step, &PlannedStep::id) > 0;
+        if (!own && rekey::read_step_name(step)) {
+            return "finish that phase first: `change list` shows the change that failed, and "
+                   "`change status` with its id prints the command";
+        }
+        return plan_.conversion.empty()
+                   ? "finish the rollback with `change recover`, then plan again"
+                   : "finish that phase with `change recover --phases current` first";
+    }
+
     Gate plan() {
         for (const auto& part : input_.set) {
             const auto half = revision::HalfDoneLedger(session_).find(part.name, half_done_);
             if (half && half->direction == revision::Direction::downgrade) {
-                // The phase may belong to an earlier change, which must not go back as a whole.
-                const bool own = std::ranges::count(plan_.steps, half->id, &PlannedStep::id) > 0;
-                const bool phase =
-                    own ? !plan_.conversion.empty() : rekey::read_step_name(half->id).has_value();
                 return {
                     "plan",
                     false,
                     fmt::format("the rollback of {} is half done", half->id),
-                    phase ? "finish that phase with `change recover --phases current` first"
-                          : "finish the rollback with `change recover`, then plan again"};
+                    how_to_finish_rollback(half->id)};
             }
         }
         const auto left = steps_to_do(plan_, input_.set, stamped_heads());

@@ -232,8 +232,8 @@ class Changes(RekeyCase):
         one = *RECOVER, "c0001", "--phases", "current"
         self.assertEqual(self.verb(*one, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
         gates = self.verb("change", "run", "c0002", "--gates")[1]["gates"]
-        self.assertEqual([gate["how"] for gate in gates if gate["gate"] == "plan"],
-                         ["finish that phase with `change recover --phases current` first"])
+        self.assertIn("`change status` with its id", next(gate["how"] for gate in gates if gate["gate"] == "plan"))
+        self.assertIn("`change recover c0001 --phases current`", self.verb("change", "status", "c0001")[1]["next"])
         self.rows(TRIGGERS_OFF + "UPDATE guests SET invited_by = 9999, invited_by_uuid = gen_random_uuid()")
         self.assertNotEqual(self.verb(*one)[0], 0)  # it gets as far as the validation
         self.assertNotIn("rollback_refused", self.verb("change", "status", "c0001")[1])
