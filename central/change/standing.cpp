@@ -224,7 +224,7 @@ std::string finish_half_done_rollback(const Change& found) {
                  );
 }
 
-/// Somebody has rolled back some phases of a key conversion on purpose, so nothing has gone wrong.
+/// Somebody has rolled back some phases of a key conversion on purpose.
 bool is_stepped_back_by_hand(const Change& found) {
     return found.state == State::failed && found.failure.starts_with(stepped_back_words) &&
            found.failure.find(asked_for_phases) != std::string::npos;
@@ -303,7 +303,14 @@ std::string next_of(const Change& found, bool cut) {
                          found.id
                      );
     }
-    if (cut || is_stepped_back_by_hand(found)) {
+    if (is_stepped_back_by_hand(found)) {
+        return fmt::format(
+            "`change recover {0}` rolls back the rest; or, once the reason for the rollback is "
+            "gone, `change run {0}` resumes the change",
+            found.id
+        );
+    }
+    if (cut) {
         return fmt::format(
             "`change run {0}` resumes the change, and `change recover {0}` rolls it back", found.id
         );

@@ -149,8 +149,7 @@ class Changes(RekeyCase):
         self.assertEqual((self.head(), states), ("rekey1_indexes", ["failed", "recovered"]))
         self.good(*RECOVER, "c0001", "--phases", "current")
         self.assertEqual(self.good("rekey", "status")["next"], "tapline-central change status c0001")
-        self.assertEqual(self.state()["next"],
-                         "`change run c0001` resumes the change, and `change recover c0001` rolls it back")
+        self.assertIn("`change recover c0001` rolls back the rest", self.state()["next"])
         self.assertIn("--phases current", self.refused("would_be_lost", *RECOVER, "c0001")["hint"])
         self.assertEqual(self.head(), "rekey1_fill")
         self.good(*RECOVER, "c0001", *TWO_PHASES)
