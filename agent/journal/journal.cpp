@@ -203,12 +203,15 @@ class SqliteJournal final : public Journal {
             save_removed(acked);
             return false;
         }
+        if (sends_last_pours(acked)) {
+            return false;
+        }
         if (gone) {
             // The syncer may be waiting for central, and a kill meanwhile would lose the file.
             static_cast<void>(keep_unsent(acked));
         }
-        if (lost || !witness_.is_ours() || newest < acked ||
-            files_.should_leave(newest == acked) || follows_link(newest == acked)) {
+        if (lost || !witness_.is_ours() || newest < acked || files_.should_leave(newest == acked) ||
+            follows_link(newest == acked)) {
             return true;
         }
         unless_busy([this] { keep_guards(); });
@@ -277,6 +280,28 @@ class SqliteJournal final : public Journal {
                 copy
             );
         }
+    }
+
+    /// The tap has closed a removed file. Its last pours would otherwise stay in the saved copy,
+    /// which somebody has to send by hand.
+    bool sends_last_pours(Seq acked) {
+        constexpr std::chrono::seconds time_to_send{10};
+        if (!removed_told_ || !files_.lost_all_names() || rows_.max_seq() <= acked) {
+            return false;
+        }
+        const auto now = std::chrono::steady_clock::now();
+        if (!closed_by_tap_at_) {
+            closed_by_tap_at_ = now;
+            try {
+                static_cast<void>(keep_unsent(acked));  // a kill meanwhile would lose the file
+            } catch (const Error&) {  // NOLINT(bugprone-empty-catch): leaving the file reports it
+            }
+            spdlog::info(
+                "{}: the tap's program has closed the old file; sending its last pours",
+                database_.file().string()
+            );
+        }
+        return now - *closed_by_tap_at_ < time_to_send;
     }
 
     /// Nobody would send the pours that stay in the old file, so those go first.
@@ -368,6 +393,7 @@ class SqliteJournal final : public Journal {
     Seq acked_at_start_ = 0;
     bool salvaged_;
     bool removed_told_ = false;
+    std::optional<std::chrono::steady_clock::time_point> closed_by_tap_at_;
     bool link_told_ = false;
     bool left_out_told_ = false;
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns

@@ -240,8 +240,15 @@ class Replaced(unittest.TestCase):
         self.assertRegex(self.trouble(), f"{tap.pid}.*still pours into the old file")
         before = self.stage.settled()
         wait_until(lambda: self.stage.settled() > before + 200, 30, "its pours go on arriving")
-        os.kill(tap.pid, signal.SIGTERM)
-        self.stage.finish_taps()
+        os.kill(self.stage.central.pid, signal.SIGSTOP)  # so that the tap ends with unsent pours
+        try:
+            poured = len(tap.lines())
+            wait_until(lambda: len(tap.lines()) > poured + 5, 20, "it pours on")
+            self.stage.finish_taps()
+            wait_until(lambda: any(words in self.agent.log_text() for words in ("last pours", "reopening")), 30,
+                       "the agent notices that the tap has ended")
+        finally:
+            os.kill(self.stage.central.pid, signal.SIGCONT)
         self.pour(5)
         wait_until(lambda: self.stage.settled() == self.stage.oracle.written, 30, "those of both files arrive")
 

@@ -199,6 +199,10 @@ bool OpenedFiles::lost_wal() const {
     return wal_ && companion_of(database_, "-wal") != wal_;
 }
 
+bool OpenedFiles::lost_all_names() const {
+    return !has_its_name() && lost_wal() && companion_of(database_, "-shm") != shm_;
+}
+
 bool OpenedFiles::is_displaced() const {
     return !has_its_name() || lost_wal();
 }

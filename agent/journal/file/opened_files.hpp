@@ -21,6 +21,8 @@ class OpenedFiles {
     /// It has no name any more, and another program goes on pouring into it: whoever has it open is
     /// the only one who can bring these pours to central.
     [[nodiscard]] bool is_still_used() const;
+    /// None of the three files has its name, so a new journal shares nothing with them.
+    [[nodiscard]] bool lost_all_names() const;
     /// Somebody removed the -wal: what is in ours is read by those who have it open, and nobody
     /// else.
     [[nodiscard]] bool lost_wal() const;
