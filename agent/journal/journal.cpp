@@ -294,13 +294,14 @@ class SqliteJournal final : public Journal {
             closed_by_tap_at_ = now;
             try {
                 static_cast<void>(keep_unsent(acked));  // a kill meanwhile would lose the file
-            } catch (const Error&) {  // NOLINT(bugprone-empty-catch): leaving the file reports it
+            } catch (const Error&) {  // NOLINT(bugprone-empty-catch): renew() reports it
             }
             spdlog::info(
                 "{}: the tap's program has closed the old file; sending its last pours",
                 database_.file().string()
             );
         }
+        static_cast<void>(unsent_.renew(acked));  // tries again if the copy failed
         return now - *closed_by_tap_at_ < time_to_send;
     }
 
