@@ -130,7 +130,9 @@ class Rekey {
         const bool blocked =
             !position->half && is_promoted(*position) && !out_.json["contract_blockers"].empty();
         out_.add_command(
-            "next", blocked ? "next, once nothing blocks it" : "next", next_step(*position)
+            "next",
+            blocked ? "next, once nothing blocks the contract" : "next",
+            next_step(*position)
         );
     }
 
@@ -177,8 +179,8 @@ class Rekey {
                dir_option();
     }
 
-    /// No other change can be planned before it is over. Empty: there is none, or this user can't
-    /// read the records, which the conversion's status doesn't depend on.
+    /// Returns the id of this database's open change, which blocks any new plan. The result is
+    /// also empty if this user can't read the records, because the status must work without them.
     std::string open_change() {
         if (!is_production(session_)) {
             return {};

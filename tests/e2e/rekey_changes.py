@@ -87,7 +87,7 @@ class Changes(RekeyCase):
             if block is blocks[-1]:
                 self.refused("old_key_in_use", "rekey", "write", "--contract", "--dir", self.files)
                 status = run_command("tapline-central", ["rekey", "status"], env={"DATABASE_URL": self.url})
-                self.assertIn("next, once nothing blocks it: tapline-central rekey write --contract", status.stdout)
+                self.assertIn("next, once nothing blocks the contract: tapline-central rekey write", status.stdout)
                 self.a_day_passes()
             done = subprocess.run(["sh", "-ec", block], cwd=self.directory, env=environment, timeout=300,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
