@@ -6,6 +6,7 @@
 #include <fstream>
 #include <optional>
 #include <random>
+#include <set>
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
@@ -400,9 +401,10 @@ TEST_CASE("pours that the tap commits meanwhile are never lost") {
     CHECK(poured.failed == 0);
     CHECK(poured.written > 0);
     const auto tap_rows = Plain(file).rows("SELECT client_tx_id FROM pours WHERE volume_ml = 100");
+    const std::multiset<std::string> ids(tap_rows.begin(), tap_rows.end());
     int found = 0;
     for (int number = 100'000; number < 100'000 + poured.written; ++number) {
-        found += std::count(tap_rows.begin(), tap_rows.end(), id_of(number)) == 1 ? 1 : 0;
+        found += ids.count(id_of(number)) == 1 ? 1 : 0;
     }
     CHECK(found == poured.written);
 }
