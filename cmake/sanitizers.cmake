@@ -2,6 +2,11 @@ set(TAPLINE_SANITIZE "" CACHE STRING "Sanitizers to build everything with: 'addr
 if(TAPLINE_SANITIZE)
     add_compile_options(-fsanitize=${TAPLINE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${TAPLINE_SANITIZE})
+    # These programs are large and none is shipped. GNU ld takes three times as long for each.
+    find_program(TAPLINE_LLD ld.lld)
+    if(TAPLINE_LLD)
+        add_link_options(-fuse-ld=lld)
+    endif()
     if(TAPLINE_SANITIZE MATCHES address)
         add_compile_definitions(_GLIBCXX_ASSERTIONS)
         if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
