@@ -19,8 +19,8 @@ if(TAPLINE_MORE_TESTS)
     set_property(DIRECTORY ${CMAKE_SOURCE_DIR} APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_BINARY_DIR}/more_tests.cmake)
 endif()
 
-# Tests that keep a core busy ask for one in RESOURCE_GROUPS, which ./test tells CTest the number of; most of the
-# end-to-end tests wait and run beside them. What takes long has a COST and begins first.
+# RESOURCE_GROUPS says how many halves of a core a test keeps busy, and ./test tells CTest how many there are. Most of
+# the end-to-end tests wait, so they ask for none. What takes long has a COST and begins first.
 
 # What a build for another machine runs of the tests (./test --suite cross).
 add_custom_target(unit_tests)
@@ -69,7 +69,7 @@ function(tapline_tests name label)
     if(NOT label STREQUAL unit)
         catch_discover_tests(${name} TEST_PREFIX "${label}.")
         # Given to catch_discover_tests, a list of labels would fall apart.
-        set(properties "LABELS \"${label};${name}\" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS cores:1")
+        set(properties "LABELS \"${label};${name}\" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS halves:2")
         if(TAPLINE_LONG)
             string(APPEND properties " ENVIRONMENT TAPLINE_LONG=1")
         endif()
@@ -85,7 +85,7 @@ function(tapline_tests name label)
             get_filename_component(stem ${source} NAME_WE)
             add_test(NAME ${label}.${name}.${stem} COMMAND ${name} -\# "[#${stem}]" ${without_tests})
             set_tests_properties(${label}.${name}.${stem} PROPERTIES
-                LABELS "${label};${name}" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS cores:1)
+                LABELS "${label};${name}" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS halves:2)
         endif()
     endforeach()
 endfunction()
@@ -101,7 +101,7 @@ function(tapline_pg_tests name)
     foreach(source IN LISTS ARG_FILES)
         get_filename_component(stem ${source} NAME_WE)
         add_test(NAME pg.${stem} COMMAND ${name} --filenames-as-tags "[#${stem}]")
-        set_tests_properties(pg.${stem} PROPERTIES LABELS "pg;${name}" TIMEOUT 600 RESOURCE_GROUPS cores:1 COST 5)
+        set_tests_properties(pg.${stem} PROPERTIES LABELS "pg;${name}" TIMEOUT 600 RESOURCE_GROUPS halves:2 COST 5)
         if(TAPLINE_LONG)
             set_tests_properties(pg.${stem} PROPERTIES TIMEOUT 3600 ENVIRONMENT TAPLINE_LONG=1)
         endif()

@@ -1,12 +1,15 @@
 find_program(TAPLINE_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 
 # Each script is one test that runs the programs of TAPLINE_E2E_BIN. Most of them wait for programs most of the time;
-# BUSY ones keep a core busy. SERIAL ones measure a delay and get the machine for themselves.
-set(timeout 600)
+# BUSY ones keep half a core busy or more, and a whole one with the long run's data. SERIAL ones measure a delay and get
+# the machine for themselves.
+set(timeout 1200)
+set(busy_halves 1)
 set(long_environment "")
 set(serial_if_long "")
 if(TAPLINE_LONG)
     set(timeout 7200)
+    set(busy_halves 2)
     set(long_environment ";TAPLINE_LONG=1")
     set(serial_if_long SERIAL)
 endif()
@@ -19,7 +22,7 @@ function(tapline_e2e name)
         COST 10
         ENVIRONMENT "TAPLINE_BIN=${TAPLINE_E2E_BIN};PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support;PYTHONUNBUFFERED=1${long_environment}")
     if("BUSY" IN_LIST ARGN)
-        set_tests_properties(e2e.${name} PROPERTIES RESOURCE_GROUPS cores:1 COST 20)
+        set_tests_properties(e2e.${name} PROPERTIES RESOURCE_GROUPS halves:${busy_halves} COST 20)
     elseif("SERIAL" IN_LIST ARGN)
         set_tests_properties(e2e.${name} PROPERTIES RUN_SERIAL ON)
     endif()
@@ -115,3 +118,6 @@ tapline_e2e(maintainers BUSY)
 tapline_e2e(manual)
 tapline_e2e(central_service)
 tapline_e2e(onboarding BUSY)
+
+# These take minutes, so a core would wait for them at the end if they began late.
+set_tests_properties(e2e.rekey_changes e2e.import_alembic e2e.change_long_steps PROPERTIES COST 40)
