@@ -268,7 +268,7 @@ TEST_CASE("a registered statement that reaches beyond pours is refused as such, 
     }
     const std::string bad = GENERATE(
         std::string("SELECT load_extension('/tmp/x.so') FROM pours"),
-        std::string("SELECT * FROM pours, pragma_journal_mode('delete')"),
+        std::string("SELECT * FROM pours, pragma_journal_mode('main')"),
         std::string("INSERT INTO pours (client_tx_id) SELECT load_extension('x') FROM notes"),
         std::string(
             "SELECT FROM pours; ATTACH 'x' AS y"  // one that isn't SQL gets no further than that
