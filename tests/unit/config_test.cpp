@@ -12,7 +12,7 @@
 #include "common/error.hpp"
 
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
-using Catch::Matchers::Contains;
+using Catch::Contains;
 
 TEST_CASE("Known keys are read with their types") {
     auto config = ConfigFile::parse(

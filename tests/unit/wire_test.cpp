@@ -267,7 +267,7 @@ TEST_CASE("Nesting is limited for objects as for lists, and not fooled by string
     }
     deep += "1";
     deep += std::string(9, '}');
-    CHECK_THROWS_WITH(wire::decode_ack(deep), Catch::Matchers::Contains("deeper"));
+    CHECK_THROWS_WITH(wire::decode_ack(deep), Catch::Contains("deeper"));
     CHECK(
         wire::decode_ack(R"({"acked_through":1,"x":"[[[[[[[[[[\"{{{{{{{{{{"})").acked_through == 1
     );
