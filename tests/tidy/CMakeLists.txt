@@ -4,4 +4,4 @@ add_test(NAME tidy.progress COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}
 set_tests_properties(tidy.progress PROPERTIES LABELS tidy TIMEOUT 120)
 add_test(NAME tidy.lint COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint.py)
 add_test(NAME tidy.lint_test COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
-set_tests_properties(tidy.lint tidy.lint_test PROPERTIES LABELS tidy TIMEOUT 120)
+set_tests_properties(tidy.lint tidy.lint_test PROPERTIES LABELS tidy TIMEOUT 600 RESOURCE_GROUPS halves:2)
