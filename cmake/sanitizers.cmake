@@ -2,7 +2,7 @@ set(TAPLINE_SANITIZE "" CACHE STRING "Sanitizers to build everything with: 'addr
 if(TAPLINE_SANITIZE)
     add_compile_options(-fsanitize=${TAPLINE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${TAPLINE_SANITIZE})
-    # These programs are large and none is shipped. GNU ld takes three times as long for each.
+    # These programs are large and none is shipped. GNU ld took three times as long for the largest.
     find_program(TAPLINE_LLD ld.lld)
     if(TAPLINE_LLD)
         add_link_options(-fuse-ld=lld)

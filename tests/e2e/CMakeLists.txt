@@ -119,5 +119,5 @@ tapline_e2e(manual)
 tapline_e2e(central_service)
 tapline_e2e(onboarding BUSY)
 
-# These take minutes, so a core would wait for them at the end if they began late.
+# These take minutes. They begin early, so that the run does not end with one of them alone.
 set_tests_properties(e2e.rekey_changes e2e.import_alembic e2e.change_long_steps PROPERTIES COST 40)
