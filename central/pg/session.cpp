@@ -22,10 +22,19 @@ constexpr std::string_view session_defaults_sql =
     "SET standard_conforming_strings = on; SET default_transaction_isolation = 'read committed'; "
     // By a warning alone PostgreSQL tells that a COMMIT didn't wait for its standby.
     "SET client_min_messages = 'notice'; SELECT pg_backend_pid()";
-// Some of them are younger than PostgreSQL 13.
-constexpr std::string_view unlimited_sql =
-    "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('statement_timeout', "
-    "'idle_in_transaction_session_timeout', 'idle_session_timeout', 'transaction_timeout')";
+
+/// Not by asking pg_settings which of them the server knows: that takes as long as connecting.
+std::string unlimited_sql(int server_version) {
+    std::string sql = "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; ";
+    if (server_version >= 140'000) {
+        sql += "SET idle_session_timeout = 0; ";
+    }
+    if (server_version >= 170'000) {
+        sql += "SET transaction_timeout = 0; ";
+    }
+    return sql;
+}
+
 constexpr std::string_view ping_sql = "SELECT 1";
 
 struct Code {
@@ -274,7 +283,7 @@ class Session::Impl {
     explicit Impl(const ConnectOptions& options) : connection_(options), options_(options) {
         pid_ = static_cast<int>(run(session_defaults_sql)[0].integer(0));
         if (options.unlimited) {
-            run(unlimited_sql);
+            run(unlimited_sql(PQserverVersion(handle())));
         }
     }
 

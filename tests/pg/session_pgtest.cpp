@@ -55,6 +55,11 @@ TEST_CASE("Session.WhatADatabaseSetsForItselfIsNoMatterOfAPersonsWork") {
     pg::Session session(options);
     std::this_thread::sleep_for(milliseconds(200));
     CHECK(session.run("SELECT pg_sleep(0.2)").rows() == 1);
+    // The list of limits grows with PostgreSQL's version.
+    CHECK(session
+              .run("SELECT name FROM pg_settings WHERE source <> 'session' AND name ~ "
+                   "'^(statement|transaction|idle_.*)_timeout$' AND name !~ 'replication'")
+              .empty());
     // Only a warning tells of a COMMIT that a standby doesn't have.
     CHECK(session.run("SHOW client_min_messages")[0].text(0) == "notice");
     CHECK(session.run("SELECT current_user")[0].text(0) == options.role);
