@@ -23,14 +23,14 @@ constexpr int tries = 3;
 // meanwhile makes a pg_get_… function fail like this.
 constexpr std::string_view internal_error = "XX000";
 
-// What would print the same schema differently from session to session; compilation of statements
-// costs more than it brings here.
+// What would print the same schema differently from session to session. Compiling the statements
+// and searching for another order of their joins cost more than they bring here.
 constexpr std::string_view begin_sql = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY";
 constexpr std::string_view settings_sql =
     "SET LOCAL search_path = ''; SET LOCAL IntervalStyle = 'postgres'; SET LOCAL "
     "extra_float_digits = 1; "
     "SET LOCAL quote_all_identifiers = off; SET LOCAL lc_monetary = 'C'; SET LOCAL jit = off; "
-    "SET LOCAL row_security = on";
+    "SET LOCAL row_security = on; SET LOCAL join_collapse_limit = 1";
 constexpr std::string_view export_sql = "SELECT pg_export_snapshot()";
 constexpr std::string_view database_owner_sql =
     "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = current_database()";
@@ -129,8 +129,9 @@ Catalog read_once(
 ) {
     pg::Transaction transaction(session);
     prepare(session, {});
+    const pg::Result relations = ask(session, relations_sql);
     std::future<std::optional<Results>> beside;
-    if (second != nullptr) {
+    if (second != nullptr && relations.rows() > most_relations_for_one_connection) {
         const std::string snapshot(session.run(export_sql)[0].text(0));
         beside = std::async(std::launch::async, [second, snapshot] {
             return read_beside(*second, snapshot);
@@ -140,7 +141,7 @@ Catalog read_once(
     catalog.server_major = session.server_version() / 10'000;
     catalog.owners = read_owners(session, wanted);
     Reader reader(catalog, read_granted(session));
-    reader.learn_relations(ask(session, relations_sql));
+    reader.learn_relations(relations);
     for (const auto queries :
          {relation_queries(),
           table_part_queries(),

@@ -12,14 +12,17 @@ namespace tapline::catalog {
 /// The oldest server whose catalogs the statements fit.
 inline constexpr int oldest_major = 15;
 
+/// Tables, indexes, sequences and views. For fewer, connecting again costs more than it saves.
+inline constexpr int most_relations_for_one_connection = 500;
+
 /// Schemas of PostgreSQL's own, temporary ones and members of extensions are left out. Needs no
 /// more rights than connecting; waits at most 2 s for a lock that a running DDL holds.
 ///
 /// same_owners_as: takes the roles that `@owner` stood for in another catalog when they own
 /// anything here, so that two databases of one server are compared by the same roles.
 ///
-/// Two connections share the work and one snapshot: most of the time goes into PostgreSQL's
-/// printing of definitions. Without a second one the first does it all.
+/// In a large schema two connections share the work and one snapshot: most of the time goes into
+/// PostgreSQL's printing of definitions. Without a second one the first does it all.
 ///
 /// Throws as pg::Session; Error{refused, "server_too_old"}.
 [[nodiscard]] Catalog read_catalog(

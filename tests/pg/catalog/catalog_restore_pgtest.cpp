@@ -4,7 +4,9 @@
 #include <thread>
 
 #include <catch2/catch.hpp>
+#include <fmt/format.h>
 
+#include "central/catalog/queries.hpp"
 #include "central/catalog/read.hpp"
 #include "common/error.hpp"
 #include "tests/pg/catalog/rich.hpp"
@@ -117,8 +119,46 @@ TEST_CASE("Catalog.SettingsOfTheSessionDontChangeWhatIsRead") {
     CHECK(compare(rich_catalog(), read(copy.name())).empty());
 }
 
+namespace {
+
+/// Adds sequences until the database has that many relations.
+void fill_to(const CopyOf& copy, int relations) {
+    pg::Session session = copy.connect();
+    const int there =
+        session.run(fmt::format("{}{}", catalog::common_tables_sql, catalog::relations_sql)).rows();
+    REQUIRE(there <= relations);
+    for (int number = there; number < relations; ++number) {
+        session.run(fmt::format("CREATE SEQUENCE filler_{}", number));
+    }
+}
+
+/// PostgreSQL counts a session when its process ends, which is after its client has gone.
+std::int64_t ended_sessions(const CopyOf& copy) {
+    pg::Session observer = PgCluster::shared().connect("postgres");
+    constexpr const char* living = "SELECT 1 FROM pg_stat_activity WHERE datname = $1";
+    for (int tries = 0; tries < 1000 && !observer.query(living, copy.name()).empty(); ++tries) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    }
+    const pg::Result found =
+        observer.query("SELECT sessions FROM pg_stat_database WHERE datname = $1", copy.name());
+    return found[0].integer(0);
+}
+
+}  // namespace
+
+TEST_CASE("Catalog.OnlyALargeSchemaIsReadOnTwoConnections") {
+    const CopyOf copy(rich_database());
+    for (const int more : {0, 1}) {
+        fill_to(copy, catalog::most_relations_for_one_connection + more);
+        const std::int64_t before = ended_sessions(copy);
+        (void)read(copy.name());
+        CHECK(ended_sessions(copy) - before == 1 + more);
+    }
+}
+
 TEST_CASE("Catalog.OneConnectionIsEnough") {
     const CopyOf copy(rich_database());
+    fill_to(copy, catalog::most_relations_for_one_connection + 1);
     copy.connect().run("CREATE ROLE cat_single LOGIN CONNECTION LIMIT 1");
     // The last of two settings of the same name counts.
     const pg::ConnectOptions single{
@@ -128,12 +168,7 @@ TEST_CASE("Catalog.OneConnectionIsEnough") {
         const pg::Session first(single);
         CHECK_THROWS_AS(pg::Session(single), Error);
     }
-    // A backend counts until it has ended, which is after its client has closed the connection.
-    auto observer = copy.connect();
-    constexpr const char* living = "SELECT 1 FROM pg_stat_activity WHERE usename = 'cat_single'";
-    for (int tries = 0; tries < 1000 && !observer.run(living).empty(); ++tries) {
-        std::this_thread::sleep_for(std::chrono::milliseconds(20));
-    }
+    (void)ended_sessions(copy);  // until then the first one counts against the limit
     CHECK(compare(read(copy.name()), catalog::read_catalog(single)).empty());
 }
 
