@@ -6,6 +6,15 @@ namespace tapline::revision {
 
 namespace {
 
+// Usually one role owns everything. This says so in a tenth of the time of the statements below,
+// and a revision asks before each of its transactions.
+constexpr std::string_view others_own_sql = R"sql(
+SELECT FROM (
+    SELECT c.relowner AS owner FROM pg_class c WHERE c.oid >= 16384
+    UNION ALL SELECT p.proowner FROM pg_proc p WHERE p.oid >= 16384
+    UNION ALL SELECT t.typowner FROM pg_type t WHERE t.oid >= 16384
+) o WHERE o.owner <> (SELECT r.oid FROM pg_roles r WHERE r.rolname = current_user) LIMIT 1
+)sql";
 // Members of extensions are the extension's. An owned sequence follows its table.
 constexpr std::string_view objects = R"sql(
 WITH me AS (
@@ -84,6 +93,9 @@ std::string with_objects(std::string_view sql) {
 
 NewObjects::NewObjects(pg::Session& session, LineageName lineage)
     : session_(session), lineage_(lineage) {
+    if (session_.run(others_own_sql).empty()) {
+        return;
+    }
     const pg::Result found = session_.query(with_objects(owner_sql), to_string(lineage_));
     if (!found.empty()) {
         owner_ = found[0].integer(0);
