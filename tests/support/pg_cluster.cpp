@@ -16,6 +16,7 @@
 
 #include "central/pg/process.hpp"
 #include "central/revision/execute.hpp"
+#include "tests/support/long_run.hpp"
 
 namespace tapline::test {
 
@@ -176,7 +177,10 @@ void PgCluster::start() {
           "--full_page_writes=off",
           "--synchronous_commit=off",
           "--max_connections=100",
-          "--shared_buffers=64MB",
+          // Each dropped table makes the server search all buffers.
+          is_long_run() ? "--shared_buffers=64MB" : "--shared_buffers=12MB",
+          // A killed server would leave its segments in /dev/shm for ever.
+          "--dynamic_shared_memory_type=mmap",
           "--max_wal_size=256MB",
           "--timezone=Europe/Berlin",
           "--log_line_prefix=%m [%p] "},

@@ -13,6 +13,7 @@ import urllib.parse
 
 import psycopg2
 
+from .long_run import LONG
 from .waiting import TimedOut, kept_open, wait_until, work_directory
 
 # The pilot's own name. Not `tapline`: in a schema of that name "$user" would hide public.alembic_version.
@@ -34,7 +35,13 @@ wal_init_zero = off
 wal_recycle = off
 log_line_prefix = '%m [%p] %a '
 log_lock_waits = on
+# In the data directory, which is removed. A killed server would leave its segments in /dev/shm for ever.
+dynamic_shared_memory_type = mmap
 """
+# The short tests of ./test have little data and start hundreds of servers. Each touches its buffers for the first time
+# and searches all of them whenever it drops a table. The long run and the benchmarks keep PostgreSQL's default.
+if "TAPLINE_CLUSTERS" in os.environ and not LONG:
+    SETTINGS += "shared_buffers = 12MB\n"
 
 
 def server_programs():
