@@ -10,6 +10,9 @@ add_subdirectory(doctor)
 add_subdirectory(handover)
 add_subdirectory(cli)
 
-tapline_program(tapline-agent SOURCES main.cpp LINK tapline_agent_cli tapline_agent_service)
+# The agents with later revisions that tests/journal_next makes share this object file.
+add_library(tapline_agent_main OBJECT main.cpp)
+target_link_libraries(tapline_agent_main PUBLIC tapline_agent_cli tapline_agent_service PRIVATE tapline_warnings)
+tapline_program(tapline-agent LINK tapline_agent_main)
 # Libraries that nothing calls cost an idle agent memory all the same.
 target_link_options(tapline-agent PRIVATE -Wl,--as-needed)

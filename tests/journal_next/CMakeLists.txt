@@ -12,9 +12,7 @@ function(tapline_next_revisions target)
 endfunction()
 
 function(tapline_next_agent name)
-    tapline_program(${name}
-        SOURCES ${CMAKE_SOURCE_DIR}/agent/main.cpp
-        LINK tapline_agent_cli tapline_agent_service)
+    tapline_program(${name} LINK tapline_agent_main)
     tapline_next_revisions(${name} ${ARGN})
 endfunction()
 
