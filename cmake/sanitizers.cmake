@@ -1,7 +1,13 @@
 set(TAPLINE_SANITIZE "" CACHE STRING "Sanitizers to build everything with: 'address,undefined' or 'thread'")
+option(TAPLINE_POINTER_CHECKS "With 'undefined', also check each use of a pointer" ON)
 if(TAPLINE_SANITIZE)
     add_compile_options(-fsanitize=${TAPLINE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${TAPLINE_SANITIZE})
+    if(NOT TAPLINE_POINTER_CHECKS)
+        # They take a quarter of the compiler's time, and the address sanitizer still stops at a pointer that leads
+        # nowhere. ./test leaves them to its long run.
+        add_compile_options(-fno-sanitize=alignment,null,object-size,pointer-overflow,vptr)
+    endif()
     # These programs are large and none is shipped. GNU ld took three times as long for the largest.
     find_program(TAPLINE_LLD ld.lld)
     if(TAPLINE_LLD)
