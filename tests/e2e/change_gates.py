@@ -10,6 +10,7 @@ import psycopg2
 from lab import wait_until
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
+from lab.long_run import only_long
 from lab.programs import ROOT
 
 HAZARD = revision("aaaa", "0001_m1_baseline", "ALTER TABLE pours ALTER COLUMN volume_ml TYPE bigint;",
@@ -153,6 +154,7 @@ class Gates(ChangeCase):
         self.approved()
         self.only("lint")
 
+    @only_long("change_gates.lint_stops_what_would_stop_the_bar")
     def test_lint_also_stops_a_change_that_begins_with_a_stamp(self):
         self.commit(aaaa=HAZARD)
         self.stage.cluster.rows("DELETE FROM alembic_version")

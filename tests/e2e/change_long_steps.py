@@ -10,6 +10,7 @@ import psycopg2
 from lab import wait_until
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
+from lab.long_run import only_long
 
 # Each row notes whether taps were on hold when it was filled.
 FILL = """ALTER TABLE {0} ADD COLUMN held boolean;
@@ -151,6 +152,7 @@ BEGIN RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers'
     def test_a_downgrade_takes_over_the_hold_and_the_freeze_of_a_killed_run_without_a_gap(self):
         self.roll_back_a_killed_run()
 
+    @only_long("change_long_steps.a_downgrade_takes_over_the_hold_and_the_freeze_of_a_killed_run_without_a_gap")
     @begins_with(ChangeCase.is_backed_up)
     def test_a_restore_takes_over_the_hold_and_the_freeze_of_a_killed_run_without_a_gap(self):
         self.roll_back_a_killed_run("--restore")
@@ -204,6 +206,7 @@ BEGIN RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers'
         self.assertEqual(run.result()[0], 0)
         self.assertEqual(self.lost(), ["public.tabs"])
 
+    @only_long("change_long_steps.what_the_bar_writes_into_a_new_table_during_a_fill_is_a_loss_and_the_fill_is_none")
     @begins_with(tabs_and_fill_are_approved)
     def test_what_the_bar_writes_into_a_new_table_after_a_killed_run_is_a_loss(self):
         self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.released:1"})[0], -9)

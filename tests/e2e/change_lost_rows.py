@@ -12,6 +12,7 @@ from contextlib import closing
 from lab import run_command
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
+from lab.long_run import only_long
 
 BACK = ("change", "recover", "--confirm", WORD)
 ODD = "it's \\ a\n-- note; \\! ü"
@@ -154,6 +155,7 @@ class LostRows(ChangeCase):
         agent.stop()
         self.more_is_approved()
 
+    @only_long("change_lost_rows.a_restore_lists_changed_new_and_deleted_rows_and_a_balance_comes_back_as_a_difference")
     @begins_with(pours_are_settled_and_more_is_approved)
     def test_a_restore_lists_settled_pours_that_were_edited_or_deleted_since_the_backup(self):
         first, second, third = (key for key, in self.sql("SELECT pour_id::text FROM pours ORDER BY 1 LIMIT 3"))

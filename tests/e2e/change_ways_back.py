@@ -220,7 +220,7 @@ class WaysBack(ChangeCase):
         central.start().wait_ready()
 
     def test_an_owner_who_is_no_superuser_closes_a_change_and_takes_it_back(self):
-        self.commit(aaaa=MORE)
+        self.commit_with_snapshot(aaaa=MORE)
         sql = self.stage.cluster.rows
         self.owned_by_keeper()
         self.prepared()
@@ -236,7 +236,7 @@ class WaysBack(ChangeCase):
         self.assertEqual(self.good(*BACK)["way"], "downgrade")
 
     def test_a_setting_that_only_a_superuser_may_make_stops_no_way_back(self):
-        self.commit(aaaa=MORE)
+        self.commit_with_snapshot(aaaa=MORE)
         sql = self.stage.cluster.rows
         self.owned_by_keeper()
         sql("GRANT pg_signal_backend, pg_read_all_stats TO keeper")
@@ -255,7 +255,7 @@ class WaysBack(ChangeCase):
         sql(setting)
 
     def test_a_role_that_cannot_be_frozen_is_told_when_it_is_planned(self):
-        self.commit(aaaa=MORE)
+        self.commit_with_snapshot(aaaa=MORE)
         sql = self.stage.cluster.rows
         self.owned_by_keeper()
         sql("GRANT pg_signal_backend, pg_read_all_stats TO keeper")

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 from lab import Cluster, run_command, work_directory
-from lab.long_run import LONG
+from lab.long_run import LONG, only_long
 from lab.programs import clean_environment
 
 ALEMBIC = "/usr/bin/alembic"
@@ -378,6 +378,7 @@ class ImportAlembic(unittest.TestCase):
             self.assertEqual(len(os.listdir(self.files)), 2)
         self.assertEqual(self.leftovers(), [])
 
+    @only_long("import_alembic.a_project_becomes_files_that_do_the_same_step_by_step")
     def test_several_bases_and_heads_and_a_dependency_by_label(self):
         def table(name):
             return f"    op.execute('CREATE TABLE {name} (x int)')", f"    op.execute('DROP TABLE {name}')"

@@ -9,7 +9,7 @@ import unittest
 from lab.change_case import ChangeCase, revision
 from lab.programs import clean_environment
 
-POURS = int(os.environ.get("TAPLINE_POURS") or (1_000_000 if os.environ.get("TAPLINE_LONG") else 100_000))
+POURS = int(os.environ.get("TAPLINE_POURS") or (1_000_000 if os.environ.get("TAPLINE_LONG") else 10_000))
 MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;")
 
 

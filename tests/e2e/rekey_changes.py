@@ -119,6 +119,7 @@ class Changes(RekeyCase):
         for file in done["lost_rows_files"]:
             subprocess.run(["psql", "-Xq", "-f", file, self.url], check=True)
 
+    @only_long("rekey_changes.the_runbook_converts_the_example_while_a_tap_pours")
     def test_a_restore_beside_tables_of_the_bars_own_design_charges_no_pour_twice(self):
         self.ready("rekey1_promote", start="rekey1_dual")
         self.assertEqual(self.run_it()[0], 0)
@@ -176,6 +177,7 @@ class Changes(RekeyCase):
         self.assertIn("`change recover c0001 --phases current`",
                       self.refused("wrong_state", *RECOVER, "--phases", "current")["hint"])
 
+    @only_long("rekey_changes.a_repeated_rollback_keeps_its_target_in_the_earlier_change")
     def test_a_repeated_rollback_keeps_its_target_after_it_has_undone_a_half_done_phase(self):
         self.ready("rekey1_promote")
         self.assertEqual(self.run_it()[0], 0)
@@ -208,6 +210,7 @@ class Changes(RekeyCase):
         self.good(*RECOVER, *TWO_PHASES)
         self.assertEqual(self.head(), "rekey1_fill")
 
+    @only_long("rekey_changes.a_repeated_rollback_keeps_its_target_in_the_earlier_change")
     def test_a_rollback_that_is_killed_between_two_changes_keeps_its_target(self):
         self.ready("rekey1_fill")
         self.assertEqual(self.run_it()[0], 0)
