@@ -4,8 +4,8 @@ if(TAPLINE_SANITIZE)
     add_compile_options(-fsanitize=${TAPLINE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${TAPLINE_SANITIZE})
     if(NOT TAPLINE_POINTER_CHECKS)
-        # They take a quarter of the compiler's time, and the address sanitizer still stops at a pointer that leads
-        # nowhere. ./test leaves them to its long run.
+        # These checks are slow to compile, so ./test leaves them to its long run. The address sanitizer still
+        # reports an access to invalid memory.
         add_compile_options(-fno-sanitize=alignment,null,object-size,pointer-overflow,vptr)
     endif()
     # These programs are large and none is shipped. GNU ld took three times as long for the largest.

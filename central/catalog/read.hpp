@@ -12,7 +12,7 @@ namespace tapline::catalog {
 /// The oldest server whose catalogs the statements fit.
 inline constexpr int oldest_major = 15;
 
-/// Tables, indexes, sequences and views. For fewer, connecting again costs more than it saves.
+/// It counts tables, indexes, sequences and views. A small schema isn't worth a second connection.
 inline constexpr int most_relations_for_one_connection = 500;
 
 /// Schemas of PostgreSQL's own, temporary ones and members of extensions are left out. Needs no

@@ -23,7 +23,8 @@ constexpr std::string_view session_defaults_sql =
     // By a warning alone PostgreSQL tells that a COMMIT didn't wait for its standby.
     "SET client_min_messages = 'notice'; SELECT pg_backend_pid()";
 
-/// Not by asking pg_settings which of them the server knows: that takes as long as connecting.
+/// Lifts the session's time limits. The server's version tells which limits it has, because asking
+/// pg_settings is slow.
 std::string unlimited_sql(int server_version) {
     std::string sql = "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; ";
     if (server_version >= 140'000) {

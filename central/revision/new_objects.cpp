@@ -6,8 +6,8 @@ namespace tapline::revision {
 
 namespace {
 
-// Usually one role owns everything. This says so in a tenth of the time of the statements below,
-// and a revision asks before each of its transactions.
+// A revision makes a NewObjects for each of its transactions, and usually its role owns everything.
+// This statement finds that out without the costly planning of the ones below.
 constexpr std::string_view others_own_sql = R"sql(
 SELECT FROM (
     SELECT c.relowner AS owner FROM pg_class c WHERE c.oid >= 16384
