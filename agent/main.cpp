@@ -7,9 +7,6 @@
 #include <string_view>
 #include <vector>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 
 #include "agent/cli/bundle_verb.hpp"
@@ -20,9 +17,8 @@
 #include "agent/cli/record_verb.hpp"
 #include "agent/cli/run_verb.hpp"
 #include "agent/cli/status_verb.hpp"
-#include "common/known_verb.hpp"
+#include "common/command_line.hpp"
 #include "common/output.hpp"
-#include "common/version.hpp"
 
 namespace {
 
@@ -35,9 +31,10 @@ int main(int argc, char** argv) {
         std::signal(SIGHUP, SIG_IGN);  // a reload before the service can hear of it
     }
     int exit_code = 0;
-    CLI::App app("Sends the pours of this machine's journals to central.", "tapline-agent");
-    app.set_version_flag("--version", std::string(tapline::version));
-    app.require_subcommand(1);
+    tapline::CommandLine line(
+        "tapline-agent", "Sends the pours of this machine's journals to central."
+    );
+    tapline::Verb& app = line.program();
     tapline::cli::add_run_verb(app, exit_code);
     tapline::cli::add_status_verb(app, exit_code);
     tapline::cli::add_doctor_verb(app, exit_code);
@@ -49,18 +46,16 @@ int main(int argc, char** argv) {
     const std::vector<std::string_view> arguments(argv, argv + argc);
     const bool json = std::find(arguments.begin(), arguments.end(), "--json") != arguments.end();
     const int unknown = tapline::cli::run_verb(json, [&] {
-        tapline::check_verbs(app, argc, argv);
+        line.check_verbs(argc, argv);
         return 0;
     });
     if (unknown != 0) {
         return unknown;
     }
     try {
-        app.parse(argc, argv);
-    } catch (const CLI::Success& success) {
-        return app.exit(success);
-    } catch (const CLI::ParseError& error) {
-        return tapline::cli::report_usage(json, error.what());
+        if (const auto wrong = line.run(argc, argv)) {
+            return tapline::cli::report_usage(json, *wrong);
+        }
     } catch (const std::exception& error) {
         // fmt throws when a write fails, and the next line reports that with its own exit code.
         if (std::ferror(stdout) == 0) {

@@ -5,10 +5,6 @@
 #include <optional>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -19,6 +15,7 @@
 #include "agent/cli/whole_file.hpp"
 #include "agent/service/living.hpp"
 #include "common/clock.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/shell.hpp"
 #include "common/version.hpp"
@@ -209,7 +206,7 @@ int bundle(const BundleArguments& arguments) {
 
 }  // namespace
 
-void add_bundle_verb(CLI::App& app, int& exit_code) {
+void add_bundle_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<BundleArguments>();
     auto* verb = app.add_subcommand(
         "bundle",
@@ -224,12 +221,11 @@ void add_bundle_verb(CLI::App& app, int& exit_code) {
     verb->add_option(
             "--log", arguments->logs, "A log file to include (its last MiB); at most 8 of them"
     )
-        ->expected(1)
-        ->take_all();
+        ->repeatable();
     verb->add_option(
             "--time-limit", arguments->time_limit_s, "Total time limit in seconds (default 180)"
     )
-        ->check(CLI::Range(std::int64_t{1}, longest_bundle_s));
+        ->in_range(std::int64_t{1}, longest_bundle_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
         "Changes nothing, and opens journals through SQLite only, as their owners.\n"

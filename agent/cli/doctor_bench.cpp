@@ -4,10 +4,6 @@
 #include <optional>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -15,6 +11,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/doctor/card_bench.hpp"
 #include "agent/service/settings.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -122,7 +119,7 @@ int bench(const CardBenchArguments& arguments) {
 
 }  // namespace
 
-void add_doctor_bench(CLI::App& doctor, int& exit_code) {
+void add_doctor_bench(Verb& doctor, int& exit_code) {
     auto arguments = std::make_shared<CardBenchArguments>();
     auto* verb = doctor.add_subcommand(
         "bench", "Measure the card's speed and how long a pour takes to commit"
@@ -132,7 +129,7 @@ void add_doctor_bench(CLI::App& doctor, int& exit_code) {
     );
     add_config_flag(*verb, arguments->flags);
     verb->add_option("--seconds", arguments->seconds, "Time limit in seconds (default 15)")
-        ->check(CLI::Range(std::int64_t{1}, longest_bench_s));
+        ->in_range(std::int64_t{1}, longest_bench_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(fmt::format(
         "Writes at most {} MiB into DIR/.tapline-bench and removes it. If a run is killed,\n"

@@ -1,12 +1,10 @@
 // `tapline-agent doctor bench`.
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
-void add_doctor_bench(CLI::App& doctor, int& exit_code);
+void add_doctor_bench(Verb& doctor, int& exit_code);
 
 }  // namespace tapline::cli

@@ -2,10 +2,6 @@
 
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -15,6 +11,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/status_verb.hpp"
 #include "agent/doctor/doctor.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -77,11 +74,11 @@ int report_to_central(const DoctorArguments& arguments) {
 
 }  // namespace
 
-void add_report_verb(CLI::App& app, int& exit_code) {
+void add_report_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<DoctorArguments>();
     auto* verb = app.add_subcommand("report", "Send this machine's problems to central's page");
     add_settings_flags(*verb, arguments->flags);
-    verb->add_option("--root", arguments->root)->group("");  // as for the doctor
+    verb->add_option("--root", arguments->root)->hidden();  // as for the doctor
     verb->add_option(
         "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
     );
@@ -96,21 +93,21 @@ void add_report_verb(CLI::App& app, int& exit_code) {
     verb->callback(verb_callback(arguments, exit_code, report_to_central));
 }
 
-void add_doctor_verb(CLI::App& app, int& exit_code) {
+void add_doctor_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<DoctorArguments>();
     auto* verb = app.add_subcommand("doctor", "Check this machine for problems and suggest fixes");
     add_settings_flags(*verb, arguments->flags);
     verb->add_option(
             "--time-limit", arguments->time_limit_s, "Total time limit in seconds (default 60)"
     )
-        ->check(CLI::Range(std::int64_t{1}, longest_doctor_s));
+        ->in_range(std::int64_t{1}, longest_doctor_s);
     verb->add_option(
             "--quick-check",
             arguments->quick_check_s,
             "Seconds allowed for a journal's integrity check (default 4)"
     )
-        ->check(CLI::Range(std::int64_t{0}, longest_doctor_s));
-    verb->add_option("--root", arguments->root)->group("");  // a planted /proc and /sys, for tests
+        ->in_range(std::int64_t{0}, longest_doctor_s);
+    verb->add_option("--root", arguments->root)->hidden();  // a planted /proc and /sys, for tests
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
         "Works without the agent and without a network; changes nothing. Run it as root for full "
@@ -123,7 +120,7 @@ void add_doctor_verb(CLI::App& app, int& exit_code) {
     );
     add_doctor_bench(*verb, exit_code);
     verb->callback([arguments, verb, &exit_code] {
-        if (!verb->get_subcommands().empty()) {
+        if (verb->got_subcommand()) {
             return;
         }
         exit_code = run_verb(arguments->json, [&] { return examine(*arguments); });

@@ -1,15 +1,13 @@
 // `tapline-agent doctor`.
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
-void add_doctor_verb(CLI::App& app, int& exit_code);
+void add_doctor_verb(Verb& app, int& exit_code);
 
 /// `tapline-agent report`: sends the findings of the quick checks to central.
-void add_report_verb(CLI::App& app, int& exit_code);
+void add_report_verb(Verb& app, int& exit_code);
 
 }  // namespace tapline::cli

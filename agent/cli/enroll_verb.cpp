@@ -8,9 +8,6 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -18,6 +15,7 @@
 #include "agent/identity/enroll.hpp"
 #include "agent/service/settings.hpp"
 #include "agent/sync/https_transport.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/version.hpp"
 
@@ -169,7 +167,7 @@ int enroll(const EnrollArguments& arguments) {
 
 }  // namespace
 
-void add_enroll_verb(CLI::App& app, int& exit_code) {
+void add_enroll_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<EnrollArguments>();
     auto* verb = app.add_subcommand("enroll", "Get this device's certificate from central");
     verb->add_option("url", arguments->url, "central: https://HOST:PORT")->required();

@@ -1,12 +1,10 @@
 // `tapline-agent enroll`: gets this device's certificate.
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
-void add_enroll_verb(CLI::App& app, int& exit_code);
+void add_enroll_verb(Verb& app, int& exit_code);
 
 }  // namespace tapline::cli

@@ -4,9 +4,6 @@
 #include <memory>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -17,6 +14,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/schema/adopt.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 
@@ -142,7 +140,7 @@ int adopt(const AdoptArguments& arguments) {
 
 }  // namespace
 
-void add_journal_adopt(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_adopt(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<AdoptArguments>();
     auto* verb =
         journal_verbs.add_subcommand("adopt", "Let tapline manage a journal from any tap release");

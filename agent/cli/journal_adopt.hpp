@@ -1,12 +1,10 @@
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `tapline-agent journal adopt FILE`
-void add_journal_adopt(CLI::App& journal_verbs, int& exit_code);
+void add_journal_adopt(Verb& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -3,14 +3,12 @@
 #include <memory>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/journal/schema/schema_diff.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -36,7 +34,7 @@ int print_diff(const DiffArguments& arguments) {
 
 }  // namespace
 
-void add_journal_diff(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_diff(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<DiffArguments>();
     auto* verb = journal_verbs.add_subcommand("diff", "Compare the schemas of two files");
     verb->add_option("expected", arguments->expected, "The file with the expected schema")

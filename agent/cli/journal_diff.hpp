@@ -1,12 +1,10 @@
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `tapline-agent journal diff EXPECTED LIVE`; exit code 1 when they differ.
-void add_journal_diff(CLI::App& journal_verbs, int& exit_code);
+void add_journal_diff(Verb& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -3,10 +3,6 @@
 #include <memory>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -14,6 +10,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/whole_file.hpp"
 #include "agent/journal/export.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/shell.hpp"
 
@@ -91,7 +88,7 @@ int run_export(const ExportArguments& arguments) {
 
 }  // namespace
 
-void add_journal_export(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_export(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<ExportArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "export", "Write pours that central doesn't have to a file for `tapline-central import`"
@@ -102,7 +99,7 @@ void add_journal_export(CLI::App& journal_verbs, int& exit_code) {
     )
         ->required();
     auto* from = verb->add_option("--from", arguments->from, "Begin at this seq")
-                     ->check(CLI::Range(std::int64_t{1}, highest_seq));
+                     ->in_range(std::int64_t{1}, highest_seq);
     verb->add_flag("--all", arguments->all, "Include pours that central already has, unless pruned")
         ->excludes(from);
     verb->add_flag("--json", arguments->json, "Print one JSON object");

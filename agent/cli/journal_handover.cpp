@@ -3,10 +3,6 @@
 #include <cstdio>
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -14,6 +10,7 @@
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/handover/handover.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -98,7 +95,7 @@ int hand_over(const HandoverArguments& arguments) {
 
 }  // namespace
 
-void add_journal_handover(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_handover(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<HandoverArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "handover", "Prove that the tap's old sync loop is off, and switch the agent on"
@@ -109,14 +106,14 @@ void add_journal_handover(CLI::App& journal_verbs, int& exit_code) {
         "--state-dir", arguments->flags.state_dir, "Directory for the key and certificate"
     );
     verb->add_option("--wait", arguments->wait_s, "Seconds to watch the test pour (default 45)")
-        ->check(CLI::Range(std::int64_t{1}, longest_handover_s));
+        ->in_range(std::int64_t{1}, longest_handover_s);
     verb->add_flag("--check", arguments->check_only, "Only run the checks; don't enable the agent");
     verb->add_flag(
         "--unproven",
         arguments->unproven,
         "Enable the agent even if the old loop can't be proven to be off"
     );
-    verb->add_option("--root", arguments->root)->group("");  // a planted /proc and /etc, for tests
+    verb->add_option("--root", arguments->root)->hidden();  // a planted /proc and /etc, for tests
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
         "Run it as root, with the tap's program running and the agent stopped. The command\n"

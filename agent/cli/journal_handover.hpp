@@ -1,12 +1,10 @@
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `tapline-agent journal handover`. Both references outlive the parsing.
-void add_journal_handover(CLI::App& journal_verbs, int& exit_code);
+void add_journal_handover(Verb& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -6,9 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -16,6 +13,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
 #include "agent/journal/check.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 
 namespace tapline::cli {
@@ -144,7 +142,7 @@ int print_check(const LookArguments& arguments) {
 }
 
 void add_look_verb(
-    CLI::App& journal_verbs,
+    Verb& journal_verbs,
     int& exit_code,
     const char* name,
     const char* about,
@@ -165,7 +163,7 @@ void add_look_verb(
 
 }  // namespace
 
-void add_journal_look(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_look(Verb& journal_verbs, int& exit_code) {
     add_look_verb(
         journal_verbs, exit_code, "current", "Show the file's revision or shape", print_current
     );

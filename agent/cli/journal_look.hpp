@@ -1,12 +1,10 @@
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `tapline-agent journal current|history|check FILE`
-void add_journal_look(CLI::App& journal_verbs, int& exit_code);
+void add_journal_look(Verb& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -3,9 +3,6 @@
 #include <memory>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -13,6 +10,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
 #include "agent/journal/schema/adopt.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -76,7 +74,7 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
     return 0;
 }
 
-void add_migrate_verb(CLI::App& journal_verbs, int& exit_code, Direction direction) {
+void add_migrate_verb(Verb& journal_verbs, int& exit_code, Direction direction) {
     const auto arguments = std::make_shared<MigrateArguments>();
     const bool up = direction == Direction::upgrade;
     auto* verb = journal_verbs.add_subcommand(
@@ -130,7 +128,7 @@ int stamp(const MigrateArguments& arguments) {
     return 0;
 }
 
-void add_stamp(CLI::App& journal_verbs, int& exit_code) {
+void add_stamp(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<MigrateArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "stamp", "Correct the revision log after a manual schema change; runs no migration"
@@ -150,7 +148,7 @@ void add_stamp(CLI::App& journal_verbs, int& exit_code) {
 
 }  // namespace
 
-void add_journal_migrate(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_migrate(Verb& journal_verbs, int& exit_code) {
     add_migrate_verb(journal_verbs, exit_code, Direction::upgrade);
     add_migrate_verb(journal_verbs, exit_code, Direction::downgrade);
     add_stamp(journal_verbs, exit_code);

@@ -3,15 +3,13 @@
 #include <memory>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/salvage/salvage.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -135,7 +133,7 @@ int run_salvage(const SalvageArguments& arguments) {
 
 }  // namespace
 
-void add_journal_salvage(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_salvage(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<SalvageArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "salvage", "Rebuild a damaged journal in place and keep the damaged copy"

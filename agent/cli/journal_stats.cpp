@@ -3,10 +3,6 @@
 #include <memory>
 #include <string>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -14,6 +10,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/stats.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 
@@ -179,14 +176,14 @@ int schema(const StatsArguments& arguments) {
 
 }  // namespace
 
-void add_journal_stats(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_stats(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<StatsArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "stats", "Show pours by status, backlog by tap, daily totals and file sizes"
     );
     add_journal_file(*verb, arguments->file);
     verb->add_option("--days", arguments->days, "Number of lines of daily totals (default 14)")
-        ->check(CLI::Range(std::int64_t{0}, journal::max_day_sums));
+        ->in_range(std::int64_t{0}, journal::max_day_sums);
     verb->add_flag(
         "--json", arguments->json, "Print one JSON object, with the log and clock records"
     );

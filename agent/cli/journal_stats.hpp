@@ -1,12 +1,10 @@
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `journal stats` and `journal schema`. Both references outlive the parsing.
-void add_journal_stats(CLI::App& journal_verbs, int& exit_code);
+void add_journal_stats(Verb& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -6,10 +6,6 @@
 #include <string>
 #include <thread>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -21,6 +17,7 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/pour_view.hpp"
 #include "agent/journal/reading.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 
@@ -236,12 +233,12 @@ int show(const TailArguments& arguments) {
 
 }  // namespace
 
-void add_journal_tail(CLI::App& journal_verbs, int& exit_code) {
+void add_journal_tail(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<TailArguments>();
     auto* verb = journal_verbs.add_subcommand("tail", "List the newest pours and their status");
     add_journal_file(*verb, arguments->file);
     verb->add_option("-n", arguments->count, "Number of pours (default 20)")
-        ->check(CLI::Range(std::int64_t{0}, journal::max_seen_pours));
+        ->in_range(std::int64_t{0}, journal::max_seen_pours);
     verb->add_flag("--follow,-f", arguments->follow, "Keep printing new pours until Ctrl-C");
     verb->add_flag("--mask-cards", arguments->mask_cards, "Replace card numbers with pseudonyms");
     verb->add_flag("--json", arguments->json, "Print one JSON object; with --follow, one per pour");

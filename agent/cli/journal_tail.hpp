@@ -1,12 +1,10 @@
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `journal tail` and `journal show`: single pours. Both references outlive the parsing.
-void add_journal_tail(CLI::App& journal_verbs, int& exit_code);
+void add_journal_tail(Verb& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -1,9 +1,5 @@
 #include "agent/cli/journal_verbs.hpp"
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-
 #include "agent/cli/journal_adopt.hpp"
 #include "agent/cli/journal_diff.hpp"
 #include "agent/cli/journal_export.hpp"
@@ -13,15 +9,16 @@
 #include "agent/cli/journal_salvage.hpp"
 #include "agent/cli/journal_stats.hpp"
 #include "agent/cli/journal_tail.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
-void add_journal_verbs(CLI::App& app, int& exit_code) {
+void add_journal_verbs(Verb& app, int& exit_code) {
     auto* verbs = app.add_subcommand(
         "journal",
         "Inspect, adopt, upgrade or downgrade a journal file; only handover needs central"
     );
-    verbs->require_subcommand(1);
+    verbs->require_subcommand();
     add_journal_adopt(*verbs, exit_code);
     add_journal_migrate(*verbs, exit_code);
     add_journal_look(*verbs, exit_code);

@@ -7,10 +7,6 @@
 #include <string>
 #include <thread>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
-#include <CLI/Validators.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -19,6 +15,7 @@
 #include "agent/journal/pours/test_pour.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/service/settings.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/test_hook.hpp"
 
@@ -158,7 +155,7 @@ int record(const RecordArguments& arguments) {
 
 }  // namespace
 
-void add_record_verb(CLI::App& app, int& exit_code) {
+void add_record_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<RecordArguments>();
     auto* verb = app.add_subcommand(
         "record", "Write a test pour without beer or money, and see whether central gets it"
@@ -168,9 +165,9 @@ void add_record_verb(CLI::App& app, int& exit_code) {
     );
     add_config_flag(*verb, arguments->flags);
     verb->add_option("--tap", arguments->tap, "The tap number (default: that of the newest pour)")
-        ->check(CLI::Range(std::int64_t{1}, highest_tap));
+        ->in_range(std::int64_t{1}, highest_tap);
     verb->add_option("--wait", arguments->wait_s, "Seconds to wait for central (default 10)")
-        ->check(CLI::Range(std::int64_t{0}, longest_wait_s));
+        ->in_range(std::int64_t{0}, longest_wait_s);
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     verb->footer(
         "The pour is marked (card tapline-test, 0 ml): central keeps it for the record and nobody "

@@ -1,12 +1,10 @@
 // `tapline-agent record`.
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
-void add_record_verb(CLI::App& app, int& exit_code);
+void add_record_verb(Verb& app, int& exit_code);
 
 }  // namespace tapline::cli

@@ -3,13 +3,11 @@
 #include <cstdio>
 #include <memory>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 
 #include "agent/service/run.hpp"
 #include "agent/service/settings.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/test_hook.hpp"
@@ -33,7 +31,7 @@ int run_agent(const service::Flags& flags) {
 
 }  // namespace
 
-void add_run_verb(CLI::App& app, int& exit_code) {
+void add_run_verb(Verb& app, int& exit_code) {
     auto flags = std::make_shared<service::Flags>();
     auto* verb = app.add_subcommand("run", "Send the pours of this machine's journals to central");
     verb->add_option("--config", flags->config, "Settings (default /etc/tapline/agent.toml)");

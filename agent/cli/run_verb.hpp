@@ -1,12 +1,10 @@
 #pragma once
 
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `tapline-agent run`: serves until SIGTERM. Both references outlive the parsing.
-void add_run_verb(CLI::App& app, int& exit_code);
+void add_run_verb(Verb& app, int& exit_code);
 
 }  // namespace tapline::cli

@@ -2,11 +2,9 @@
 
 #include <cstdio>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -19,15 +17,15 @@ std::string refuse_empty(const std::string& name) {
 
 }  // namespace
 
-void add_journal_file(CLI::App& verb, std::string& file, const std::string& about) {
+void add_journal_file(Verb& verb, std::string& file, const std::string& about) {
     verb.add_option("file", file, about)->required()->check(refuse_empty);
 }
 
-void add_config_flag(CLI::App& verb, service::Flags& flags) {
+void add_config_flag(Verb& verb, service::Flags& flags) {
     verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)");
 }
 
-void add_settings_flags(CLI::App& verb, service::Flags& flags) {
+void add_settings_flags(Verb& verb, service::Flags& flags) {
     verb.add_option("--journal", flags.journals, "Journal file (default: from the settings)")
         ->check(refuse_empty);
     add_config_flag(verb, flags);
@@ -36,7 +34,7 @@ void add_settings_flags(CLI::App& verb, service::Flags& flags) {
     verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate");
 }
 
-void add_pace_flags(CLI::App& verb, bool& writer_stopped, bool& in_steps) {
+void add_pace_flags(Verb& verb, bool& writer_stopped, bool& in_steps) {
     auto* stopped = verb.add_flag(
         "--writer-stopped", writer_stopped, "The tap's program is stopped, so no time limit applies"
     );

@@ -5,24 +5,21 @@
 #include <string>
 
 #include "agent/service/settings.hpp"
-
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// The verb's positional journal; an empty name is a mistake of a script, not a file.
-void add_journal_file(CLI::App& verb, std::string& file, const std::string& about = "The journal");
+void add_journal_file(Verb& verb, std::string& file, const std::string& about = "The journal");
 
 /// --config. `flags` outlives the verb.
-void add_config_flag(CLI::App& verb, service::Flags& flags);
+void add_config_flag(Verb& verb, service::Flags& flags);
 
 /// --journal, --config, --central, --name, --state-dir. `flags` outlives the verb.
-void add_settings_flags(CLI::App& verb, service::Flags& flags);
+void add_settings_flags(Verb& verb, service::Flags& flags);
 
 /// --writer-stopped and --in-steps, which exclude each other.
-void add_pace_flags(CLI::App& verb, bool& writer_stopped, bool& in_steps);
+void add_pace_flags(Verb& verb, bool& writer_stopped, bool& in_steps);
 
 /// What can be read of them; the rest is told on stderr.
 [[nodiscard]] service::Settings settings_with_warnings(const service::Flags& flags);

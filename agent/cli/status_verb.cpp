@@ -11,9 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -33,6 +30,7 @@
 #include "agent/service/settings.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/clock.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -621,7 +619,7 @@ doctor::Group status_group(const service::Settings& settings, const std::string&
     return group;
 }
 
-void add_status_verb(CLI::App& app, int& exit_code) {
+void add_status_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<StatusArguments>();
     auto* verb = app.add_subcommand(
         "status", "Show the state of this machine's journals and what to do next"
@@ -641,9 +639,8 @@ void add_status_verb(CLI::App& app, int& exit_code) {
             arguments->watch_s,
             "Refresh interval in seconds (default 2); stop with Ctrl-C"
     )
-        ->expected(0, 1)
-        ->default_str("2")
-        ->check(CLI::Range(1, 3600));
+        ->value_if_bare("2")
+        ->in_range(1, 3600);
     verb->footer(
         "Works without the agent and without central. Run it as the journal's owner or as root.\n"
         "Example:\n  tapline-agent status --journal /var/lib/tap/journal.db\n"

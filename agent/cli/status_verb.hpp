@@ -4,15 +4,12 @@
 
 #include "agent/doctor/group.hpp"
 #include "agent/service/settings.hpp"
-
-namespace CLI {
-class App;
-}
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// `tapline-agent status`: from the files, and from the running agent when there is one.
-void add_status_verb(CLI::App& app, int& exit_code);
+void add_status_verb(Verb& app, int& exit_code);
 
 /// The same for one journal, as a check that fails when somebody has to act.
 [[nodiscard]] doctor::Group status_group(

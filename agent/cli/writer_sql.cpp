@@ -4,13 +4,11 @@
 #include <fstream>
 #include <system_error>
 
-#include <CLI/App.hpp>
-#include <CLI/Config.hpp>
-#include <CLI/Formatter.hpp>
 #include <fmt/format.h>
 
 #include "agent/journal/schema/writer_statements.hpp"
 #include "agent/service/settings.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/plain_io.hpp"
 
@@ -37,7 +35,7 @@ std::string read_file(const std::string& path) {
 
 }  // namespace
 
-void add_writer_sql(CLI::App& verb, WriterSql& options) {
+void add_writer_sql(Verb& verb, WriterSql& options) {
     verb.add_option(
         "--writer-sql",
         options.file,

@@ -3,13 +3,13 @@
 
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/access/maintainers.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -66,26 +66,26 @@ void withdraw(const Context& context, const WithdrawOptions& options) {
 
 }  // namespace
 
-void add_accepted_verb(CLI::App& app, Context& context) {
-    CLI::App* family =
+void add_accepted_verb(Verb& app, Context& context) {
+    Verb* family =
         add_verb(app, context, "accepted", "list or withdraw accepted schema differences");
-    family->require_subcommand(0, 1);
+    family->allow_subcommand();
     family->footer(
         "Examples:\n  tapline-central accepted\n"
         "  tapline-central accepted withdraw 'table notes' --reason 'the report is gone'"
     );
     family->callback([&context, family] {
-        if (family->get_subcommands().empty()) {
+        if (!family->got_subcommand()) {
             show_accepted(context);
         }
     });
 
-    CLI::App* list =
+    Verb* list =
         add_verb(*family, context, "list", "list them, with who accepted each, when and why");
     list->callback([&context] { show_accepted(context); });
 
     const auto options = std::make_shared<WithdrawOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         *family,
         context,
         "withdraw",

@@ -2,7 +2,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -13,6 +12,7 @@
 #include "central/cli/revision_options.hpp"
 #include "central/revision/ledger.hpp"
 #include "central/revision/own_tables.hpp"
+#include "common/command_line.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -170,29 +170,29 @@ void grant_roles(const Context& context, const AccessOptions& options) {
     );
 }
 
-CLI::Option* add_role(CLI::App& verb, AccessOptions& options) {
+Option* add_role(Verb& verb, AccessOptions& options) {
     return verb.add_option("role", options.role, "a PostgreSQL login role")->required();
 }
 
-void add_maintainers_verb(CLI::App& app, Context& context) {
-    CLI::App* family = add_verb(app, context, "maintainers", "manage the roles that may stamp");
-    family->require_subcommand(0, 1);
+void add_maintainers_verb(Verb& app, Context& context) {
+    Verb* family = add_verb(app, context, "maintainers", "manage the roles that may stamp");
+    family->allow_subcommand();
     family->footer(
         "Examples:\n  tapline-central maintainers\n  tapline-central maintainers add anna\n"
         "  tapline-central maintainers remove anna --reason 'left the bar'"
     );
     family->callback([&context, family] {
-        if (family->get_subcommands().empty()) {
+        if (!family->got_subcommand()) {
             show_list(context);
         }
     });
 
-    CLI::App* list =
+    Verb* list =
         add_verb(*family, context, "list", "list the maintainers, with who added each and when");
     list->callback([&context] { show_list(context); });
 
     const auto added = std::make_shared<AccessOptions>();
-    CLI::App* verb =
+    Verb* verb =
         add_verb(*family, context, "add", "add a role, with the privileges needed to stamp");
     add_role(*verb, *added);
     verb->callback([&context, added] { add_to_maintainers(context, *added); });
@@ -205,15 +205,15 @@ void add_maintainers_verb(CLI::App& app, Context& context) {
     verb->callback([&context, removed] { remove(context, *removed); });
 }
 
-void add_grants_verb(CLI::App& app, Context& context) {
+void add_grants_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<AccessOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         app,
         context,
         "grants",
         "set the privileges of the role that the application, `serve` or the page uses"
     );
-    CLI::Option_group* which = verb->add_option_group("role");
+    Verb* which = verb->add_alternatives("role");
     which->add_option("--app-role", options->role, "the login role of the bar's application")
         ->type_name("ROLE");
     which
@@ -221,7 +221,6 @@ void add_grants_verb(CLI::App& app, Context& context) {
         ->type_name("ROLE");
     which->add_option("--page-role", options->page_role, "the role with which the page logs in")
         ->type_name("ROLE");
-    which->require_option(1);
     verb->add_flag("--dry-run,--sql", options->dry_run, "print the SQL without running it");
     verb->add_flag("--revoke", options->revoke, "revoke the privileges that this command grants");
     verb->footer(
@@ -234,7 +233,7 @@ void add_grants_verb(CLI::App& app, Context& context) {
 
 }  // namespace
 
-void add_access_verbs(CLI::App& app, Context& context) {
+void add_access_verbs(Verb& app, Context& context) {
     add_maintainers_verb(app, context);
     add_grants_verb(app, context);
 }

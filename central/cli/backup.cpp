@@ -1,13 +1,13 @@
 // backup: how far devices may prune, told by backups that are verified.
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
 #include "central/fleet/backups.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 
 namespace tapline::cli {
@@ -46,12 +46,12 @@ void mark_verified(const Context& context, const std::string& id) {
 
 }  // namespace
 
-void add_backup_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand(
+void add_backup_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand(
         "backup",
         "take, verify and restore backups; devices may delete pours that are in a verified backup"
     );
-    family->require_subcommand(1);
+    family->require_subcommand();
     family->footer(
         "Examples:\n"
         "  tapline-central backup take\n"
@@ -63,7 +63,7 @@ void add_backup_verbs(CLI::App& app, Context& context) {
     );
     add_backup_file_verbs(*family, context);
     const auto note = std::make_shared<std::string>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         *family, context, "begin", "record the journal cursors before a backup with another tool"
     );
     verb->add_option("--note", *note, "a note on where the backup will be stored");

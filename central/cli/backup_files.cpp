@@ -2,7 +2,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -16,6 +15,7 @@
 #include "central/pg/url.hpp"
 #include "central/revision/ledger.hpp"
 #include "common/clock.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
@@ -244,9 +244,9 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
 
 }  // namespace
 
-void add_backup_file_verbs(CLI::App& family, Context& context) {
+void add_backup_file_verbs(Verb& family, Context& context) {
     const auto options = std::make_shared<BackupFileOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family, context, "take", "dump the database, then verify the dump by restoring it"
     );
     options->common.add_to(*verb);

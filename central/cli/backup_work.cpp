@@ -1,14 +1,13 @@
 #include "central/cli/backup_work.hpp"
 
-#include <CLI/CLI.hpp>
-
 #include "central/cli/interrupt.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/pg/url.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
-void BackupOptions::add_to(CLI::App& verb) {
+void BackupOptions::add_to(Verb& verb) {
     constexpr int most_jobs = 32;
     constexpr int most_days = 3'650;
     verb.add_option("--dir", directory, "the backup directory")
@@ -19,10 +18,10 @@ void BackupOptions::add_to(CLI::App& verb) {
             keep_days,
             "remove older backups, but keep the newest three verified ones"
     )
-        ->check(CLI::Range(1, most_days))
+        ->in_range(1, most_days)
         ->option_text("DAYS (30)");
     verb.add_option("--jobs", job_count, "number of parallel restore connections")
-        ->check(CLI::Range(1, most_jobs))
+        ->in_range(1, most_jobs)
         ->option_text("N (2)");
     verb.add_option("--scratch-url", scratch_url, "another server on which to verify the backup")
         ->type_name("URL");

@@ -9,6 +9,7 @@
 #include "central/backup/work.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/trial_server.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -19,7 +20,7 @@ struct BackupOptions {
     int keep_days = 0;
     int job_count = 0;
 
-    void add_to(CLI::App& verb);
+    void add_to(Verb& verb);
     [[nodiscard]] backup::Store store(const Context& context) const;
     [[nodiscard]] std::chrono::hours keep(const Context& context) const;
     [[nodiscard]] int jobs(const Context& context) const;

@@ -4,7 +4,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -20,6 +19,7 @@
 #include "central/cli/version_trouble.hpp"
 #include "central/draft/repair.hpp"
 #include "central/preflight/parity.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -40,7 +40,7 @@ struct CatalogOptions {
     bool sql = false;
 };
 
-void add_lineage_options(CLI::App& verb, RevisionOptions& files) {
+void add_lineage_options(Verb& verb, RevisionOptions& files) {
     verb.add_option("--lineage", files.lineage, "only this lineage: app or tapline");
     verb.add_option(
             "--dir",
@@ -236,9 +236,9 @@ void run_snapshot(Context& context, CatalogOptions options) {
 
 }  // namespace
 
-void add_catalog_verbs(CLI::App& app, Context& context) {
+void add_catalog_verbs(Verb& app, Context& context) {
     const auto options = std::make_shared<CatalogOptions>();
-    CLI::App* check = add_verb(
+    Verb* check = add_verb(
         app, context, "check", "compare the database with its revisions; exit 1 if it differs"
     );
     add_lineage_options(*check, options->files);
@@ -246,7 +246,7 @@ void add_catalog_verbs(CLI::App& app, Context& context) {
     check->add_flag("--sql", options->sql, "print the SQL that would remove the differences");
     check->callback([&context, options] { run_check(context, *options); });
 
-    CLI::App* diff =
+    Verb* diff =
         app.add_subcommand("diff", "compare the schemas of two databases; exit 1 if they differ");
     add_json_option(*diff, context);
     diff->add_option("--from", options->from, "URL of the reference database, without a password")
@@ -260,7 +260,7 @@ void add_catalog_verbs(CLI::App& app, Context& context) {
     );
     diff->callback([&context, options] { run_diff(context, *options); });
 
-    CLI::App* snapshot = add_verb(
+    Verb* snapshot = add_verb(
         app,
         context,
         "snapshot",

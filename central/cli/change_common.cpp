@@ -3,11 +3,11 @@
 #include <iostream>
 #include <map>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/change/planned.hpp"
 #include "central/hold/hold.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/output.hpp"
 
@@ -58,7 +58,7 @@ std::string newest_of(
 
 }  // namespace
 
-void ChangeOptions::add_to(CLI::App& verb, bool with_id) {
+void ChangeOptions::add_to(Verb& verb, bool with_id) {
     if (with_id) {
         verb.add_option("change", id, "an id from `change list`; default: the newest");
     }
@@ -116,7 +116,7 @@ void refuse_finished_change(const change::Change& found, std::string_view wanted
     }
 }
 
-void add_hold_options(CLI::App& verb, change::HoldTimes& times) {
+void add_hold_options(Verb& verb, change::HoldTimes& times) {
     constexpr int longest_minutes = 24 * 60;
     verb.add_option(
             "--hold",
@@ -124,21 +124,21 @@ void add_hold_options(CLI::App& verb, change::HoldTimes& times) {
             "expected length of the hold; it is extended if the work takes longer"
     )
         ->type_name("MINUTES")
-        ->check(CLI::Range(1, longest_minutes));
+        ->in_range(1, longest_minutes);
     verb.add_option(
             "--spread",
             times.spread_seconds,
             "period over which taps resume afterwards; the default depends on their number"
     )
         ->type_name("SECONDS")
-        ->check(CLI::Range(0, static_cast<int>(hold::longest_spread.count())));
+        ->in_range(0, static_cast<int>(hold::longest_spread.count()));
 }
 
-void add_change_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand(
+void add_change_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand(
         "change", "plan, approve, run and record a migration of a production database"
     );
-    family->require_subcommand(1);
+    family->require_subcommand();
     family->footer(
         "`change status` shows the next step. Runbooks: docs/runbooks/.\n"
         "The steps are: plan, rehearse, approve (once per role), run. If the run fails, use "

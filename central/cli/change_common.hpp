@@ -9,6 +9,7 @@
 #include "central/cli/backup_work.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/revision_options.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -21,7 +22,7 @@ struct ChangeOptions {
     std::string confirm;
     BackupOptions backups;
 
-    void add_to(CLI::App& verb, bool with_id = true);
+    void add_to(Verb& verb, bool with_id = true);
     [[nodiscard]] std::string changes(const Context& context) const;
     [[nodiscard]] change::Record record(
         const Context& context, change::Record::Trust trust = change::Record::Trust::whole
@@ -34,14 +35,14 @@ struct ChangeOptions {
 void refuse_finished_change(const change::Change& found, std::string_view wanted);
 
 /// --hold and --spread
-void add_hold_options(CLI::App& verb, change::HoldTimes& times);
+void add_hold_options(Verb& verb, change::HoldTimes& times);
 
 /// Into the family `change`.
-void add_change_plan(CLI::App& family, Context& context);
-void add_change_rehearse(CLI::App& family, Context& context);
-void add_change_run(CLI::App& family, Context& context);
-void add_change_recover(CLI::App& family, Context& context);
+void add_change_plan(Verb& family, Context& context);
+void add_change_rehearse(Verb& family, Context& context);
+void add_change_run(Verb& family, Context& context);
+void add_change_recover(Verb& family, Context& context);
 /// approve, abandon, status, list, report.
-void add_change_looks(CLI::App& family, Context& context);
+void add_change_looks(Verb& family, Context& context);
 
 }  // namespace tapline::cli

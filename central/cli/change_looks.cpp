@@ -2,7 +2,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/change/approve.hpp"
@@ -13,6 +12,7 @@
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
 #include "common/clock.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -233,11 +233,11 @@ void audit(Context& context, const LookOptions& options) {
 
 }  // namespace
 
-void add_change_looks(CLI::App& family, Context& context) {
+void add_change_looks(Verb& family, Context& context) {
     const auto options = std::make_shared<LookOptions>();
     const auto add = [&](const char* name, const char* help, auto run) {
-        CLI::App* verb = add_verb(family, context, name, help);
-        options->common.add_to(*verb, verb->get_name() != "list");
+        Verb* verb = add_verb(family, context, name, help);
+        options->common.add_to(*verb, verb->name() != "list");
         verb->callback([&context, options, run] { run(context, *options); });
         return verb;
     };
@@ -246,7 +246,7 @@ void add_change_looks(CLI::App& family, Context& context) {
         approve_change)
         ->add_option("--as", options->role, "reviewer, operator, incident-owner")
         ->required()
-        ->check(CLI::IsMember({"reviewer", "operator", "incident-owner"}));
+        ->one_of({"reviewer", "operator", "incident-owner"});
     add("abandon", "cancel a change that hasn't started", abandon)
         ->add_option("--reason", options->reason, "the reason to record")
         ->required();
@@ -260,11 +260,11 @@ void add_change_looks(CLI::App& family, Context& context) {
         ->add_flag("--html", options->html, "print one self-contained HTML page");
 }
 
-void add_audit_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("audit", "check that the change records are unaltered");
-    family->require_subcommand(1);
+void add_audit_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand("audit", "check that the change records are unaltered");
+    family->require_subcommand();
     const auto options = std::make_shared<LookOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         *family, context, "verify", "verify every line, file and hash link of every change"
     );
     options->common.add_to(*verb, false);

@@ -1,7 +1,6 @@
 // change plan: what would run, on what, and what stands in its way; nothing is changed.
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/change/gates.hpp"
@@ -12,6 +11,7 @@
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 
@@ -84,9 +84,9 @@ void run_plan(const Context& context, const PlanOptions& options) {
 
 }  // namespace
 
-void add_change_plan(CLI::App& family, Context& context) {
+void add_change_plan(Verb& family, Context& context) {
     const auto options = std::make_shared<PlanOptions>();
-    CLI::App* verb =
+    Verb* verb =
         add_verb(family, context, "plan", "record the steps of a change without running them");
     options->common.add_to(*verb, false);
     verb->add_option("--title", options->title, "a short description of the change")->required();

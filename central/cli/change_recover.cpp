@@ -2,7 +2,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/backup/take.hpp"
@@ -17,6 +16,7 @@
 #include "central/settle/decide.hpp"
 #include "central/settle/quarantine.hpp"
 #include "common/clock.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -276,9 +276,9 @@ void recover(const Context& context, const RecoverOptions& options) {
 
 }  // namespace
 
-void add_change_recover(CLI::App& family, Context& context) {
+void add_change_recover(Verb& family, Context& context) {
     const auto options = std::make_shared<RecoverOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family,
         context,
         "recover",
@@ -301,7 +301,7 @@ void add_change_recover(CLI::App& family, Context& context) {
     verb->add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
         ->type_name("NAME");
     verb->add_option("--phases", options->phases, "roll back only these phases of a key conversion")
-        ->check(CLI::IsMember({"current", "current-and-previous"}))
+        ->one_of({"current", "current-and-previous"})
         ->excludes("--restore");
     verb->footer(
         "No data written by taps is lost, unless you use --charge-again.\n"

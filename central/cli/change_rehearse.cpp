@@ -2,7 +2,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/backup/restore.hpp"
@@ -11,6 +10,7 @@
 #include "central/change/steps.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -127,9 +127,9 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
 
 }  // namespace
 
-void add_change_rehearse(CLI::App& family, Context& context) {
+void add_change_rehearse(Verb& family, Context& context) {
     const auto options = std::make_shared<ChangeOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family,
         context,
         "rehearse",

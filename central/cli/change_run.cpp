@@ -3,7 +3,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/change/gates.hpp"
@@ -15,6 +14,7 @@
 #include "central/cli/duration.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/cli/typed_word.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -164,9 +164,9 @@ void run_change(Context& context, const RunOptions& options) {
 
 }  // namespace
 
-void add_change_run(CLI::App& family, Context& context) {
+void add_change_run(Verb& family, Context& context) {
     const auto options = std::make_shared<RunOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family, context, "run", "check every gate, ask for confirmation and run the change"
     );
     options->common.add_to(*verb);
@@ -178,7 +178,7 @@ void add_change_run(CLI::App& family, Context& context) {
             "how long a statement keeps retrying for a lock"
     )
         ->type_name("SECONDS")
-        ->check(CLI::Range(1, 3'600));
+        ->in_range(1, 3'600);
     verb->add_option("--watch", options->watch, "monitor this long before the change is closed")
         ->type_name("10m");
     verb->add_option(

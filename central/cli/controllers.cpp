@@ -3,7 +3,6 @@
 
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
@@ -13,6 +12,7 @@
 #include "central/fleet/retire.hpp"
 #include "central/revision/ledger.hpp"
 #include "central/trust/files.hpp"
+#include "common/command_line.hpp"
 #include "common/secret_file.hpp"
 
 namespace tapline::cli {
@@ -179,16 +179,16 @@ void set_taps(const Context& context, const ControllerFlags& flags) {
     );
 }
 
-void add_taps(CLI::App& verb, ControllerFlags& flags) {
+void add_taps(Verb& verb, ControllerFlags& flags) {
     verb.add_option("--tap", flags.taps, "a tap that the device may report for; repeatable")
-        ->check(CLI::Range(std::int64_t{1}, std::int64_t{INT32_MAX}))
+        ->in_range(std::int64_t{1}, std::int64_t{INT32_MAX})
         ->type_name("N");
 }
 
-void add_enroll_options(CLI::App& verb, ControllerFlags& flags) {
+void add_enroll_options(Verb& verb, ControllerFlags& flags) {
     add_taps(verb, flags);
     verb.add_option("--minutes", flags.minutes, "how long the token can be used")
-        ->check(CLI::Range(std::int64_t{1}, max_minutes))
+        ->in_range(std::int64_t{1}, max_minutes)
         ->capture_default_str();
     verb.add_option("--tls", flags.tls_directory, "the directory that `tls init` wrote")
         ->type_name("DIR");
@@ -197,9 +197,9 @@ void add_enroll_options(CLI::App& verb, ControllerFlags& flags) {
 
 }  // namespace
 
-void add_controllers_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
-    family->require_subcommand(1);
+void add_controllers_verbs(Verb& app, Context& context) {
+    Verb* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
+    family->require_subcommand();
     family->footer(
         "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4\n"
         "  tapline-central controllers list\n"
@@ -207,18 +207,18 @@ void add_controllers_verbs(CLI::App& app, Context& context) {
     );
     const auto flags = std::make_shared<ControllerFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
-        CLI::App* verb = add_verb(*family, context, name, help);
+        Verb* verb = add_verb(*family, context, name, help);
         verb->add_option("name", flags->name, "the controller")->required();
         verb->callback([&context, flags, run] { run(context, *flags); });
         return verb;
     };
     add_enroll_options(*add("enroll", "print an enrolment token for one device", enroll), *flags);
-    CLI::App* listing = add_verb(
+    Verb* listing = add_verb(
         *family, context, "list", "list the devices with their status, taps and certificates"
     );
     listing->callback([&context] { print_controllers(context); });
 
-    CLI::App* verb = add("revoke", "revoke a device's access", revoke_controller);
+    Verb* verb = add("revoke", "revoke a device's access", revoke_controller);
     add_reason_option(*verb, flags->reason);
 
     verb = add("retire", "retire a device permanently", retire);

@@ -1,13 +1,13 @@
 // controllers forks, forks grant, move: journals that two devices show, and whose a journal is.
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
 #include "central/fleet/forks.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -185,16 +185,16 @@ void move(const Context& context, const ForkFlags& flags) {
     );
 }
 
-void add_journal(CLI::App& verb, ForkFlags& flags) {
+void add_journal(Verb& verb, ForkFlags& flags) {
     verb.add_option("journal", flags.journal, "the journal's id, or a prefix of it")->required();
 }
 
 }  // namespace
 
-void add_forks_verbs(CLI::App& family, Context& context) {
+void add_forks_verbs(Verb& family, Context& context) {
     const auto flags = std::make_shared<ForkFlags>();
-    CLI::App* forks = add_verb(family, context, "forks", "list journals that two devices report");
-    forks->require_subcommand(0, 1);
+    Verb* forks = add_verb(family, context, "forks", "list journals that two devices report");
+    forks->allow_subcommand();
     forks->add_flag("--all", flags->all, "include forks that were repaired automatically");
     forks->footer(
         "Exit code 1 means that a fork needs an operator's decision.\n"
@@ -203,11 +203,11 @@ void add_forks_verbs(CLI::App& family, Context& context) {
         "  tapline-central controllers forks grant 6f0c --side 3 --reason 'side 4 is a copy'"
     );
     forks->callback([&context, flags, forks] {
-        if (forks->get_subcommands().empty()) {
+        if (!forks->got_subcommand()) {
             print_forks(context, *flags);
         }
     });
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         *forks,
         context,
         "grant",

@@ -3,13 +3,13 @@
 
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
 #include "central/cli/typed_word.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -60,9 +60,9 @@ void run_environment(const Context& context, const EnvironmentOptions& options) 
 
 }  // namespace
 
-void add_environment_verb(CLI::App& app, Context& context) {
+void add_environment_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<EnvironmentOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         app,
         context,
         "environment",

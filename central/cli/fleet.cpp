@@ -2,7 +2,6 @@
 #include <map>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
@@ -15,6 +14,7 @@
 #include "central/hold/hold.hpp"
 #include "central/preflight/blockers.hpp"
 #include "central/revision/fleet_gate.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -276,10 +276,10 @@ void compat_of(Context& context, const CompatOptions& options) {
 
 }  // namespace
 
-void add_fleet_verbs(CLI::App& app, Context& context) {
-    CLI::App* family =
+void add_fleet_verbs(Verb& app, Context& context) {
+    Verb* family =
         add_verb(app, context, "fleet", "show the last reported state of each controller");
-    family->require_subcommand(0, 1);
+    family->allow_subcommand();
     family->footer(
         "OLDEST: the revision of the oldest pour that isn't acked yet. ROOM: free space, and how "
         "long it lasts.\n"
@@ -288,7 +288,7 @@ void add_fleet_verbs(CLI::App& app, Context& context) {
         "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
     );
     const auto options = std::make_shared<CompatOptions>();
-    CLI::App* verb = add_revision_verb(
+    Verb* verb = add_revision_verb(
         *family,
         context,
         "compat",
@@ -301,7 +301,7 @@ void add_fleet_verbs(CLI::App& app, Context& context) {
         ->required();
     verb->callback([&context, options] { compat_of(context, *options); });
     family->callback([&context, family] {
-        if (family->get_subcommands().empty()) {
+        if (!family->got_subcommand()) {
             list_fleet(context);
         }
     });

@@ -5,7 +5,6 @@
 #include <memory>
 #include <regex>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -14,6 +13,7 @@
 #include "central/cli/fleet_text.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -174,9 +174,9 @@ void run_close(Context& context, bool despite_change) {
     );
 }
 
-void add_open(CLI::App& family, Context& context) {
+void add_open(Verb& family, Context& context) {
     const auto options = std::make_shared<HoldOptions>();
-    CLI::App* verb = add_verb(family, context, "open", "stop accepting pours");
+    Verb* verb = add_verb(family, context, "open", "stop accepting pours");
     verb->add_option("--reason", options->reason, "shown to operators and technicians")->required();
     verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h");
     verb->add_option(
@@ -204,15 +204,15 @@ void add_open(CLI::App& family, Context& context) {
 
 }  // namespace
 
-void add_hold_verbs(CLI::App& app, Context& context) {
-    CLI::App* family =
+void add_hold_verbs(Verb& app, Context& context) {
+    Verb* family =
         app.add_subcommand("hold", "pause the intake of pours; taps keep them meanwhile");
-    family->require_subcommand(1);
+    family->require_subcommand();
     add_open(*family, context);
-    CLI::App* status =
+    Verb* status =
         add_verb(*family, context, "status", "show the current hold; exit 1 if there is one");
     status->callback([&context] { run_status(context); });
-    CLI::App* close = add_verb(*family, context, "close", "resume accepting pours");
+    Verb* close = add_verb(*family, context, "close", "resume accepting pours");
     const auto despite_change = std::make_shared<bool>(false);
     close->add_flag(
         "--despite-change", *despite_change, "close even while a change is running on this database"

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -17,6 +16,7 @@
 #include "central/cli/private_server.hpp"
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
@@ -244,9 +244,9 @@ void import_project(Context& context, alembic::Project& project, const ImportOpt
 
 }  // namespace
 
-void add_import_verb(CLI::App& app, Context& context) {
+void add_import_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ImportOptions>();
-    CLI::App* verb = app.add_subcommand(
+    Verb* verb = app.add_subcommand(
         "import-alembic", "convert an Alembic project to revision files and verify them"
     );
     verb->add_option(
@@ -254,8 +254,8 @@ void add_import_verb(CLI::App& app, Context& context) {
     )
         ->required()
         ->type_name("DIR");
-    CLI::Option* to = verb->add_option("--to", options->to, "new directory for the files");
-    CLI::Option* checked =
+    Option* to = verb->add_option("--to", options->to, "new directory for the files");
+    Option* checked =
         verb->add_option("--check", options->check, "only verify the files in this directory");
     to->type_name("DIR")->excludes(checked);
     checked->type_name("DIR");
@@ -271,7 +271,7 @@ void add_import_verb(CLI::App& app, Context& context) {
         ->type_name("NAME")
         ->capture_default_str();
     verb->add_option("--timeout", options->timeout_s, "time limit for one Alembic run, in seconds")
-        ->check(CLI::Range(1, 86'400))
+        ->in_range(1, 86'400)
         ->capture_default_str();
     verb->add_flag(
         "--incomplete", options->incomplete, "write files even if steps are missing or differ"

@@ -2,7 +2,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -14,6 +13,7 @@
 #include "central/offline/import.hpp"
 #include "central/revision/execute.hpp"
 #include "central/revision/own_tables.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -109,9 +109,9 @@ void run_import(const Context& context, const ImportFlags& flags) {
 
 }  // namespace
 
-void add_import_pours_verb(CLI::App& app, Context& context) {
+void add_import_pours_verb(Verb& app, Context& context) {
     const auto flags = std::make_shared<ImportFlags>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         app, context, "import", "settle pours from a file written by `tapline-agent journal export`"
     );
     verb->add_option("file", flags->file, "the export file, compressed or not")->required();

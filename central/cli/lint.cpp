@@ -6,7 +6,6 @@
 #include <memory>
 #include <set>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -16,6 +15,7 @@
 #include "central/preflight/hazards.hpp"
 #include "central/revision/lineage_set.hpp"
 #include "central/revision/plan_set.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
@@ -163,10 +163,9 @@ std::string lint_text(const lint::Report& report) {
 
 }  // namespace
 
-void add_lint_verb(CLI::App& app, Context& context) {
+void add_lint_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<LintOptions>();
-    CLI::App* verb =
-        app.add_subcommand("lint", "find migrations that are unsafe on a live database");
+    Verb* verb = app.add_subcommand("lint", "find migrations that are unsafe on a live database");
     add_json_option(*verb, context);
     verb->add_option(
             "--schema", options->schema, "SQL of the existing schema; its tables count as non-empty"

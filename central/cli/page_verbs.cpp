@@ -4,7 +4,6 @@
 
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
@@ -13,6 +12,7 @@
 #include "central/page/bars.hpp"
 #include "central/page/people.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -149,9 +149,9 @@ void print_deeds(const Context& context, pg::Session& session, const PeopleFlags
 
 }  // namespace
 
-void add_people_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand("people", "manage the accounts of the page");
-    family->require_subcommand(1);
+void add_people_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand("people", "manage the accounts of the page");
+    family->require_subcommand();
     family->footer(
         "Passwords are asked for, or read from standard input. Examples:\n"
         "  tapline-central people add anna --role approve\n  tapline-central people role anna "
@@ -159,7 +159,7 @@ void add_people_verbs(CLI::App& app, Context& context) {
     );
     const auto flags = std::make_shared<PeopleFlags>();
     const auto add = [&](const char* name, const char* help, decltype(&add_person) run) {
-        CLI::App* verb = add_verb(*family, context, name, help);
+        Verb* verb = add_verb(*family, context, name, help);
         verb->callback([&context, flags, run] {
             pg::Session session(context.connect_options());
             page::require_page_tables(session);
@@ -167,24 +167,23 @@ void add_people_verbs(CLI::App& app, Context& context) {
         });
         return verb;
     };
-    CLI::App* adding = add("add", "add an account", add_person);
-    CLI::App* role = add("role", "change the role of an account", change_role);
-    CLI::App* password =
+    Verb* adding = add("add", "add an account", add_person);
+    Verb* role = add("role", "change the role of an account", change_role);
+    Verb* password =
         add("password", "set a new password and end the account's sessions", change_password);
-    for (CLI::App* verb :
-         {adding, role, password, add("remove", "remove an account", remove_person)}) {
+    for (Verb* verb : {adding, role, password, add("remove", "remove an account", remove_person)}) {
         verb->add_option("name", flags->name, "the person's name or e-mail address")->required();
     }
-    for (CLI::App* verb : {adding, password}) {
+    for (Verb* verb : {adding, password}) {
         verb->add_flag(
             "--by-proxy",
             flags->by_proxy,
             "no password: this person logs in through a trusted proxy"
         );
     }
-    const CLI::IsMember is_role({"see", "settle", "approve"});
+    const std::vector<std::string> roles{"see", "settle", "approve"};
     adding->add_option("--role", flags->role, "each role includes those before it; default: see")
-        ->check(is_role);
+        ->one_of(roles);
     adding
         ->add_option(
             "--server-user",
@@ -193,18 +192,18 @@ void add_people_verbs(CLI::App& app, Context& context) {
             "links the two names, so that nobody can review their own change"
         )
         ->type_name("NAME");
-    role->add_option("role", flags->role, "the new role")->required()->check(is_role);
+    role->add_option("role", flags->role, "the new role")->required()->one_of(roles);
     add("list", "list the accounts", list_people);
     add("log", "list logins, actions and refusals, newest first", print_deeds)
         ->add_option("--limit", flags->limit, "show at most N lines")
-        ->check(CLI::Range(1, 100'000))
+        ->in_range(1, 100'000)
         ->type_name("N");
 }
 
-void add_bar_verb(CLI::App& family, Context& context) {
+void add_bar_verb(Verb& family, Context& context) {
     const auto name = std::make_shared<std::string>();
     const auto controllers = std::make_shared<std::vector<std::string>>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family, context, "bar", "assign devices to a bar; the web page groups them by bar"
     );
     verb->add_option("bar", *name, "the bar's name; '' for none")->required();

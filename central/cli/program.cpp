@@ -2,7 +2,6 @@
 #include <string_view>
 #include <vector>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -12,11 +11,10 @@
 #include "central/cli/rekey_verbs.hpp"
 #include "central/compat/contract.hpp"
 #include "central/preflight/blockers.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/known_verb.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
-#include "common/version.hpp"
 
 namespace tapline::cli {
 
@@ -50,11 +48,11 @@ constexpr VerbGroup verb_groups[] = {
 };
 
 /// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
-void group_verbs(CLI::App& app) {
-    for (CLI::App* verb : app.get_subcommands([](CLI::App*) { return true; })) {
+void group_verbs(Verb& app) {
+    for (Verb& verb : app.subcommands()) {
         for (const VerbGroup& group : verb_groups) {
-            if (group.verbs.find(' ' + verb->get_name() + ' ') != std::string_view::npos) {
-                verb->group(std::string(group.heading));
+            if (group.verbs.find(' ' + verb.name() + ' ') != std::string_view::npos) {
+                verb.group(std::string(group.heading));
             }
         }
     }
@@ -75,16 +73,6 @@ std::string one_line(std::string_view text) {
         }
     }
     return joined(parts, "; ");
-}
-
-/// The value of an option of the verb that was called; empty if it wasn't given.
-std::string given_option(const CLI::App& app, const char* name) {
-    const CLI::App* verb = &app;
-    while (!verb->get_subcommands().empty()) {
-        verb = verb->get_subcommands().front();
-    }
-    const CLI::Option* option = verb->get_option_no_throw(name);
-    return option == nullptr || option->results().empty() ? "" : option->results().back();
 }
 
 int report_error(const Context& context, const Error& error) {
@@ -114,7 +102,7 @@ int report_error(const Context& context, const Error& error) {
 
 }  // namespace
 
-void add_database_options(CLI::App& verb, Context& context) {
+void add_database_options(Verb& verb, Context& context) {
     verb.add_option("--config", context.config_path, "configuration file")
         ->type_name("FILE")
         ->option_text(std::string("FILE (") + default_config_path + ")");
@@ -126,20 +114,19 @@ void add_database_options(CLI::App& verb, Context& context) {
         ->type_name("URL");
 }
 
-void add_json_option(CLI::App& verb, Context& context) {
+void add_json_option(Verb& verb, Context& context) {
     verb.add_flag("--json", context.json, "print JSON");
 }
 
-void add_common_options(CLI::App& verb, Context& context) {
+void add_common_options(Verb& verb, Context& context) {
     add_json_option(verb, context);
     add_database_options(verb, context);
 }
 
 int run_program(int argc, char** argv) {
     Context context;
-    CLI::App app(about, program_name);
-    app.set_version_flag("--version", std::string(version));
-    app.require_subcommand(1);
+    CommandLine line(program_name, about);
+    Verb& app = line.program();
     add_serve_verb(app, context);
     add_revision_verbs(app, context);
     add_catalog_verbs(app, context);
@@ -168,19 +155,17 @@ int run_program(int argc, char** argv) {
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
         context.json = has_item(arguments, "--json");
-        check_verbs(app, argc, argv);
-        app.parse(argc, argv);
+        line.check_verbs(argc, argv);
+        if (const std::optional<std::string> wrong = line.run(argc, argv)) {
+            return report_error(
+                context, {ErrorKind::usage, "usage", *wrong, "run the command with --help"}
+            );
+        }
         return context.exit_code;
-    } catch (const CLI::Success& success) {
-        return app.exit(success);
-    } catch (const CLI::ParseError& error) {
-        return report_error(
-            context, {ErrorKind::usage, "usage", error.what(), "run the command with --help"}
-        );
     } catch (const Error& error) {
         // With --current no database is asked.
-        const Error fitted = given_option(app, "--current").empty()
-                                 ? with_production_hint(context, given_option(app, "--dir"), error)
+        const Error fitted = line.given_option("--current").empty()
+                                 ? with_production_hint(context, line.given_option("--dir"), error)
                                  : error;
         // The original may be of a derived type, which has more to report.
         return report_error(context, fitted.hint() == error.hint() ? error : fitted);

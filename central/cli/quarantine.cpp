@@ -4,7 +4,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -13,6 +12,7 @@
 #include "central/cli/revision_options.hpp"
 #include "central/revision/own_tables.hpp"
 #include "central/settle/prepare.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
@@ -254,9 +254,9 @@ void dismiss(Context& context, const QuarantineOptions& options) {
     print_results(context, {settle::dismiss_quarantined(session, options.id, word)});
 }
 
-void add_looking_verbs(CLI::App& family, Context& context) {
+void add_looking_verbs(Verb& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family,
         context,
         "list",
@@ -266,7 +266,7 @@ void add_looking_verbs(CLI::App& family, Context& context) {
     verb->add_option("--code", options->code, "only this code");
     verb->add_option("--journal", options->journal_id, "only this journal")->type_name("UUID");
     verb->add_option("--limit", options->limit, "show at most N pours")
-        ->check(CLI::Range(std::int64_t{1}, settle::max_listed))
+        ->in_range(std::int64_t{1}, settle::max_listed)
         ->type_name("N");
     verb->add_flag("--dismissed", options->dismissed, "include dismissed pours");
     verb->callback([&context, options] { list_waiting(context, *options); });
@@ -283,9 +283,9 @@ void add_looking_verbs(CLI::App& family, Context& context) {
     verb->callback([&context, shown] { show_waiting(context, *shown); });
 }
 
-void add_retry_verb(CLI::App& family, Context& context) {
+void add_retry_verb(Verb& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family,
         context,
         "retry",
@@ -303,9 +303,9 @@ void add_retry_verb(CLI::App& family, Context& context) {
     verb->callback([&context, options] { retry(context, *options); });
 }
 
-void add_deciding_verbs(CLI::App& family, Context& context) {
+void add_deciding_verbs(Verb& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    CLI::App* verb = add_verb(
+    Verb* verb = add_verb(
         family,
         context,
         "resolve",
@@ -319,9 +319,9 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
     verb->add_option("id", options->id, "a pour's id from `quarantine list`")->required();
     verb->add_option("--card", options->instead.card_uid, "a card_uid from the cards table");
     verb->add_option("--tap", options->tap_id, "the number of the tap to use instead")
-        ->check(CLI::Range(1, 2147483647));
+        ->in_range(1, 2147483647);
     verb->add_option("--volume", options->volume_ml, "the volume poured, in whole millilitres")
-        ->check(CLI::Range(std::int64_t{0}, max_volume_ml))
+        ->in_range(std::int64_t{0}, max_volume_ml)
         ->type_name("ML");
     verb->add_option("--keg", options->instead.keg_id, "the keg's key in its table")
         ->type_name("KEY");
@@ -343,13 +343,13 @@ void add_deciding_verbs(CLI::App& family, Context& context) {
 
 }  // namespace
 
-void add_quarantine_verbs(CLI::App& app, Context& context) {
-    CLI::App* family =
+void add_quarantine_verbs(Verb& app, Context& context) {
+    Verb* family =
         app.add_subcommand("quarantine", "manage pours that wait for an operator's decision");
     family->footer(
         "Examples:\n  tapline-central quarantine list\n  tapline-central quarantine retry --all"
     );
-    family->require_subcommand(1);
+    family->require_subcommand();
     add_looking_verbs(*family, context);
     add_retry_verb(*family, context);
     add_deciding_verbs(*family, context);

@@ -2,13 +2,13 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/bar/choose.hpp"
 #include "central/catalog/finding_json.hpp"
 #include "central/cli/version_trouble.hpp"
 #include "central/preflight/parity.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -91,9 +91,9 @@ void run_recognise(Context& context, const RevisionOptions& options) {
 
 }  // namespace
 
-void add_recognise_verb(CLI::App& app, Context& context) {
+void add_recognise_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    CLI::App* verb = add_revision_verb(
+    Verb* verb = add_revision_verb(
         app,
         context,
         "recognise",

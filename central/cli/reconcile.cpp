@@ -5,7 +5,6 @@
 #include <memory>
 #include <optional>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -17,6 +16,7 @@
 #include "central/revision/ledger.hpp"
 #include "central/settle/decide.hpp"
 #include "central/settle/prepare.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -324,16 +324,16 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
 
 }  // namespace
 
-void add_reconcile_verb(CLI::App& app, Context& context) {
+void add_reconcile_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ReconcileOptions>();
-    CLI::App* verb = app.add_subcommand(
+    Verb* verb = app.add_subcommand(
         "reconcile", "check balances and kegs against their history; exit 1 on a difference"
     );
     verb->add_option("--guest", options->guest, "one guest")->type_name("UUID|all");
     verb->add_option("--keg", options->keg, "one keg")->type_name("UUID|all");
     verb->add_option("--journal", options->journal, "one journal")->type_name("UUID|all");
     verb->add_option("--tap", options->tap_id, "with --day: only this tap")
-        ->check(CLI::Range(1, 2147483647))
+        ->in_range(1, 2147483647)
         ->type_name("N");
     verb->add_option("--day", options->day, "show that day's pours, per tap")
         ->type_name("YYYY-MM-DD");
@@ -341,7 +341,7 @@ void add_reconcile_verb(CLI::App& app, Context& context) {
         ->type_name("NAME")
         ->option_text("NAME (UTC)");
     verb->add_option("--limit", options->limit, "explain at most N differing guests and kegs")
-        ->check(CLI::Range(1, 100000))
+        ->in_range(1, 100000)
         ->type_name("N");
     verb->add_flag(
         "--correct", options->correct, "find pours not charged at the price in effect when poured"
@@ -357,7 +357,7 @@ void add_reconcile_verb(CLI::App& app, Context& context) {
             options->price.per_liter,
             "the price per litre for pours that are older than the price history"
     )
-        ->check(CLI::Range(0.0, 99'999'999.0))
+        ->in_range(0.0, 99'999'999.0)
         ->type_name("MONEY");
     verb->add_option("--from", options->price.from, "when that price took effect")
         ->type_name("TIME");

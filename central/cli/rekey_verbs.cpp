@@ -4,7 +4,6 @@
 #include <memory>
 #include <thread>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
 #include "central/access/environment.hpp"
@@ -23,6 +22,7 @@
 #include "central/rekey/retreat.hpp"
 #include "central/rekey/verify.hpp"
 #include "common/clock.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/shell.hpp"
 #include "common/strings.hpp"
@@ -356,25 +356,25 @@ class Rekey {
     RekeyOutput out_;
 };
 
-CLI::Option* add_rekey_type(CLI::App& verb, RekeyOptions& options) {
+Option* add_rekey_type(Verb& verb, RekeyOptions& options) {
     return verb.add_option("--to", options.to, "the new type; default: uuid")
-        ->check(CLI::IsMember({"uuid", "bigint"}));
+        ->one_of({"uuid", "bigint"});
 }
 
-CLI::Option* add_rekey_directory(CLI::App& verb, RekeyOptions& options) {
+Option* add_rekey_directory(Verb& verb, RekeyOptions& options) {
     return verb.add_option("--dir", options.directory, "directory of the revision files")
         ->type_name("DIR");
 }
 
-void add_rekey_write_options(CLI::App& verb, RekeyOptions& options) {
+void add_rekey_write_options(Verb& verb, RekeyOptions& options) {
     auto* tables = verb.add_option("tables", options.tables, "the tables whose keys to convert")
                        ->delimiter(',');
     add_rekey_type(verb, options);
     add_rekey_directory(verb, options)->required();
     verb.add_option("--rows", options.paging.rows, "keys to fill per transaction; default: 1000")
-        ->check(CLI::Range(1, revision::max_batch_rows));
+        ->in_range(1, revision::max_batch_rows);
     verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed pause after each page of rows")
-        ->check(CLI::Range(0, 60'000));
+        ->in_range(0, 60'000);
     auto* contract =
         verb.add_flag(
                 "--contract", options.contract, "write the revision that drops the old columns"
@@ -393,7 +393,7 @@ void add_rekey_write_options(CLI::App& verb, RekeyOptions& options) {
         ->needs(contract);
 }
 
-void add_rekey_repair_options(CLI::App& verb, RekeyOptions& options) {
+void add_rekey_repair_options(Verb& verb, RekeyOptions& options) {
     auto* directory = add_rekey_directory(verb, options);
     auto* complete = verb.add_flag("--complete", options.complete, "complete the interrupted phase")
                          ->needs(directory);
@@ -435,15 +435,15 @@ change::RekeyMatrix read_rekey_matrix(ConfigFile& file) {
     return matrix;
 }
 
-void add_rekey_verbs(CLI::App& app, Context& context) {
-    CLI::App* family =
+void add_rekey_verbs(Verb& app, Context& context) {
+    Verb* family =
         app.add_subcommand("rekey", "convert integer keys to uuid or bigint while the bar is open");
-    family->require_subcommand(1);
+    family->require_subcommand();
     const auto options = std::make_shared<RekeyOptions>();
     const auto add =
         [&](const char* name, const char* help, const char* example, void (Rekey::*work)()
-        ) -> CLI::App& {
-        CLI::App* verb = add_verb(*family, context, name, help);
+        ) -> Verb& {
+        Verb* verb = add_verb(*family, context, name, help);
         verb->footer(fmt::format("Example:\n  tapline-central rekey {} {}", name, example));
         verb->callback([&context, options, work] {
             Rekey run(context, *options);
@@ -452,7 +452,7 @@ void add_rekey_verbs(CLI::App& app, Context& context) {
         });
         return *verb;
     };
-    CLI::App& plan =
+    Verb& plan =
         add("plan",
             "show the tables, disk space and time of a conversion, and the keys it can't convert",
             "--table guests,kegs",

@@ -2,10 +2,11 @@
 #pragma once
 
 #include "central/cli/context.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
-void add_rekey_verbs(CLI::App& app, Context& context);
+void add_rekey_verbs(Verb& app, Context& context);
 
 /// Throws as ConfigFile, and Error{usage, "config"} for a word that is no reaction.
 [[nodiscard]] change::RekeyMatrix read_rekey_matrix(ConfigFile& file);

@@ -3,13 +3,13 @@
 #include <memory>
 #include <regex>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -143,9 +143,9 @@ void export_alembic(const Context& context, const RevisionOptions& options) {
 
 }  // namespace
 
-void add_export_verb(CLI::App& app, Context& context) {
+void add_export_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    CLI::App* verb = add_revision_verb(
+    Verb* verb = add_revision_verb(
         app,
         context,
         "export-alembic",

@@ -5,7 +5,6 @@
 
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -13,6 +12,7 @@
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/revision/embedded_files.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
 #include "common/strings.hpp"
@@ -101,11 +101,11 @@ void edit(const RevisionOptions& options) {
     throw Error(ErrorKind::storage, "spawn", "/bin/sh can't be run");
 }
 
-void add_edit_verb(CLI::App& app, Context& context) {
+void add_edit_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    CLI::App* verb =
+    Verb* verb =
         add_revision_verb(app, context, "edit", "open a revision's file in $EDITOR", *options);
-    verb->get_option("--dir")->required();
+    verb->require_option("--dir");
     options->targets = {""};
     verb->add_option("revision", options->targets.front(), "id, id prefix, label, head")
         ->required();
@@ -115,9 +115,9 @@ void add_edit_verb(CLI::App& app, Context& context) {
 
 }  // namespace
 
-void add_init_verbs(CLI::App& app, Context& context) {
+void add_init_verbs(Verb& app, Context& context) {
     const auto directory = std::make_shared<std::string>();
-    CLI::App* verb = app.add_subcommand(
+    Verb* verb = app.add_subcommand(
         "init", "create a directory for your own revision files, for use with --dir"
     );
     add_json_option(*verb, context);

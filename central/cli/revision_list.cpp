@@ -2,7 +2,6 @@
 // current need no database unless asked to mark or begin at what is applied.
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -11,6 +10,7 @@
 #include "central/cli/revision_text.hpp"
 #include "central/cli/version_trouble.hpp"
 #include "central/revision/half_done.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/range.hpp"
 #include "common/revision/resolve.hpp"
@@ -135,14 +135,14 @@ void show_revisions(const Context& context, const ListOptions& options) {
     print_entries(context, entries, {true, false, true});
 }
 
-CLI::App* add_list_verb(
-    CLI::App& app,
+Verb* add_list_verb(
+    Verb& app,
     Context& context,
     const char* name,
     const char* help,
     const SharedListOptions& options
 ) {
-    CLI::App* verb = add_revision_verb(app, context, name, help, *options);
+    Verb* verb = add_revision_verb(app, context, name, help, *options);
     add_current_option(*verb, *options);
     return verb;
 }
@@ -174,9 +174,9 @@ void tell_half_done(
     }
 }
 
-void add_current_verb(CLI::App& app, Context& context) {
+void add_current_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb =
+    Verb* verb =
         add_list_verb(app, context, "current", "show the database's current revisions", options);
     add_database_options(*verb, context);
     verb->add_flag(
@@ -199,9 +199,9 @@ void add_current_verb(CLI::App& app, Context& context) {
     });
 }
 
-void add_history_verb(CLI::App& app, Context& context) {
+void add_history_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb =
+    Verb* verb =
         add_list_verb(app, context, "history", "list the revisions, newest first", options);
     add_database_options(*verb, context);
     verb->add_option("-r,--rev-range", options->range, "FROM and TO may each be empty or 'current'")
@@ -215,9 +215,9 @@ void add_history_verb(CLI::App& app, Context& context) {
     verb->callback([&context, options] { history(context, *options); });
 }
 
-void add_heads_verb(CLI::App& app, Context& context) {
+void add_heads_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb =
+    Verb* verb =
         add_list_verb(app, context, "heads", "list the revisions that have no children", options);
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->add_flag(
@@ -232,9 +232,9 @@ void add_heads_verb(CLI::App& app, Context& context) {
     });
 }
 
-void add_bases_verb(CLI::App& app, Context& context) {
+void add_bases_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb =
+    Verb* verb =
         add_list_verb(app, context, "bases", "list the revisions that have no parent", options);
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->callback([&context, options] {
@@ -244,18 +244,18 @@ void add_bases_verb(CLI::App& app, Context& context) {
     });
 }
 
-void add_branches_verb(CLI::App& app, Context& context) {
+void add_branches_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb = add_list_verb(
+    Verb* verb = add_list_verb(
         app, context, "branches", "list the branch points and their children", options
     );
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->callback([&context, options] { list_revisions(context, *options, true, branch_points); });
 }
 
-void add_show_verb(CLI::App& app, Context& context) {
+void add_show_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    CLI::App* verb = add_list_verb(app, context, "show", "show the details of revisions", options);
+    Verb* verb = add_list_verb(app, context, "show", "show the details of revisions", options);
     add_database_options(*verb, context);
     verb->add_option("revision", options->targets, "ids, labels, head, heads, label@…, current")
         ->required();
@@ -265,7 +265,7 @@ void add_show_verb(CLI::App& app, Context& context) {
 
 }  // namespace
 
-void add_list_verbs(CLI::App& app, Context& context) {
+void add_list_verbs(Verb& app, Context& context) {
     add_current_verb(app, context);
     add_history_verb(app, context);
     add_heads_verb(app, context);

@@ -2,7 +2,6 @@
 #include <memory>
 #include <random>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
@@ -11,6 +10,7 @@
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
 #include "common/clock.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
 
@@ -266,38 +266,34 @@ void merge(const Context& context, NewOptions& options) {
     write(context, place, fresh);
 }
 
-CLI::App* add_new_verb(
-    CLI::App& app,
-    Context& context,
-    const char* name,
-    const char* help,
-    const SharedNewOptions& options
+Verb* add_new_verb(
+    Verb& app, Context& context, const char* name, const char* help, const SharedNewOptions& options
 ) {
-    CLI::App* verb = add_revision_verb(app, context, name, help, *options);
+    Verb* verb = add_revision_verb(app, context, name, help, *options);
     verb->add_option("-m,--message", options->message, "a short description of the revision");
     verb->add_option("--branch-label", options->labels, "a name for the branch; may be repeated")
         ->type_name("LABEL")
-        ->allow_extra_args(false);
+        ->one_value_per_use();
     verb->add_option("--rev-id", options->id, "the revision id; default: 12 random hex digits")
         ->type_name("ID");
     return verb;
 }
 
-void add_revision_verb_itself(CLI::App& app, Context& context) {
+void add_revision_verb_itself(Verb& app, Context& context) {
     const auto options = std::make_shared<NewOptions>();
-    CLI::App* verb = add_new_verb(app, context, "revision", "write a new revision file", options);
-    verb->get_option("--message")->required();
+    Verb* verb = add_new_verb(app, context, "revision", "write a new revision file", options);
+    verb->require_option("--message");
     options->targets = {"head"};
     verb->add_option("--head", options->targets, "the parent revision: an id, label@head, base")
         ->type_name("HEAD")
-        ->allow_extra_args(false);
+        ->one_value_per_use();
     verb->add_option(
             "--depends-on",
             options->depends_on,
             "a revision that must be applied first; may be repeated"
     )
         ->type_name("ID")
-        ->allow_extra_args(false);
+        ->one_value_per_use();
     verb->add_flag("--splice", options->splice, "allow a --head that already has children");
     verb->add_option("--phase", options->phase, "expand, migrate or contract")->type_name("PHASE");
     verb->add_option(
@@ -335,9 +331,9 @@ void add_revision_verb_itself(CLI::App& app, Context& context) {
     });
 }
 
-void add_merge_verb(CLI::App& app, Context& context) {
+void add_merge_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<NewOptions>();
-    CLI::App* verb = add_new_verb(
+    Verb* verb = add_new_verb(
         app, context, "merge", "write a revision that joins heads and changes nothing", options
     );
     verb->add_option(
@@ -355,7 +351,7 @@ void add_merge_verb(CLI::App& app, Context& context) {
 
 }  // namespace
 
-void add_new_verbs(CLI::App& app, Context& context) {
+void add_new_verbs(Verb& app, Context& context) {
     add_revision_verb_itself(app, context);
     add_merge_verb(app, context);
 }

@@ -4,11 +4,11 @@
 #include <iostream>
 #include <set>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/revision/own_tables.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -85,10 +85,10 @@ revision::LineageSet RevisionOptions::load_for(const Context& context) const {
     return revision::without_foreign_app(load(), session);
 }
 
-CLI::App* add_verb(
-    CLI::App& parent, Context& context, const char* name, const char* help, const char* footer
+Verb* add_verb(
+    Verb& parent, Context& context, const char* name, const char* help, const char* footer
 ) {
-    CLI::App* verb = parent.add_subcommand(name, help);
+    Verb* verb = parent.add_subcommand(name, help);
     add_common_options(*verb, context);
     if (footer != nullptr) {
         verb->footer(footer);
@@ -96,26 +96,23 @@ CLI::App* add_verb(
     return verb;
 }
 
-void add_reason_option(CLI::App& verb, std::string& reason) {
-    const CLI::Validator not_blank(
-        [](const std::string& text) {
-            const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
-            return blank ? std::string("give a reason for the record") : std::string{};
-        },
-        ""
-    );
+void add_reason_option(Verb& verb, std::string& reason) {
+    const auto not_blank = [](const std::string& text) {
+        const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
+        return blank ? std::string("give a reason for the record") : std::string{};
+    };
     verb.add_option("--reason", reason, "the reason to record")->required()->check(not_blank);
 }
 
-void add_confirm_option(CLI::App& verb, std::string& word) {
+void add_confirm_option(Verb& verb, std::string& word) {
     verb.add_option("--confirm", word, "the confirmation word, for non-interactive use")
         ->type_name("WORD");
 }
 
-CLI::App* add_revision_verb(
-    CLI::App& app, Context& context, const char* name, const char* help, RevisionOptions& options
+Verb* add_revision_verb(
+    Verb& app, Context& context, const char* name, const char* help, RevisionOptions& options
 ) {
-    CLI::App* verb = app.add_subcommand(name, help);
+    Verb* verb = app.add_subcommand(name, help);
     verb->add_option("--lineage", options.lineage, "only this lineage: app or tapline");
     verb->add_option(
             "--dir", options.directory, "directory of revision files, instead of the built-in ones"
@@ -125,8 +122,8 @@ CLI::App* add_revision_verb(
     return verb;
 }
 
-void add_current_option(CLI::App& verb, RevisionOptions& options) {
-    verb.add_option_function<std::string>(
+void add_current_option(Verb& verb, RevisionOptions& options) {
+    verb.add_option_function(
             "--current",
             [&options](const std::string& text) { options.current = text; },
             "assume these version rows instead of querying a database; base means none"

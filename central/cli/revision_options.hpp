@@ -10,6 +10,7 @@
 
 #include "central/cli/context.hpp"
 #include "central/revision/execute.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -41,27 +42,23 @@ struct RevisionOptions {
 void tell_passed_over(const std::string& directory);
 
 /// A sub-command with --json, --config and --database-url. Without a footer it keeps its parent's.
-CLI::App* add_verb(
-    CLI::App& parent,
-    Context& context,
-    const char* name,
-    const char* help,
-    const char* footer = nullptr
+Verb* add_verb(
+    Verb& parent, Context& context, const char* name, const char* help, const char* footer = nullptr
 );
 
 /// A required --reason. It can't be blank, because somebody may read the record in a year.
-void add_reason_option(CLI::App& verb, std::string& reason);
+void add_reason_option(Verb& verb, std::string& reason);
 
 /// --confirm, for require_word().
-void add_confirm_option(CLI::App& verb, std::string& word);
+void add_confirm_option(Verb& verb, std::string& word);
 
 /// A sub-command with --lineage, --dir and --json.
-CLI::App* add_revision_verb(
-    CLI::App& app, Context& context, const char* name, const char* help, RevisionOptions& options
+Verb* add_revision_verb(
+    Verb& app, Context& context, const char* name, const char* help, RevisionOptions& options
 );
 
 /// --current, for verbs that can do without a database; options must outlive the App.
-void add_current_option(CLI::App& verb, RevisionOptions& options);
+void add_current_option(Verb& verb, RevisionOptions& options);
 
 /// From --current, else from the database.
 [[nodiscard]] revision::AppliedHeads applied_heads(
@@ -80,9 +77,9 @@ void add_current_option(CLI::App& verb, RevisionOptions& options);
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text);
 
 // Families of verbs, called by add_revision_verbs.
-void add_list_verbs(CLI::App& app, Context& context);
-void add_new_verbs(CLI::App& app, Context& context);
-void add_export_verb(CLI::App& app, Context& context);
-void add_init_verbs(CLI::App& app, Context& context);
+void add_list_verbs(Verb& app, Context& context);
+void add_new_verbs(Verb& app, Context& context);
+void add_export_verb(Verb& app, Context& context);
+void add_init_verbs(Verb& app, Context& context);
 
 }  // namespace tapline::cli

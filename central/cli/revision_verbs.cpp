@@ -3,7 +3,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -18,6 +17,7 @@
 #include "central/preflight/hazards.hpp"
 #include "central/preflight/parity.hpp"
 #include "central/revision/script.hpp"
+#include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/range.hpp"
@@ -186,10 +186,10 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     print(context, report_json(report), report_text(set, report));
 }
 
-void add_migrate_verb(CLI::App& app, Context& context, Direction direction) {
+void add_migrate_verb(Verb& app, Context& context, Direction direction) {
     const auto options = std::make_shared<RevisionOptions>();
     const bool up = direction == Direction::upgrade;
-    CLI::App* verb = add_revision_verb(
+    Verb* verb = add_revision_verb(
         app,
         context,
         up ? "upgrade" : "downgrade",
@@ -308,9 +308,9 @@ void stamp(Context& context, const RevisionOptions& options) {
     print(context, report_json(*report), report_text(set, *report));
 }
 
-void add_stamp_verb(CLI::App& app, Context& context) {
+void add_stamp_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    CLI::App* verb = add_revision_verb(
+    Verb* verb = add_revision_verb(
         app,
         context,
         "stamp",
@@ -356,9 +356,9 @@ void ensure_version(Context& context, const RevisionOptions& options) {
     print(context, current_json(set, applied), current_text(set, applied, false));
 }
 
-void add_ensure_version_verb(CLI::App& app, Context& context) {
+void add_ensure_version_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    CLI::App* verb = add_revision_verb(
+    Verb* verb = add_revision_verb(
         app, context, "ensure-version", "create the version tables if they are missing", *options
     );
     add_database_options(*verb, context);
@@ -368,7 +368,7 @@ void add_ensure_version_verb(CLI::App& app, Context& context) {
 
 }  // namespace
 
-void add_revision_verbs(CLI::App& app, Context& context) {
+void add_revision_verbs(Verb& app, Context& context) {
     add_migrate_verb(app, context, Direction::upgrade);
     add_migrate_verb(app, context, Direction::downgrade);
     add_stamp_verb(app, context);

@@ -5,7 +5,6 @@
 #include <memory>
 #include <variant>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -14,6 +13,7 @@
 #include "central/cli/revision_options.hpp"
 #include "central/offline/rules_trial.hpp"
 #include "central/revision/own_tables.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/syntax.hpp"
 
@@ -201,7 +201,7 @@ void start(Context& context) {
 }
 
 void add_trial_verb(
-    CLI::App& family,
+    Verb& family,
     Context& context,
     const char* name,
     const char* help,
@@ -210,7 +210,7 @@ void add_trial_verb(
 ) {
     const auto options = std::make_shared<RulesOptions>();
     options->keep = keep;
-    CLI::App* verb = add_verb(family, context, name, help, footer);
+    Verb* verb = add_verb(family, context, name, help, footer);
     verb->add_option(
             "file",
             options->file,
@@ -228,21 +228,21 @@ void add_trial_verb(
         ->type_name("UID");
     verb->add_option("--tap", options->pour.tap_id, "a tap with a keg")
         ->required()
-        ->check(CLI::Range(1, 2147483647))
+        ->in_range(1, 2147483647)
         ->type_name("N");
     verb->add_option("--ml", options->pour.volume_ml, "the volume of each of the two test pours")
-        ->check(CLI::Range(std::int64_t{1}, max_volume_ml))
+        ->in_range(std::int64_t{1}, max_volume_ml)
         ->type_name("ML");
     verb->callback([&context, options] { check_rules(context, *options); });
 }
 
 }  // namespace
 
-void add_rules_verbs(CLI::App& app, Context& context) {
-    CLI::App* family =
+void add_rules_verbs(Verb& app, Context& context) {
+    Verb* family =
         app.add_subcommand("rules", "manage the SQL by which pours are settled into this database");
-    family->require_subcommand(1);
-    CLI::App* verb = add_verb(
+    family->require_subcommand();
+    Verb* verb = add_verb(
         *family,
         context,
         "list",

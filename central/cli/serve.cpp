@@ -1,12 +1,11 @@
 #include <algorithm>
 #include <memory>
 
-#include <CLI/CLI.hpp>
-
 #include "central/cli/context.hpp"
 #include "central/cli/credentials.hpp"
 #include "central/cli/page_options.hpp"
 #include "central/cli/service.hpp"
+#include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -112,9 +111,9 @@ void run_serve(const Context& context, const ServeFlags& flags) {
 
 }  // namespace
 
-void add_serve_verb(CLI::App& app, Context& context) {
+void add_serve_verb(Verb& app, Context& context) {
     const auto flags = std::make_shared<ServeFlags>();
-    CLI::App* verb = app.add_subcommand("serve", "receive pours and settle them");
+    Verb* verb = app.add_subcommand("serve", "receive pours and settle them");
     add_common_options(*verb, context);
     verb->add_option(
             "--listen", flags->listen, "local address to listen on, default 127.0.0.1:8080"

@@ -1,12 +1,12 @@
 // tls: the certificates of central and of the fleet's authority.
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
 #include "central/trust/files.hpp"
+#include "common/command_line.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -88,18 +88,18 @@ trust::Material load_tls(const TlsFlags& flags) {
 
 }  // namespace
 
-void add_tls_verbs(CLI::App& app, Context& context) {
-    CLI::App* family = app.add_subcommand(
+void add_tls_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand(
         "tls", "manage central's certificate and its certificate authority (CA)"
     );
-    family->require_subcommand(1);
+    family->require_subcommand();
     family->footer(
         "Examples:\n  tapline-central tls init --name central.example --name 10.0.0.5\n"
         "  tapline-central serve --listen 0.0.0.0:8443 --tls /etc/tapline/tls"
     );
     const auto flags = std::make_shared<TlsFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
-        CLI::App* verb = family->add_subcommand(name, help);
+        Verb* verb = family->add_subcommand(name, help);
         add_json_option(*verb, context);
         verb->add_option("--dir", flags->directory, "the directory of the certificates and keys")
             ->type_name("DIR")
@@ -116,7 +116,7 @@ void add_tls_verbs(CLI::App& app, Context& context) {
     add("renew", "issue a new server certificate", renew_tls)
         ->add_option("--name", flags->names, "replace the certificate's names; repeatable")
         ->type_name("HOST");
-    CLI::App* verb = add("rotate", "replace the CA, in two steps", rotate_tls);
+    Verb* verb = add("rotate", "replace the CA, in two steps", rotate_tls);
     verb->add_flag("--finish", flags->finish, "start signing with the new CA");
     verb->footer(
         "First run `tls rotate` and send SIGHUP. Each device gets the new root when it renews. "

@@ -3,7 +3,6 @@
 #include <iostream>
 #include <memory>
 
-#include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
@@ -16,6 +15,7 @@
 #include "central/cli/revision_options.hpp"
 #include "central/revision/plan_set.hpp"
 #include "central/revision/step.hpp"
+#include "common/command_line.hpp"
 
 namespace tapline::cli {
 
@@ -179,9 +179,9 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
 
 }  // namespace
 
-void add_verify_verb(CLI::App& app, Context& context) {
+void add_verify_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    CLI::App* verb = add_revision_verb(
+    Verb* verb = add_revision_verb(
         app,
         context,
         "verify-migrations",

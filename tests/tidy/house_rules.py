@@ -65,7 +65,7 @@ FENCES = {
     r"<(sodium|qrencode).h": ("central/page/",),
     r"<spdlog/spdlog.h": ("common/spdlog",),
     r"<zlib.h": ("agent/cli/whole_file", "central/offline/export_reader"),
-    r"<CLI/": ("common/known_verb", "agent/cli/", "agent/service/", "agent/main", "central/cli/", "central/main", "bench/"),
+    r"<CLI/": ("common/command_line.cpp", "bench/"),
     r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/service/", "agent/journal/", "agent/salvage/", "central/backup/", "central/catalog/", "central/change/",
                             "central/cli/", "central/gateway/", "central/preflight/", "central/settle/", "central/revision/alone", "central/revision/cluster_wide",
                             "central/lint/node", "bench/"),
