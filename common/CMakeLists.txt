@@ -1,6 +1,6 @@
 tapline_library(tapline_common
     SOURCES
-        backoff.cpp child.cpp clock.cpp command_line.cpp config.cpp error.cpp export_file.cpp hex.cpp http_stream.cpp output.cpp log.cpp net_impl.cpp notify.cpp net_tls_impl.cpp pki.cpp plain_io.cpp pour.cpp row_hash.cpp secret_file.cpp sha256.cpp shell.cpp
+        backoff.cpp child.cpp clock.cpp command_line.cpp config.cpp error.cpp export_file.cpp hex.cpp http_stream.cpp json_text.cpp output.cpp log.cpp net_impl.cpp notify.cpp net_tls_impl.cpp pki.cpp plain_io.cpp pour.cpp row_hash.cpp secret_file.cpp sha256.cpp shell.cpp
         strings.cpp text.cpp wire_enroll.cpp wire_epoch.cpp wire_findings.cpp
         wire_answer.cpp wire_batch.cpp wire_hello.cpp wire_json.cpp wire_parts.cpp wire_value.cpp
     ALONE command_line.cpp http_stream.cpp net_impl.cpp net_tls_impl.cpp row_hash.cpp sha256.cpp

@@ -1,6 +1,7 @@
 #include "common/export_file.hpp"
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/wire_json.hpp"
 
 namespace tapline::wire {
@@ -25,7 +26,7 @@ std::string encode(const ExportHeader& header) {
         {"fingerprint", header.fingerprint},
         {"agent_version", header.agent_version},
         {"made_at", header.made_at}};
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_text(json);
 }
 
 std::string encode(const ExportEnd& end) {
@@ -35,7 +36,7 @@ std::string encode(const ExportEnd& end) {
         {"last_seq", end.last_seq},
         {"hash", to_hex(end.hash)},
         {"sha256", to_hex(end.sha256)}};
-    return nlohmann::ordered_json{{"export_end", inside}}.dump();
+    return exact_json_text(nlohmann::ordered_json{{"export_end", inside}});
 }
 
 ExportHeader decode_export_header(std::string_view line) {

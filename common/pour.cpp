@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/json_text.hpp"
 #include "common/salvage_note.hpp"
 
 namespace tapline {
@@ -240,7 +241,7 @@ std::variant<RawPour, Rejection> unfold_data(const RawPour& pour, const Value& d
             fmt::format("data is {}; it must be text of at most 64 KiB", kind_of(data))
         );
     }
-    const auto json = nlohmann::json::parse(text->bytes, nullptr, false);
+    const auto json = try_parse_json(text->bytes);
     if (!json.is_object()) {
         return reject("data_invalid", "data isn't the JSON object of a pour");
     }

@@ -1,4 +1,5 @@
 #include "common/format.hpp"
+#include "common/json_text.hpp"
 #include "common/wire_parts.hpp"
 #include "common/wire_value.hpp"
 
@@ -59,7 +60,7 @@ std::string encode(const Batch& batch) {
     fmt::format_to(
         std::back_inserter(out),
         R"({{"revision":{},"first_seq":{},"last_seq":{},"prev_hash":"{}","hash":"{}","rows":[)",
-        Json(batch.revision).dump(),
+        exact_json_text(Json(batch.revision)),
         batch.first_seq,
         batch.last_seq,
         to_hex(batch.prev_hash),

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::wire {
 
@@ -48,7 +49,7 @@ Json parse_object(std::string_view text) {
         malformed(fmt::format("the JSON is nested deeper than {}", max_depth));
     }
     try {
-        auto json = Json::parse(text);
+        auto json = parse_json(text);
         if (!json.is_object()) {
             malformed("the body isn't a JSON object");
         }
@@ -61,7 +62,7 @@ Json parse_object(std::string_view text) {
 }
 
 std::string dump(const Json& json) {
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_text(json);
 }
 
 }  // namespace tapline::wire

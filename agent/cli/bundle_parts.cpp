@@ -15,6 +15,7 @@
 #include "common/child.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/version.hpp"
@@ -63,10 +64,8 @@ std::string tail_of(std::ifstream& file, std::size_t most) {
 }
 
 std::string pretty(const std::string& text) {
-    const auto parsed = json::parse(text, nullptr, false);
-    return parsed.is_discarded()
-               ? text
-               : parsed.dump(1, ' ', false, json::error_handler_t::replace) + "\n";
+    const auto parsed = try_parse_json(text);
+    return parsed.is_discarded() ? text : json_text(parsed, 1) + "\n";
 }
 
 bool is_wanted(const std::string& line) {
@@ -154,7 +153,7 @@ Part PartMaker::verb(
     arguments.insert(arguments.begin(), this_program);
     auto part = child({name, "", "", 0ms}, arguments, limit);
     if (name.ends_with(".json")) {
-        const auto said = json::parse(part.text, nullptr, false);
+        const auto said = try_parse_json(part.text);
         if (said.is_object() && said.contains("error") && part.note.empty()) {
             part.note = redactor_.clean(said.at("error").value("message", "it failed"));
         }
@@ -198,7 +197,7 @@ Part PartMaker::settings_part() const {
         {"retry_base_ms", settings_.backoff.base.count()},
         {"retry_cap_ms", settings_.backoff.cap.count()},
         {"keep_days", settings_.keep_pours / 24h}};
-    return finished({"settings.json", pretty(shown.dump()), "", 0ms});
+    return finished({"settings.json", pretty(exact_json_text(shown)), "", 0ms});
 }
 
 Part PartMaker::identity_part() const {
@@ -225,7 +224,7 @@ Part PartMaker::identity_part() const {
             {"from", format_utc(identity->not_before)},
             {"until", format_utc(identity->not_after)},
             {"authorities", roots}};
-        part.text = pretty(shown.dump());
+        part.text = pretty(exact_json_text(shown));
     } catch (const Error& failure) {
         part.note = failure.what();
     }

@@ -17,6 +17,7 @@
 #include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/shell.hpp"
 #include "common/version.hpp"
 
@@ -143,15 +144,12 @@ std::string fill_bundle(
     TarWriter tar(
         put, std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count()
     );
-    tar.add(
-        title + "/manifest.json",
-        manifest.dump(1, ' ', false, json::error_handler_t::replace) + "\n"
-    );
+    tar.add(title + "/manifest.json", json_text(manifest, 1) + "\n");
     for (const auto& part : parts) {
         tar.add(fmt::format("{}/{}", title, part.name), part.text);
     }
     tar.finish();
-    return json{{"parts", list_of(parts)}}.dump(-1, ' ', false, json::error_handler_t::replace);
+    return json_text(json{{"parts", list_of(parts)}});
 }
 
 /// "tapline-bundle-20261120T180311Z"
@@ -179,7 +177,7 @@ int bundle(const BundleArguments& arguments) {
     if (output == "-") {
         return 0;
     }
-    auto said = json::parse(words);
+    auto said = parse_json(words);
     said["file"] = output;
     if (arguments.json) {
         print_json(said);

@@ -12,6 +12,7 @@
 #include "agent/journal/export.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
+#include "common/json_text.hpp"
 #include "common/shell.hpp"
 
 namespace tapline::cli {
@@ -46,7 +47,7 @@ std::string fill_export(const ExportArguments& arguments, const Put& put) {
         {"rows", end.rows},
         {"batches", end.batches},
         {"sha256", to_hex(end.sha256)}};
-    return said.dump();
+    return exact_json_text(said);
 }
 
 int run_export(const ExportArguments& arguments) {
@@ -54,7 +55,7 @@ int run_export(const ExportArguments& arguments) {
     const auto words = write_whole_file(arguments.output, packed, [&](const Put& put) {
         return fill_export(arguments, put);
     });
-    auto said = json::parse(words);
+    auto said = parse_json(words);
     const auto rows = said.at("rows").get<std::int64_t>();
     said["file"] = rows > 0 ? json(arguments.output) : json(nullptr);
     if (arguments.output == "-") {

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/counted.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::cli {
 
@@ -37,7 +38,7 @@ json text_or_null(const std::optional<std::string>& text) {
 }
 
 void print_json(const json& value) {
-    fmt::print("{}\n", value.dump(-1, ' ', false, json::error_handler_t::replace));
+    fmt::print("{}\n", json_text(value));
 }
 
 json to_json(const std::vector<journal::Difference>& differences) {

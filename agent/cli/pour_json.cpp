@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/journal/pours/identity.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
 #include "common/wire.hpp"
@@ -70,7 +71,7 @@ std::string cell_text(const Value* value) {
 }
 
 json pour_json(const journal::SeenPour& seen, Seq acked_through, const CardNames& cards) {
-    const auto row = json::parse(wire::encode_row(with_shown_card(seen.pour, cards)));
+    const auto row = parse_json(wire::encode_row(with_shown_card(seen.pour, cards)));
     return {
         {"seq", seen.pour.seq},
         {"status", seen.status},

@@ -19,6 +19,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/plain_io.hpp"
 #include "common/test_hook.hpp"
 
@@ -159,7 +160,7 @@ std::string in_a_child(
     if (child == 0) {
         reader.close();
         const auto said = fill_in(file, path, packed, fill);
-        write_to_pipe(writer.get(), said.dump(-1, ' ', false, json::error_handler_t::replace));
+        write_to_pipe(writer.get(), json_text(said));
         ::_exit(0);
     }
     writer.close();
@@ -170,7 +171,7 @@ std::string in_a_child(
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGPIPE) {
         ::raise(SIGPIPE);  // whoever reads the standard output has enough of it
     }
-    const auto said = json::parse(text, nullptr, false);
+    const auto said = try_parse_json(text);
     if (!said.is_object()) {
         throw Error(
             ErrorKind::bug,

@@ -24,6 +24,7 @@
 #include "agent/sync/https_transport.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/version.hpp"
@@ -115,7 +116,7 @@ constexpr const char* reach_advice =
 
 /// A problem's own words, where it is one (docs/wire.md).
 std::string words_of(const std::string& body) {
-    const auto problem = nlohmann::json::parse(body, nullptr, false);
+    const auto problem = try_parse_json(body);
     const auto text = [&problem](const char* name) {
         return problem.is_object() && problem.contains(name) && problem[name].is_string()
                    ? problem[name].get<std::string>()

@@ -17,6 +17,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/plain_io.hpp"
 
 namespace tapline::doctor {
@@ -46,7 +47,7 @@ std::string line_of(const char* kind, const Check& check) {
         {"verdict", static_cast<int>(check.verdict)},
         {"measured", check.measured.substr(0, max_text_bytes)},
         {"what_to_do", check.what_to_do.substr(0, max_text_bytes)}};
-    return line.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
+    return json_text(line) + "\n";
 }
 
 /// The child's whole life.
@@ -121,7 +122,7 @@ Report read_words(const std::string& text, End& end) {
     Report told;
     std::size_t start = 0;
     for (auto stop = text.find('\n'); stop != std::string::npos; stop = text.find('\n', start)) {
-        const auto line = json::parse(text.substr(start, stop - start), nullptr, false);
+        const auto line = try_parse_json(text.substr(start, stop - start));
         start = stop + 1;
         if (!line.is_object()) {
             continue;

@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/hex.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::salvage {
 
@@ -47,7 +48,7 @@ std::string encode(const Evidence& evidence) {
     if (!evidence.raw.empty()) {
         json["raw_hex"] = hex_of(evidence.raw);
     }
-    return json.dump(-1, ' ', true, ordered_json::error_handler_t::replace);
+    return ascii_json_text(json);
 }
 
 }  // namespace tapline::salvage

@@ -1,6 +1,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/salvage/salvage.hpp"
+#include "common/json_text.hpp"
 #include "common/salvage_note.hpp"
 
 namespace tapline::salvage {
@@ -24,7 +25,7 @@ std::string encode(const SalvageReport& report) {
         {"extras", report.extras}};
     json["kept"] = report.kept ? ordered_json(report.kept->string()) : ordered_json(nullptr);
     json["kept_sha256"] = report.kept_sha256;
-    return json.dump(-1, ' ', true, ordered_json::error_handler_t::replace);
+    return ascii_json_text(json);
 }
 
 }  // namespace tapline::salvage

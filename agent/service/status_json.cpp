@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/json_text.hpp"
+
 namespace tapline::service {
 
 namespace {
@@ -129,12 +131,12 @@ std::string encode(const AgentStatus& status) {
         {"wear", write(status.wear)},
         {"journals", std::move(journals)},
     };
-    return whole.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
+    return json_text(whole) + "\n";
 }
 
 std::optional<AgentStatus> decode_status(const std::string& text) {
     try {
-        const json whole = json::parse(text);
+        const json whole = parse_json(text);
         AgentStatus status;
         status.pid = whole.value("pid", std::int64_t{0});
         status.version = whole.value("version", "");

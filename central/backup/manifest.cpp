@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::backup {
 
@@ -58,13 +59,13 @@ std::string manifest_text(const Manifest& manifest) {
     for (const auto& [name, sum] : manifest.tables) {
         tables[name] = {{"rows", sum.rows}, {"hash", sum.hash}};
     }
-    return json.dump(1) + "\n";
+    return exact_json_text(json, 1) + "\n";
 }
 
 Manifest parse_manifest(const std::string& text, const std::string& source) {
     Manifest manifest;
     try {
-        const Json json = Json::parse(text);
+        const Json json = parse_json<Json>(text);
         if (json.at("format").get<int>() != format) {
             throw Error(
                 ErrorKind::data,

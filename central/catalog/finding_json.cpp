@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/json_text.hpp"
+
 namespace tapline::catalog {
 
 namespace {
@@ -55,7 +57,7 @@ std::string findings_json(const std::vector<Finding>& findings) {
              {"found", std::move(found)}}
         );
     }
-    return Json{{"findings", std::move(list)}}.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_text(Json{{"findings", std::move(list)}});
 }
 
 std::string findings_text(const std::vector<Finding>& findings) {

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/revision/parse_tree.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::catalog {
 
@@ -144,14 +145,14 @@ void apply_rules(ParseTree& node) {
 }
 
 std::optional<std::string> tree_of(const std::string& sql) {
-    ParseTree tree = ParseTree::parse(revision::parse_tree_json(sql), nullptr, false);
+    ParseTree tree = try_parse_json(revision::parse_tree_json(sql));
     // "1) ; SELECT (2" is no expression: a frame must stay one statement.
     if (tree.is_discarded() || !tree.contains("stmts") || tree.at("stmts").size() != 1) {
         return std::nullopt;
     }
     drop_positions(tree);
     apply_rules(tree);
-    return tree.dump(-1, ' ', false, ParseTree::error_handler_t::replace);
+    return json_text(tree);
 }
 
 std::string words_of(std::string_view text) {

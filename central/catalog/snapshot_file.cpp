@@ -13,6 +13,7 @@
 
 #include "central/catalog/embedded_snapshots.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::catalog {
 
@@ -37,7 +38,7 @@ constexpr const char* follows_key = "follows";
 }
 
 std::string line_of(const Json& json) {
-    return json.dump(-1, ' ', false, Json::error_handler_t::replace);
+    return json_text(json);
 }
 
 Json object_json(const std::string& name, const Object& object) {
@@ -155,7 +156,7 @@ Snapshot parse_snapshot(std::string_view text, const std::string& source) {
     if (text.size() > max_snapshot_bytes) {
         bad_snapshot(source, fmt::format("it is too large ({} bytes)", text.size()));
     }
-    const ReadJson json = ReadJson::parse(text, nullptr, false);
+    const ReadJson json = try_parse_json(text);
     if (json.is_discarded() || !json.is_object()) {
         bad_snapshot(source, "it isn't a JSON object");
     }

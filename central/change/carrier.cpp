@@ -12,6 +12,7 @@
 #include "central/pg/texts.hpp"
 #include "central/settle/decide.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::change {
@@ -102,7 +103,7 @@ void carry_locks(pg::Session& failed, pg::Session& copy, const std::optional<std
 
 /// ["x"] -> x, of a key of one uuid
 std::string only_part(const std::string& key) {
-    return Json::parse(key).at(0).get<std::string>();
+    return parse_json<Json>(key).at(0).get<std::string>();
 }
 
 void add_payments(

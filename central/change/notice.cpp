@@ -6,6 +6,7 @@
 
 #include "central/change/web.hpp"
 #include "central/revision/ledger.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::change {
 
@@ -80,8 +81,7 @@ void notify(
         {"window", found.planned().window}};
     Json told = Json::array();
     const auto tell = [&](const std::string& url, const Json& body) {
-        const std::string why =
-            post_json(url, body.dump(-1, ' ', false, Json::error_handler_t::replace));
+        const std::string why = post_json(url, json_text(body));
         told.push_back({{"host", host_of(url)}, {"failed", why}});
         if (!why.empty()) {
             std::cerr << fmt::format("notice to {} failed: {}\n", host_of(url), why);
@@ -107,10 +107,8 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
         session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");
         return;
     }
-    const std::string text =
-        Json{{"title", found.planned().title}, {"from", window.from}, {"until", window.until}}.dump(
-            -1, ' ', true, Json::error_handler_t::replace
-        );
+    const std::string text = ascii_json_text(Json{
+        {"title", found.planned().title}, {"from", window.from}, {"until", window.until}});
     session.query(
         "INSERT INTO tapline.setting (key, value) VALUES ('planned_window', $1) "
         "ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = now()",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/json_text.hpp"
 #include "common/row_hash.hpp"
 
 namespace tapline::change {
@@ -61,7 +62,7 @@ std::string digest_of(const Plan& plan) {
         {"begins_at", plan.begins_at},
         {"settings", settings_json(plan.settings)},
         {"steps", steps_json(plan.steps)}};
-    return to_hex(sha256(what.dump()));
+    return to_hex(sha256(exact_json_text(what)));
 }
 
 bool is_outside_hold(const Plan& plan, const std::string& step, std::size_t statement) {

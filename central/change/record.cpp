@@ -15,6 +15,7 @@
 
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/plain_io.hpp"
 #include "common/row_hash.hpp"
@@ -121,7 +122,7 @@ Reading read_events(const fs::path& directory, const std::string& id) {
             wrong("was changed after it was written");
         }
         try {
-            const Json json = Json::parse(line);
+            const Json json = parse_json<Json>(line);
             const auto linked = json.at("prev").get<std::string>();
             if (number == 1) {
                 reading.follows = linked;
@@ -364,7 +365,7 @@ const Event& Record::add(
     if (event.n == 1) {
         json["ends"] = ends_;
     }
-    const std::string body = json.dump(-1, ' ', false, Json::error_handler_t::replace).substr(1);
+    const std::string body = json_text(json).substr(1);
     const std::string hash = digest_of(body);
     const std::string line = fmt::format("{}{}\",{}\n", line_start, hash, body);
     append_synced(directory() / events_name, whole_bytes_, line);

@@ -7,6 +7,7 @@
 #include <md4c-html.h>
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::change {
 
@@ -39,7 +40,7 @@ std::string value_text(const Json& value) {
         }
         return text;
     }
-    return plain(value.dump());
+    return plain(exact_json_text(value));
 }
 
 std::string at_text(const Json& object, const char* key) {

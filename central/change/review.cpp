@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/plain_io.hpp"
@@ -204,8 +205,7 @@ std::string fenced_section(const char* title, const char* language, const std::s
 }  // namespace
 
 std::string review_text(const Record& record, const Change& found) {
-    const Json planned =
-        Json::parse(file_text(record.directory() / "statements.json"), nullptr, false);
+    const Json planned = try_parse_json<Json>(file_text(record.directory() / "statements.json"));
     if (planned.is_discarded() || !planned.contains("steps")) {
         return {};
     }

@@ -13,6 +13,7 @@
 #include "central/revision/ledger.hpp"
 #include "central/revision/own_tables.hpp"
 #include "common/command_line.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -124,7 +125,7 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
     if (!options.page_role.empty()) {
         return fmt::format(
             "Set page_role = {} under [change] in central.toml, then {}",
-            Json(options.page_role).dump(),
+            exact_json_text(Json(options.page_role)),
             plan_grants_words(session, "")
         );
     }
@@ -133,7 +134,7 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
         "Every change applies the grants of app_role and gateway_role. Set {} = {} under [change] "
         "in central.toml, then {}",
         gateway ? "gateway_role" : "app_role",
-        Json(gateway ? options.gateway_role : options.role).dump(),
+        exact_json_text(Json(gateway ? options.gateway_role : options.role)),
         plan_grants_words(session, "")
     );
 }

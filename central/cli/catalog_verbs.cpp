@@ -22,6 +22,7 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -57,11 +58,11 @@ void report_findings(
     std::optional<std::size_t> accepted = std::nullopt
 ) {
     if (context.json) {
-        auto json = nlohmann::ordered_json::parse(catalog::findings_json(findings));
+        auto json = parse_json<nlohmann::ordered_json>(catalog::findings_json(findings));
         if (accepted) {
             json["accepted"] = *accepted;
         }
-        std::cout << json.dump() << '\n';
+        std::cout << exact_json_text(json) << '\n';
     } else {
         std::cout << catalog::findings_text(findings)
                   << (findings.empty() ? std::string("no differences\n")
@@ -230,7 +231,7 @@ void run_snapshot(Context& context, CatalogOptions options) {
         }
     }
     if (context.json) {
-        std::cout << nlohmann::ordered_json{{"snapshots", written}}.dump() << '\n';
+        std::cout << exact_json_text(nlohmann::ordered_json{{"snapshots", written}}) << '\n';
     }
 }
 

@@ -13,6 +13,7 @@
 #include "central/cli/revision_options.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -59,7 +60,9 @@ void run_plan(const Context& context, const PlanOptions& options) {
     const auto [plan, statements, sql] = change::make_plan(connect, settings, directory, options);
     change::Record record = change::Record::begin(directory, change::change_author());
     record.add(
-        "planned", plan, {{"plan.sql", sql}, {"statements.json", statements.dump(1) + "\n"}}
+        "planned",
+        plan,
+        {{"plan.sql", sql}, {"statements.json", exact_json_text(statements, 1) + "\n"}}
     );
     change::announce(connect, record);
     change::notify(

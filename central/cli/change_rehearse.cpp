@@ -12,6 +12,7 @@
 #include "central/cli/revision_options.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -43,12 +44,13 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
             each.revision,
             each.settled,
             each.rows,
-            each.broken ? fmt::format(
-                              ": BROKEN, {}{}",
-                              each.refused,
-                              each.quarantined.empty() ? "" : Json(each.quarantined).dump()
-                          )
-                        : ""
+            each.broken
+                ? fmt::format(
+                      ": BROKEN, {}{}",
+                      each.refused,
+                      each.quarantined.empty() ? "" : exact_json_text(Json(each.quarantined))
+                  )
+                : ""
         );
     }
     text += result.way_back_proven

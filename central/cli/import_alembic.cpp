@@ -19,6 +19,7 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/revision/directory.hpp"
 
 namespace tapline::cli {
@@ -174,7 +175,7 @@ void refuse(
             {"hint", hint},
             {"steps", missing_json(missing)},
             {"revisions", revisions_json(all)}};
-        std::cout << nlohmann::ordered_json{{"error", body}}.dump() << '\n';
+        std::cout << exact_json_text(nlohmann::ordered_json{{"error", body}}) << '\n';
     }
     std::cerr << fmt::format(
         "{}{}",

@@ -16,6 +16,7 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -101,7 +102,7 @@ void run_import(const Context& context, const ImportFlags& flags) {
     check_pours_database(options.database_url);
     const auto result = offline::import_pours(flags.file, options);
     if (context.json) {
-        std::cout << import_json(result, flags.dry_run).dump() << '\n';
+        std::cout << exact_json_text(import_json(result, flags.dry_run)) << '\n';
     } else {
         print_import(result, flags.dry_run);
     }

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/catalog/finding_json.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::cli {
 
@@ -169,8 +170,8 @@ nlohmann::ordered_json proofs_json(const std::vector<StepProof>& proofs) {
         if (!each.reason.empty()) {
             json["reason"] = each.reason;
         }
-        json["findings"] =
-            nlohmann::ordered_json::parse(catalog::findings_json(each.findings)).at("findings");
+        json["findings"] = parse_json<nlohmann::ordered_json>(catalog::findings_json(each.findings))
+                               .at("findings");
         json["data"] = each.data;
         json["notes"] = each.notes;
         list.push_back(std::move(json));

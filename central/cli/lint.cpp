@@ -18,6 +18,7 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/revision/resolve.hpp"
 
 namespace tapline::cli {
@@ -195,10 +196,7 @@ void add_lint_verb(Verb& app, Context& context) {
         const lint::Report report = Linting(*options).run();
         if (context.json) {
             // A file's name may be any bytes.
-            std::cout << preflight::lint_json(report).dump(
-                             -1, ' ', false, nlohmann::ordered_json::error_handler_t::replace
-                         )
-                      << '\n';
+            std::cout << json_text(preflight::lint_json(report)) << '\n';
         } else {
             std::cout << lint_text(report);
         }

@@ -13,6 +13,7 @@
 #include "central/preflight/blockers.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -91,7 +92,7 @@ int report_error(const Context& context, const Error& error) {
         if (const auto* no_space = dynamic_cast<const hold::NoSpace*>(&error)) {
             body["journals"] = keepers_json(no_space->full());
         }
-        std::cout << nlohmann::ordered_json{{"error", body}}.dump() << '\n';
+        std::cout << exact_json_text(nlohmann::ordered_json{{"error", body}}) << '\n';
     }
     if (blocked != nullptr) {
         std::cerr << blockers_text(blocked->blockers());

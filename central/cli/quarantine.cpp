@@ -15,6 +15,7 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/pour.hpp"
 
@@ -48,7 +49,7 @@ settle::OperatorWord word_of(const Context& context, const QuarantineOptions& op
 }
 
 Json item_json(const settle::QuarantineItem& item) {
-    auto raw = Json::parse(item.raw, nullptr, false);
+    auto raw = try_parse_json<Json>(item.raw);
     Json json{
         {"id", item.id},
         {"controller", item.controller},
@@ -134,7 +135,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         for (const auto& item : items) {
             json.push_back(item_json(item));
         }
-        std::cout << Json{{"quarantine", json}}.dump() << '\n';
+        std::cout << exact_json_text(Json{{"quarantine", json}}) << '\n';
         return;
     }
     if (items.empty()) {
@@ -175,7 +176,7 @@ void show_waiting(const Context& context, const QuarantineOptions& options) {
         );
     }
     // One layout for people and one for programs; the row itself is JSON in both.
-    std::cout << json.dump(context.json ? -1 : 2) << '\n';
+    std::cout << exact_json_text(json, context.json ? -1 : 2) << '\n';
 }
 
 /// Exit code 5 tells that pours still wait.
@@ -190,7 +191,7 @@ void print_results(Context& context, const std::vector<settle::MoveResult>& resu
         }
     }
     if (context.json) {
-        std::cout << Json{{"results", json}, {"waiting", waiting}}.dump() << '\n';
+        std::cout << exact_json_text(Json{{"results", json}, {"waiting", waiting}}) << '\n';
     } else if (results.empty()) {
         std::cout << "No pours are waiting.\n";
     }

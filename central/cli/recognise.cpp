@@ -9,6 +9,7 @@
 #include "central/cli/version_trouble.hpp"
 #include "central/preflight/parity.hpp"
 #include "common/command_line.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::cli {
 
@@ -17,7 +18,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
-    const auto findings = Json::parse(catalog::findings_json(one.nearest.findings));
+    const auto findings = parse_json<Json>(catalog::findings_json(one.nearest.findings));
     return {
         {"lineage", to_string(one.lineage)},
         {"state", to_string(one.state)},

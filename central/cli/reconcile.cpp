@@ -20,6 +20,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -270,7 +271,7 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
         book_by_guest(books, pours, printable(options.reason, 1'000));
     }
     if (context.json) {
-        std::cout << wrong_json(pours, book).dump() << '\n';
+        std::cout << exact_json_text(wrong_json(pours, book)) << '\n';
     } else if (pours.empty()) {
         std::cout << "Every pour cost the price that was in effect when it was poured.\n";
     } else {

@@ -10,6 +10,7 @@
 #include "central/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -168,7 +169,7 @@ fs::path lineage_directory(const std::string& directory, revision::LineageName n
 
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text) {
     if (context.json) {
-        std::cout << json.dump() << '\n';
+        std::cout << exact_json_text(json) << '\n';
     } else {
         std::cout << text;
     }

@@ -20,6 +20,7 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/revision/range.hpp"
 
 namespace tapline::cli {
@@ -251,7 +252,7 @@ void refuse_stamp(Context& context, const preflight::Parity& parity) {
         "nothing was stamped; fix the schema, stamp another revision, or accept the differences to "
         "keep: --accept 'OBJECT=REASON' for each";
     if (context.json) {
-        auto list = nlohmann::ordered_json::parse(catalog::findings_json(findings));
+        auto list = parse_json<nlohmann::ordered_json>(catalog::findings_json(findings));
         print(
             context,
             {{"error",

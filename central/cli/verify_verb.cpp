@@ -16,6 +16,7 @@
 #include "central/revision/plan_set.hpp"
 #include "central/revision/step.hpp"
 #include "common/command_line.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::cli {
 
@@ -96,7 +97,7 @@ class Verification {
 };
 
 nlohmann::ordered_json findings_of(const Findings& findings) {
-    return nlohmann::ordered_json::parse(catalog::findings_json(findings)).at("findings");
+    return parse_json<nlohmann::ordered_json>(catalog::findings_json(findings)).at("findings");
 }
 
 std::string verdict_text(const Verdict& verdict) {

@@ -8,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/json_text.hpp"
 #include "common/revision/tokens.hpp"
 
 #ifdef __SANITIZE_ADDRESS__
@@ -167,7 +168,7 @@ Tree Tree::parse(const std::string& sql) {
         tree.problem_ =
             SyntaxProblem{result.error->message, byte_offset(sql, result.error->cursorpos)};
     } else {
-        *tree.json_ = json::parse(result.parse_tree, nullptr, false);
+        *tree.json_ = try_parse_json(result.parse_tree);
     }
     pg_query_free_parse_result(result);
     if (tree.json_->is_discarded()) {
@@ -198,7 +199,7 @@ Tree Tree::parse_plpgsql(const std::string& body) {
     if (result.error != nullptr) {
         tree.problem_ = SyntaxProblem{result.error->message, 0};
     } else {
-        *tree.json_ = json::parse(result.plpgsql_funcs, nullptr, false);
+        *tree.json_ = try_parse_json(result.plpgsql_funcs);
     }
     pg_query_free_plpgsql_parse_result(result);
     if (tree.json_->is_discarded()) {

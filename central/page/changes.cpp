@@ -7,6 +7,7 @@
 #include "central/change/standing.hpp"
 #include "central/page/read.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/plain_io.hpp"
 
@@ -36,7 +37,7 @@ WHERE c.changed_at <= excluded.changed_at OR $2 = ''
 )sql";
 
 std::string stored_text(const nlohmann::json& json) {
-    return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    return json_text(json);
 }
 
 /// "unknown" sorts as the newest, so that a damaged record is never left out of a list.
@@ -157,7 +158,7 @@ std::vector<ChangeSummary> read_changes(
 ) {
     std::vector<ChangeSummary> all = changes_here(session, directory, most);
     for (const pg::Row row : session.query(copies_sql, static_cast<std::int64_t>(most))) {
-        auto copy = nlohmann::json::parse(row.text(1)).get<ChangeSummary>();
+        auto copy = parse_json(row.text(1)).get<ChangeSummary>();
         const auto same_id = std::ranges::find(all, copy.id, &ChangeSummary::id);
         copy.id_is_taken = same_id != all.end();
         if (!copy.id_is_taken || same_id->origin != copy.origin) {
@@ -188,11 +189,10 @@ std::pair<ChangeSummary, ChangeDetails> read_change(
         );
     }
     ChangeDetails details =
-        summary->here ? details_of(directory, *summary)
-                      : nlohmann::json::parse(
-                            session.query(details_sql, summary->id, summary->origin)[0].text(0)
-                        )
-                            .get<ChangeDetails>();
+        summary->here
+            ? details_of(directory, *summary)
+            : parse_json(session.query(details_sql, summary->id, summary->origin)[0].text(0))
+                  .get<ChangeDetails>();
     summary->window_from = in_zone(session, summary->window_from);
     summary->window_until = in_zone(session, summary->window_until);
     for (auto& event : details.events) {

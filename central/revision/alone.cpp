@@ -7,6 +7,7 @@
 
 #include "central/revision/parse_tree.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
@@ -137,7 +138,7 @@ std::optional<AloneStatement> find_alone(const std::string& sql) {
     if (parsed.empty()) {
         return std::nullopt;  // PostgreSQL's own words come when it runs, or the list below
     }
-    const json tree = json::parse(parsed);
+    const json tree = parse_json(parsed);
     const json& statements = tree.at("stmts");
     return statements.size() == 1 ? read_node(statements.front().at("stmt")) : std::nullopt;
 }

@@ -8,6 +8,7 @@
 
 #include "central/revision/parse_tree.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -54,7 +55,7 @@ std::string cluster_wide_statement(const std::string& sql) {
     if (parsed.empty()) {
         return {};  // PostgreSQL says what is wrong with it
     }
-    const json tree = json::parse(parsed);
+    const json tree = parse_json(parsed);
     for (const json& one : tree.at("stmts")) {
         for (const auto& [kind, node] : one.at("stmt").items()) {
             if (has_item(always, kind) || names_shared_object(node)) {

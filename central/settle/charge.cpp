@@ -17,6 +17,7 @@
 #include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/test_hook.hpp"
 
 namespace tapline::settle {
@@ -59,7 +60,7 @@ std::string added_columns(const RawPour& row) {
             value = storable ? nlohmann::json(text->bytes) : nlohmann::json();
         }
     }
-    return columns.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    return json_text(columns);
 }
 
 /// The arrays of `book` and `fill`.

@@ -6,6 +6,7 @@
 #include "central/bar/choose.hpp"
 #include "central/settle/facts.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/salvage_note.hpp"
 
@@ -16,7 +17,7 @@ std::optional<std::string> id_in_index(const RawPour& row) {
     if (note == nullptr) {
         return std::nullopt;
     }
-    const auto json = nlohmann::json::parse(note->bytes, nullptr, false);
+    const auto json = try_parse_json(note->bytes);
     const auto found = json.find("id_in_index");  // end() for anything but an object
     if (found == json.end() || !found->is_string()) {
         return std::nullopt;

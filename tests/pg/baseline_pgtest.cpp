@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/pg/session.hpp"
+#include "common/json_text.hpp"
 #include "tests/support/pg_cluster.hpp"
 
 namespace tapline::test {
@@ -37,7 +38,7 @@ json expected() {
 }
 
 json read(pg::Session& session, const char* sql, const std::string& table) {
-    return json::parse(session.query(sql, table)[0].text(0));
+    return parse_json(session.query(sql, table)[0].text(0));
 }
 
 }  // namespace

@@ -4,6 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/json_text.hpp"
+
 namespace tapline::journal {
 
 namespace {
@@ -19,7 +21,7 @@ constexpr std::chrono::seconds rate_window = 30 * day;
 Ages Ages::decode(std::string_view text, const std::string& journal_id) {
     Ages ages(journal_id);
     try {
-        const auto whole = json::parse(text);
+        const auto whole = parse_json(text);
         if (whole.at("journal_id").get<std::string>() != journal_id) {
             return ages;
         }
@@ -52,7 +54,7 @@ std::string Ages::encode() const {
     }
     const json whole{
         {"journal_id", journal_id_}, {"uptime_s", uptime_.count()}, {"marks", std::move(marks)}};
-    return whole.dump() + "\n";
+    return exact_json_text(whole) + "\n";
 }
 
 bool Ages::note(std::chrono::seconds now, Seq acked) {

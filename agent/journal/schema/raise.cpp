@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/secret_file.hpp"
 #include "common/spdlog.hpp"
@@ -128,7 +129,7 @@ CentralWord read_central_word(const std::filesystem::path& real_journal) {
             printable(failure.what())
         );
     }
-    const auto json = nlohmann::json::parse(text.value_or(""), nullptr, false);
+    const auto json = try_parse_json(text.value_or(""));
     return json.is_object() ? CentralWord{id_in(json, revision_key), id_in(json, minimum_key)}
                             : CentralWord{};
 }
@@ -141,7 +142,7 @@ void remember_central(const std::filesystem::path& real_journal, const CentralWo
     }
     const nlohmann::json json{{revision_key, cut.revision}, {minimum_key, cut.minimum}};
     try {
-        write_secret_file(path_of(real_journal), json.dump() + "\n");
+        write_secret_file(path_of(real_journal), exact_json_text(json) + "\n");
     } catch (const Error& failure) {
         spdlog::warn(
             "the journal revisions that central accepts could not be saved: {}",

@@ -11,6 +11,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/context.hpp"
+#include "common/json_text.hpp"
 #include "tests/pg/catalog/rich.hpp"
 
 namespace tapline::test {
@@ -25,7 +26,7 @@ struct Outcome {
     std::string out;
     std::string err;
 
-    [[nodiscard]] json body() const { return json::parse(out); }
+    [[nodiscard]] json body() const { return parse_json(out); }
 };
 
 class Redirect {

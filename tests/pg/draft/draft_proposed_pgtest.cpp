@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/json_text.hpp"
 #include "tests/pg/draft/lab.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -303,7 +304,7 @@ TEST_CASE("Draft.WithoutTheRightToTryItSaysSo") {
     const Outcome made = project.run(autogenerate, modest);
     INFO(made.out << made.err << modest);
     REQUIRE(made.code == 0);
-    CHECK(json::parse(made.out)["tried"] == false);
+    CHECK(parse_json(made.out)["tried"] == false);
 }
 
 TEST_CASE("Draft.OfProposalsAloneRefusesToRun") {
@@ -313,14 +314,14 @@ TEST_CASE("Draft.OfProposalsAloneRefusesToRun") {
     database.connect().run("DROP TABLE g");
     const Outcome made = project.run(autogenerate, database.url());
     CHECK(made.code == 0);
-    const json revisions = json::parse(made.out)["revisions"];
+    const json revisions = parse_json(made.out)["revisions"];
     REQUIRE(revisions.size() == 1);
     CHECK(revisions[0]["written"] == json::array());
     CHECK(revisions[0]["proposed"][0]["object"] == "table g");
     CHECK(revisions[0]["revises"] == json{"0001"});
     const Outcome run = project.run({"upgrade", "head"}, database.url());
     CHECK(run.code == 3);
-    CHECK(json::parse(run.out)["error"]["kind"] == "refused_by_revision");
+    CHECK(parse_json(run.out)["error"]["kind"] == "refused_by_revision");
     CHECK(run.out.find("nothing but proposals") != std::string::npos);
     CHECK(run_central({"lint", revisions[0]["file"]}, "").code == 0);
 }
@@ -331,7 +332,7 @@ TEST_CASE("Draft.WithoutADifferenceWritesNothing") {
     REQUIRE(project.run({"upgrade", "head"}, database.url()).code == 0);
     const Outcome made = project.run(autogenerate, database.url());
     CHECK(made.code == 0);
-    const json body = json::parse(made.out);
+    const json body = parse_json(made.out);
     CHECK(body["revisions"] == json::array());
     CHECK(body["compared"].get<std::string>().find("database " + database.name()) == 0);
     CHECK(project.files() == 1);
@@ -342,7 +343,7 @@ TEST_CASE("Draft.RefusesADatabaseThatStandsElsewhere") {
     const TestDatabase database(TestDatabase::Schema::empty);
     Outcome made = project.run(autogenerate, database.url());
     CHECK(made.code == 3);
-    const json error = json::parse(made.out)["error"];
+    const json error = parse_json(made.out)["error"];
     CHECK(error["kind"] == "not_at_head");
     CHECK(error["message"].get<std::string>().find("is at base") != std::string::npos);
     CHECK(project.files() == 1);
@@ -376,7 +377,7 @@ TEST_CASE("Draft.FromAFileThatDoesNotRunNamesItsLine") {
     const Outcome made = project.run({"revision", "-m", "x", "--from", file}, database.url());
     CHECK(made.code == 5);
     CHECK(
-        json::parse(made.out)["error"]["message"].get<std::string>().find("schema.sql line 3: ") !=
+        parse_json(made.out)["error"]["message"].get<std::string>().find("schema.sql line 3: ") !=
         std::string::npos
     );
     CHECK(project.files() == 1);

@@ -21,6 +21,7 @@
 #include "central/draft/name.hpp"
 #include "central/lint/node.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/revision/file.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -151,13 +152,13 @@ void lint_files(
         "lint", "--json", "--before", directory.name() + "/app/0001_head.sql"};
     arguments.insert(arguments.end(), paths.begin(), paths.end());
     const Outcome outcome = run_central(arguments, "");
-    const json body = json::parse(outcome.out);
+    const json body = parse_json(outcome.out);
     if (!body.contains("findings")) {
         throw std::runtime_error("lint: " + outcome.out + outcome.err);
     }
     for (const json& each : body["findings"]) {
         if (each["severity"] == "block") {
-            drafted.blocking.push_back(each.dump());
+            drafted.blocking.push_back(json_text(each));
         }
     }
 }
@@ -170,7 +171,7 @@ Drafted finish(
 ) {
     Drafted drafted;
     std::vector<std::string> paths;
-    read_report(json::parse(made.out), drafted, paths);
+    read_report(parse_json(made.out), drafted, paths);
     if (paths.empty() || drafted.guarded) {
         return drafted;
     }

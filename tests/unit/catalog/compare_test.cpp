@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/catalog/finding_json.hpp"
+#include "common/json_text.hpp"
 
 namespace tapline::catalog {
 
@@ -132,7 +133,7 @@ TEST_CASE("Compare.TheJsonIsTheContracts") {
     other["table a column x"].attributes["not null"] = "yes";
     other["view \xff v"] = {};
     other.erase("index i");
-    const auto json = nlohmann::json::parse(findings_json(compare(with(table()), with(other))));
+    const auto json = parse_json(findings_json(compare(with(table()), with(other))));
     REQUIRE(json.at("findings").size() == 3);
     const auto& removed = json["findings"][0];
     CHECK(removed["object"] == "index i");

@@ -3,6 +3,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "common/json_text.hpp"
+
 namespace {
 
 using namespace tapline;
@@ -16,13 +18,13 @@ constexpr const char* stored =
 }  // namespace
 
 TEST_CASE("a stored plan keeps its digest, and every member is written as it was read") {
-    const Plan plan = Json::parse(stored).get<Plan>();
+    const Plan plan = parse_json<Json>(stored).get<Plan>();
     CHECK(change::digest_of(plan) == plan.digest);
-    CHECK(Json(plan).dump() == stored);
+    CHECK(exact_json_text(Json(plan)) == stored);
 }
 
 TEST_CASE("a plan of a release without both lineages is the same plan") {
-    Json json = Json::parse(stored);
+    Json json = parse_json<Json>(stored);
     json.erase("both_lineages");
     json.erase("own_tables");
     const Plan plan = json.get<Plan>();

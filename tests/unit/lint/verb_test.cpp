@@ -12,6 +12,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/context.hpp"
+#include "common/json_text.hpp"
 
 namespace {
 
@@ -59,7 +60,7 @@ Run run_lint(std::vector<std::string> arguments) {
     run.exit_code = tapline::cli::run_program(static_cast<int>(argv.size()), argv.data());
     std::cout.rdbuf(stdout_before);
     std::cerr.rdbuf(stderr_before);
-    run.output = json::parse(out.str(), nullptr, false);
+    run.output = tapline::try_parse_json(out.str());
     return run;
 }
 
