@@ -8,7 +8,6 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <toml++/toml.h>
 
 #include "common/error.hpp"
@@ -324,15 +323,15 @@ std::string ConfigFile::hint_for(const std::string& key) const {
         }
         top.insert(dot == std::string::npos ? each : fmt::format("[{}]", each.substr(0, dot)));
     }
-    return here.empty() ? fmt::format(
-                              "remove it or correct the spelling; the known names are {}",
-                              fmt::join(top, ", ")
-                          )
-                        : fmt::format(
-                              "remove it or correct the spelling; [{}] has {}",
-                              table.substr(0, table.size() - 1),
-                              fmt::join(here, ", ")
-                          );
+    return here.empty()
+               ? fmt::format(
+                     "remove it or correct the spelling; the known names are {}", joined(top)
+                 )
+               : fmt::format(
+                     "remove it or correct the spelling; [{}] has {}",
+                     table.substr(0, table.size() - 1),
+                     joined(here)
+                 );
 }
 
 void ConfigFile::finish() {

@@ -1,5 +1,7 @@
 #include "common/strings.hpp"
 
+#include <span>
+
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
@@ -50,10 +52,6 @@ std::vector<std::string> split_at(std::string_view text, char separator) {
     return parts;
 }
 
-std::string joined(const std::vector<std::string>& parts, std::string_view between) {
-    return fmt::format("{}", fmt::join(parts, between));
-}
-
 std::string first_few(
     const std::vector<std::string>& parts, std::size_t shown, std::string_view between
 ) {
@@ -62,7 +60,7 @@ std::string first_few(
     }
     return fmt::format(
         "{}{}and {} more",
-        fmt::join(parts.data(), parts.data() + shown, between),
+        joined(std::span(parts).first(shown), between),
         between == ", " ? " " : between,
         parts.size() - shown
     );

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 namespace tapline {
@@ -30,9 +31,22 @@ bool take_prefix(std::string_view& text, std::string_view prefix) noexcept;
 /// Keeps empty parts, so there is always one part more than there are separators.
 [[nodiscard]] std::vector<std::string> split_at(std::string_view text, char separator);
 
-[[nodiscard]] std::string joined(
-    const std::vector<std::string>& parts, std::string_view between = ", "
-);
+/// Joins texts or whole numbers. Use it instead of fmt::join(), which is slow to compile.
+template <typename List = std::vector<std::string>>
+[[nodiscard]] std::string joined(const List& parts, std::string_view between = ", ") {
+    std::string text;
+    std::string_view before;
+    for (const auto& part : parts) {
+        text += before;
+        before = between;
+        if constexpr (std::is_integral_v<std::remove_cvref_t<decltype(part)>>) {
+            text += std::to_string(part);
+        } else {
+            text += part;
+        }
+    }
+    return text;
+}
 
 /// "a, b and 3 more". A list with semicolons ends as "a; b; and 3 more".
 [[nodiscard]] std::string first_few(

@@ -9,7 +9,6 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "agent/doctor/looks.hpp"
@@ -227,15 +226,15 @@ Check verdict_of(
             "{} {}, but central accepts only tap {} from {}: the other "
             "pours stay in quarantine",
             foreign_taps_words,
-            fmt::join(foreign, ", "),
-            fmt::join(reply.taps, ", "),
+            joined(foreign),
+            joined(reply.taps),
             controller
         );
         check.what_to_do = fmt::format(
             "Central's operator must register this machine's taps: tapline-central controllers "
             "taps {} --tap {}, and then tapline-central quarantine retry --all",
             controller,
-            fmt::join(question.taps, " --tap ")
+            joined(question.taps, " --tap ")
         );
         return check;
     }

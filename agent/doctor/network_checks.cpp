@@ -8,7 +8,6 @@
 #include <sys/socket.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "agent/doctor/looks.hpp"
 #include "agent/sync/https_transport.hpp"
@@ -194,7 +193,7 @@ std::string addresses_of(const addrinfo* list) {
             found.insert(text.data());
         }
     }
-    return fmt::format("{}", fmt::join(found, ", "));
+    return joined(found);
 }
 
 constexpr const char* name_advice =

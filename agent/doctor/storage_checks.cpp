@@ -2,7 +2,6 @@
 #include <sys/statvfs.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "agent/doctor/looks.hpp"
 #include "agent/journal/file/modes.hpp"
@@ -10,6 +9,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "common/counted.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::doctor {
 
@@ -178,7 +178,7 @@ void look_at_storage(const std::string& named, const Tell& tell) {
         {"companion_owner",
          strangers.empty() ? Verdict::ok : Verdict::fail,
          strangers.empty() ? "same owner as the journal"
-                           : fmt::format("owned by another user: {}", fmt::join(strangers, " ")),
+                           : fmt::format("owned by another user: {}", joined(strangers, " ")),
          strangers.empty() ? ""
                            : journal::give_back_command(journal.string(), file.st_uid, strangers),
          ""}

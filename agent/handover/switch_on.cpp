@@ -5,7 +5,6 @@
 #include <thread>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "agent/doctor/group.hpp"
 #include "agent/handover/texts.hpp"
@@ -15,6 +14,7 @@
 #include "common/child.hpp"
 #include "common/log.hpp"
 #include "common/secret_file.hpp"
+#include "common/strings.hpp"
 
 namespace fs = std::filesystem;
 
@@ -109,7 +109,7 @@ std::optional<std::string> ask_systemd(
     }
     return fmt::format(
         "systemctl {}: {}",
-        fmt::join(words, " "),
+        joined(words, " "),
         ran.late ? "doesn't answer" : printable(ran.err, 300)
     );
 }

@@ -4,7 +4,6 @@
 #include <sstream>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/config.hpp"
 #include "common/strings.hpp"
@@ -103,7 +102,7 @@ NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old
     const auto group = "Group=" + wanted.group;
     const auto open = opening(wanted.directory);
     const auto persons_path = std::string(writable) + systemd_path(wanted.directory);
-    const auto body = fmt::format("[Service]\n{}\n{}\n{}\n", user, group, fmt::join(open, "\n"));
+    const auto body = fmt::format("[Service]\n{}\n{}\n{}\n", user, group, joined(open, "\n"));
     if (has_control(wanted.directory)) {
         return refuse("the directory's name has a control character", "");
     }
@@ -132,7 +131,7 @@ NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old
         );
     }
     lines.insert(lines.end(), open.begin(), open.end());
-    return {fmt::format("{}\n", fmt::join(lines, "\n")), true, "", "", ""};
+    return {fmt::format("{}\n", joined(lines, "\n")), true, "", "", ""};
 }
 
 NewText settings_text(

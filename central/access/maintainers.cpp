@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/pg/texts.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::access {
 
@@ -104,7 +104,7 @@ void require_maintainer(pg::Session& session, std::string_view doing) {
         for (const Maintainer& one : list.listed) {
             roles.push_back(one.role);
         }
-        who = fmt::format("the listed maintainers ({})", fmt::join(roles, ", "));
+        who = fmt::format("the listed maintainers ({})", joined(roles));
     } else if (list.kept && list.listed.empty()) {
         who = "its maintainers";
     }

@@ -5,7 +5,8 @@
 #include <set>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
+
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -118,7 +119,7 @@ std::optional<std::string> privileges_text(
     }
     std::string text;
     for (const auto& [grantee, words] : grants) {
-        text += fmt::format("{}{}: {}", text.empty() ? "" : "; ", grantee, fmt::join(words, ", "));
+        text += fmt::format("{}{}: {}", text.empty() ? "" : "; ", grantee, joined(words));
     }
     return text.empty() ? "none" : text;
 }

@@ -8,12 +8,12 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/catalog/embedded_snapshots.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::catalog {
 
@@ -192,7 +192,7 @@ Snapshot parse_snapshot(std::string_view text, const std::string& source) {
 std::string snapshot_file_name(const std::vector<std::string>& heads) {
     std::vector<std::string> sorted = heads;
     std::sort(sorted.begin(), sorted.end());
-    return fmt::format("{}.json", fmt::join(sorted, "+"));
+    return fmt::format("{}.json", joined(sorted, "+"));
 }
 
 fs::path snapshot_directory(const fs::path& directory, revision::LineageName lineage) {

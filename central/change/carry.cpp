@@ -6,7 +6,6 @@
 #include <set>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/bar/choose.hpp"
 #include "common/counted.hpp"
@@ -169,7 +168,7 @@ std::string sum_of(
     const pg::Result result = session.run(fmt::format(
         "SELECT count(*), coalesce(sum(hashtextextended(ROW(t.{})::text, 0)), 0) FROM ONLY {} AS "
         "t{}",
-        fmt::join(columns, ", t."),
+        joined(columns, ", t."),
         table,
         where
     ));
@@ -451,7 +450,7 @@ void lock_writers_out(pg::Session& session, const Columns& tables) {
     if (names.empty()) {
         return;
     }
-    const std::string lock = fmt::format("LOCK TABLE {} IN SHARE MODE", fmt::join(names, ", "));
+    const std::string lock = fmt::format("LOCK TABLE {} IN SHARE MODE", joined(names));
     constexpr std::string_view patient = "SET LOCAL lock_timeout = '20s'";
     // The bar's programs write tables in an order of their own. Letting go before PostgreSQL looks
     // for deadlocks, after 1 s, lets such a transaction finish instead of failing it or us.

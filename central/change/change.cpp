@@ -3,9 +3,9 @@
 #include <tuple>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -57,7 +57,7 @@ std::string Change::several_roles() const {
     std::string text;
     for (const auto& [person, several] : held) {
         if (several.size() > 1) {
-            text += fmt::format("{} is {}\n", person, fmt::join(several, ", "));
+            text += fmt::format("{} is {}\n", person, joined(several));
         }
     }
     return text;

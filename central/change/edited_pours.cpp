@@ -4,7 +4,6 @@
 #include <map>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/pg/row_copy.hpp"
 #include "common/strings.hpp"
@@ -30,7 +29,7 @@ std::string checksum_sql(pg::Session& failed, pg::Session& copy, const Columns& 
     if (!has_item(table.columns, "pour_id")) {
         return {};
     }
-    return fmt::format("hashtextextended(ROW(t.{})::text, 0)", fmt::join(table.columns, ", t."));
+    return fmt::format("hashtextextended(ROW(t.{})::text, 0)", joined(table.columns, ", t."));
 }
 
 /// Writers wait meanwhile, so only the rows of groups that differ are compared one by one.

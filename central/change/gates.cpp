@@ -269,7 +269,7 @@ class Measuring {
             missing.empty()
                 ? ""
                 : fmt::format(
-                      "run `change approve {} --as {}`", input_.change.id, fmt::join(missing, "|")
+                      "run `change approve {} --as {}`", input_.change.id, joined(missing, "|")
                   )};
     }
 
@@ -595,8 +595,7 @@ class Measuring {
             false,
             few(found),
             fmt::format(
-                "run `VACUUM (FREEZE) {}` in psql first; pours are settled meanwhile",
-                fmt::join(names, ", ")
+                "run `VACUUM (FREEZE) {}` in psql first; pours are settled meanwhile", joined(names)
             )};
     }
 

@@ -4,7 +4,6 @@
 #include <iostream>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/backup/take.hpp"
 #include "central/change/carry_page.hpp"
@@ -329,8 +328,7 @@ void Losses::refuse(const std::vector<Loss>& lost) {
         ErrorKind::refused,
         "would_be_lost",
         fmt::format(
-            "this rollback would lose data that wasn't written by taps: {}",
-            fmt::join(refused, "; ")
+            "this rollback would lose data that wasn't written by taps: {}", joined(refused, "; ")
         ),
         fmt::format(
             "{}.{} To accept the loss, repeat the command and add{}",
@@ -343,7 +341,7 @@ void Losses::refuse(const std::vector<Loss>& lost) {
             files.empty() ? ""
                           : fmt::format(
                                 " The rows, and SQL that applies them again, are in {}.",
-                                fmt::join(files, " and ")
+                                joined(files, " and ")
                             ),
             flags
         )

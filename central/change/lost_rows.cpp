@@ -4,7 +4,6 @@
 #include <functional>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/change/planned.hpp"
 #include "common/error.hpp"
@@ -76,7 +75,7 @@ std::string word_for(const LostRows& rows) {
         return {};
     }
     const std::string digest =
-        to_hex(sha256(fmt::format("{}{}", fmt::join(rows.lines, "\n"), rows.checksum)));
+        to_hex(sha256(fmt::format("{}{}", joined(rows.lines, "\n"), rows.checksum)));
     return fmt::format(
         "{}-row{}-{}", rows.lines.size(), rows.lines.size() == 1 ? "" : "s", digest.substr(0, 8)
     );
@@ -119,8 +118,7 @@ std::string RowsAtRisk::key_sql() const {
             fmt::format("{} || quote_literal(t.{}::text)", as_literal(column + " = "), column)
         );
     }
-    return parts.empty() ? "t.ctid::text"
-                         : fmt::format("({})", fmt::join(parts, " || ' AND ' || "));
+    return parts.empty() ? "t.ctid::text" : fmt::format("({})", joined(parts, " || ' AND ' || "));
 }
 
 std::string RowsAtRisk::recent_sql() const {
@@ -159,7 +157,7 @@ RowsAtRisk::Rows RowsAtRisk::read_of(
             "LIMIT {}",
             key_sql(),
             recent_sql(),
-            fmt::join(values_sql(subject), ", "),
+            joined(values_sql(subject)),
             table_.name,
             subject.join,
             subject.where,
@@ -239,13 +237,13 @@ void RowsAtRisk::add_new(LostRows& lost, const std::string& key, const Row& now)
     }
     if (subject_.column.empty()) {
         lost.lines.push_back(
-            fmt::format("{}: this row would be removed: {}", table_.name, fmt::join(values, ", "))
+            fmt::format("{}: this row would be removed: {}", table_.name, joined(values))
         );
         lost.sql += fmt::format(
             "INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE VALUES ({});\n",
             table_.name,
-            fmt::join(table_.columns, ", "),
-            fmt::join(now.values, ", ")
+            joined(table_.columns),
+            joined(now.values)
         );
         return;
     }
@@ -284,11 +282,9 @@ void RowsAtRisk::add_changed(
         );
     }
     if (!sets.empty()) {
-        lost.lines.push_back(
-            fmt::format("{} where {}: {}", table_.name, key, fmt::join(changes, "; "))
+        lost.lines.push_back(fmt::format("{} where {}: {}", table_.name, key, joined(changes, "; "))
         );
-        lost.sql +=
-            fmt::format("UPDATE {} SET {} WHERE {};\n", table_.name, fmt::join(sets, ", "), key);
+        lost.sql += fmt::format("UPDATE {} SET {} WHERE {};\n", table_.name, joined(sets), key);
     }
 }
 

@@ -295,7 +295,7 @@ class Migration final : private revision::Company {
               fmt::format(
                   "{}: {}",
                   seen.advice == Advice::recover ? "roll it back now" : "decide",
-                  fmt::join(seen.reasons, "; ")
+                  joined(seen.reasons, "; ")
               )}}
         );
         return false;

@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
+
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -116,9 +117,7 @@ void OthersWatch::inside(pg::Session& session, const std::string& step, bool don
             }
         }
         if (!there.empty()) {
-            session.run(
-                fmt::format("LOCK TABLE {} IN SHARE ROW EXCLUSIVE MODE", fmt::join(there, ", "))
-            );
+            session.run(fmt::format("LOCK TABLE {} IN SHARE ROW EXCLUSIVE MODE", joined(there)));
         }
         compare(fingerprint(session, base_, wanted));
         return;

@@ -13,6 +13,7 @@
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/plain_io.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -47,14 +48,14 @@ struct Kept {
         std::string text;
         const auto tell = [&text](std::string_view what, const std::set<std::string>& tables) {
             if (!tables.empty()) {
-                text += fmt::format("    meanwhile {} {}\n", what, fmt::join(tables, ", "));
+                text += fmt::format("    meanwhile {} {}\n", what, joined(tables));
             }
         };
         tell("nobody can use", out);
         tell("nobody can write to", readers);
         tell("only the rows being written are locked in", written);
         if (!large.empty()) {
-            text += fmt::format("    it takes longer with a larger {}\n", fmt::join(large, ", "));
+            text += fmt::format("    it takes longer with a larger {}\n", joined(large));
         } else if (written.empty() && !text.empty()) {
             text += "    it locks for a moment, whatever the size of the tables\n";
         }
@@ -143,7 +144,7 @@ std::map<std::string, std::int64_t> rehearsed_ms(const Change& found) {
 std::string stamp_text(const Plan& plan) {
     std::string text;
     if (!plan.stamp.empty()) {
-        text = fmt::format("stamp {}\n", fmt::join(plan.stamp, " "));
+        text = fmt::format("stamp {}\n", joined(plan.stamp, " "));
     }
     for (const std::string& one : plan.accept) {
         text += fmt::format("accept {}\n", printable(one));

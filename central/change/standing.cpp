@@ -5,7 +5,6 @@
 #include <set>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/change/lost_files.hpp"
 #include "central/change/phases.hpp"
@@ -19,6 +18,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -328,7 +328,7 @@ std::string next_of(const Change& found, bool cut) {
             return fmt::format(
                 "`change approve {} --as ROLE`; these roles are missing: {}",
                 found.id,
-                fmt::join(found.missing_roles(), ", ")
+                joined(found.missing_roles())
             );
         case State::approved:
             return fmt::format("`change run {}`, in its window", found.id);
@@ -378,13 +378,13 @@ std::string lost_files_text(const Record& record) {
             "read each file, run it once and delete it. Keep a file that ends in -later.sql until "
             "a later change has added its tables and columns again. The files are";
     }
-    return fmt::format("{}: {}\n", advice, fmt::join(files, ", "));
+    return fmt::format("{}: {}\n", advice, joined(files));
 }
 
 std::string contacts_text(const Settings& settings) {
     return settings.contacts.empty()
                ? ""
-               : fmt::format("if you need help, call {}\n", fmt::join(settings.contacts, "; or "));
+               : fmt::format("if you need help, call {}\n", joined(settings.contacts, "; or "));
 }
 
 std::string window_text(const Plan& plan) {

@@ -4,7 +4,6 @@
 #include <memory>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
@@ -14,6 +13,7 @@
 #include "central/trust/files.hpp"
 #include "common/command_line.hpp"
 #include "common/secret_file.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -35,7 +35,7 @@ struct ControllerFlags {
 };
 
 std::string taps_text(const std::vector<std::int64_t>& taps) {
-    return taps.empty() ? "every tap" : fmt::format("taps {}", fmt::join(taps, ", "));
+    return taps.empty() ? "every tap" : fmt::format("taps {}", joined(taps));
 }
 
 /// The root that agents shall pin: the one that central sends along with its certificate.
@@ -99,7 +99,7 @@ void print_controllers(const Context& context) {
             "{:<20} {:<9} taps {:<12} last seen {}{}{}{}\n",
             one.name,
             one.status,
-            one.taps.empty() ? "all" : fmt::format("{}", fmt::join(one.taps, ",")),
+            one.taps.empty() ? "all" : joined(one.taps, ","),
             one.last_seen.value_or("never"),
             one.certificate_until ? "  certificate until " + *one.certificate_until : "",
             one.code_until ? "  code until " + *one.code_until : "",

@@ -3,7 +3,6 @@
 #include <memory>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/fleet_text.hpp"
@@ -189,7 +188,7 @@ void list_fleet(const Context& context) {
     const Json minimum = terms.minimum.empty() ? Json(nullptr) : Json(terms.minimum);
     text += fmt::format(
         "central settles journals at {}{}\n",
-        fmt::join(terms.known, ", "),
+        joined(terms.known),
         terms.minimum.empty()
             ? ""
             : fmt::format("; the oldest allowed is {}, set by {}", terms.minimum, terms.contract)
@@ -228,7 +227,7 @@ std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& o
                         each.id,
                         contract->journal
                     ),
-                    fmt::format("this central can settle journals at: {}", fmt::join(known, ", "))
+                    fmt::format("this central can settle journals at: {}", joined(known))
                 );
             }
             return contract->journal;
@@ -243,8 +242,7 @@ std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& o
             printable(options.revision, 80)
         ),
         fmt::format(
-            "journal revisions: {}; to use your own revision files, add --dir",
-            fmt::join(known, ", ")
+            "journal revisions: {}; to use your own revision files, add --dir", joined(known)
         )
     );
 }

@@ -4,11 +4,11 @@
 #include <map>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/catalog/finding_json.hpp"
 #include "common/json_text.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -153,7 +153,7 @@ std::string revisions_text(const std::vector<ImportedFiles>& all) {
                 "{}: lint would block {}; the import allows this, because Alembic would run the "
                 "revision\n",
                 facts.id,
-                fmt::join(each.allowed, ", ")
+                joined(each.allowed)
             );
         }
     }

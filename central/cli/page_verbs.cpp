@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
@@ -13,6 +12,7 @@
 #include "central/page/people.hpp"
 #include "central/revision/ledger.hpp"
 #include "common/command_line.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -217,7 +217,7 @@ void add_bar_verb(Verb& family, Context& context) {
             {{"bar", *name}, {"controllers", *controllers}},
             fmt::format(
                 "the page shows {} under {}\n",
-                fmt::join(*controllers, ", "),
+                joined(*controllers),
                 name->empty() ? "no bar" : *name
             )
         );

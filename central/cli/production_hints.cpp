@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/access/environment.hpp"
 #include "central/cli/version_trouble.hpp"
 #include "central/revision/ledger.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -115,7 +115,7 @@ std::string plan_grants_words(pg::Session& session, const std::string& directory
     return fmt::format(
         "run `tapline-central backup take` and `tapline-central change plan --title grants --stamp "
         "{} --to {}{}`",
-        fmt::join(heads, " "),
+        joined(heads, " "),
         heads.front(),
         needs_files && directory.empty() ? " --dir DIR" : revision::directory_option(directory)
     );

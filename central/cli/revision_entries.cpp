@@ -1,7 +1,6 @@
 #include "central/cli/revision_entries.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "common/strings.hpp"
@@ -23,7 +22,7 @@ std::string marks(const Lineage& lineage, const Revision& revision, bool current
     std::string text;
     const revision::IdSet& labels = lineage.labels_of(revision.id);
     if (!labels.empty()) {
-        text += fmt::format(" ({})", fmt::join(labels, ", "));
+        text += fmt::format(" ({})", joined(labels));
     }
     if (lineage.children(revision.id).size() > 1) {
         text += " (branchpoint)";
@@ -39,7 +38,7 @@ std::string marks(const Lineage& lineage, const Revision& revision, bool current
 
 void add_line(std::string& text, std::string_view key, const std::vector<std::string>& values) {
     if (!values.empty()) {
-        text += fmt::format("        {}: {}\n", key, fmt::join(values, ", "));
+        text += fmt::format("        {}: {}\n", key, joined(values));
     }
 }
 

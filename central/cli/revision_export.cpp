@@ -4,7 +4,6 @@
 #include <regex>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_file.hpp"
@@ -43,7 +42,7 @@ std::string tuple_of(const std::vector<std::string>& values) {
     for (const std::string& value : values) {
         literals.push_back(python_text(value));
     }
-    return values.size() == 1 ? literals.front() : fmt::format("({})", fmt::join(literals, ", "));
+    return values.size() == 1 ? literals.front() : fmt::format("({})", joined(literals));
 }
 
 /// A section without statements may be "run" by Alembic; any other would only move the version.

@@ -3,7 +3,6 @@
 #include <random>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_autogenerate.hpp"
@@ -13,6 +12,7 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -246,9 +246,7 @@ void merge(const Context& context, NewOptions& options) {
     if (options.show_steps) {
         const std::vector<std::string> revises =
             revision::parents_for(place.lineage, options.targets, false);
-        print(
-            context, {{"revises", revises}}, fmt::format("merges {}\n", fmt::join(revises, ", "))
-        );
+        print(context, {{"revises", revises}}, fmt::format("merges {}\n", joined(revises)));
         return;
     }
     NewRevision fresh = draft(options, place);
@@ -256,12 +254,12 @@ void merge(const Context& context, NewOptions& options) {
         throw Error(
             ErrorKind::usage,
             "not_a_head",
-            fmt::format("{} names no revision to merge", fmt::join(options.targets, " ")),
+            fmt::format("{} names no revision to merge", joined(options.targets, " ")),
             "name the heads, or write 'heads'"
         );
     }
     if (fresh.message.empty()) {
-        fresh.message = fmt::format("merge {}", fmt::join(fresh.revises, " and "));
+        fresh.message = fmt::format("merge {}", joined(fresh.revises, " and "));
     }
     write(context, place, fresh);
 }

@@ -4,11 +4,11 @@
 #include <cstdlib>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/draft/builder.hpp"
 #include "central/lint/lint.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -176,7 +176,7 @@ bool propose_left(std::vector<Item>& items, const std::vector<catalog::Finding>&
             "the draft doesn't cover this difference: the object still has to be {} ({}). Write "
             "the missing SQL by hand",
             finding.change == catalog::Change::removed ? "removed" : "created or changed",
-            fmt::join(names, ", ")
+            joined(names)
         );
         items.push_back(std::move(item));
         any = true;

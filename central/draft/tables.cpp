@@ -2,10 +2,10 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/draft/builder.hpp"
 #include "central/draft/options.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -219,7 +219,7 @@ void add_table(Builder& builder, const std::string& object) {
         is.contains("persistence") ? "UNLOGGED " : "",
         word.sql(),
         lines.empty() ? "" : "\n    ",
-        fmt::join(lines, ",\n    "),
+        joined(lines, ",\n    "),
         lines.empty() ? "" : "\n",
         table_tail(is)
     );

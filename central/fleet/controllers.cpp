@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/fleet/code.hpp"
 #include "central/fleet/controller_rows.hpp"
@@ -12,6 +11,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/pki.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -91,7 +91,7 @@ std::string array_of(const std::vector<std::int64_t>& taps) {
             )
         );
     }
-    return fmt::format("{{{}}}", fmt::join(taps, ","));
+    return fmt::format("{{{}}}", joined(taps, ","));
 }
 
 void write_taps(

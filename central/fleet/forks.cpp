@@ -4,11 +4,11 @@
 #include <chrono>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/fleet/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -217,7 +217,7 @@ Decided decide_fork(
             "there is nothing to decide: a single device gets its epoch automatically"
         );
     }
-    const std::string list = fmt::format("{{{}}}", fmt::join(sides, ","));
+    const std::string list = fmt::format("{{{}}}", joined(sides, ","));
     const auto known = session.query(known_sides_sql, journal_id, controller, list);
     if (sides.empty() || known[0].integer(0) != static_cast<std::int64_t>(sides.size())) {
         throw Error(
@@ -243,7 +243,7 @@ Decided decide_fork(
             "journal {}: chose {} {}; reason: {}",
             journal_id,
             sides.size() == 1 ? "side" : "sides",
-            fmt::join(sides, ", "),
+            joined(sides),
             reason
         )
     );

@@ -6,7 +6,6 @@
 #include <tuple>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/hold/buffer.hpp"
 #include "common/counted.hpp"
@@ -176,9 +175,7 @@ Error no_hold(const Tidied& tidied) {
             : "no hold is open",
         tidied.thawed.empty()
             ? "nothing to do"
-            : fmt::format(
-                  "these frozen roles can write again: {}", fmt::join(tidied.thawed, ", ")
-              )};
+            : fmt::format("these frozen roles can write again: {}", joined(tidied.thawed))};
 }
 
 /// Nothing settles any more. What began before the hold was committed is waited for.

@@ -1,7 +1,8 @@
 #include "central/import/table_data.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
+
+#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
@@ -30,8 +31,7 @@ std::string sum_of(const std::vector<std::string>& columns) {
         return "'0'";
     }
     return fmt::format(
-        "coalesce(sum(hashtextextended(ROW({})::text, 0)::numeric), 0)::text",
-        fmt::join(columns, ", ")
+        "coalesce(sum(hashtextextended(ROW({})::text, 0)::numeric), 0)::text", joined(columns)
     );
 }
 

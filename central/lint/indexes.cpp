@@ -1,9 +1,9 @@
 // Indexes, and what else works through a whole table: REINDEX, CLUSTER, VACUUM, REFRESH.
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/lint/expression.hpp"
 #include "central/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -60,7 +60,7 @@ std::string index_name(Node node, const std::string& table, const Index& index) 
     const std::string given = node["idxname"].text();
     const std::string bare = table.substr(table.rfind('.') + 1);
     return in_schema_of(
-        table, given.empty() ? fmt::format("{}_{}_idx", bare, fmt::join(index.columns, "_")) : given
+        table, given.empty() ? fmt::format("{}_{}_idx", bare, joined(index.columns, "_")) : given
     );
 }
 

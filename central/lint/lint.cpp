@@ -5,13 +5,13 @@
 #include <optional>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/lint/remake.hpp"
 #include "central/lint/statement.hpp"
 #include "central/lint/transaction.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -97,7 +97,7 @@ void SectionLint::read_allowances() {
                     allowance.line,
                     allowance.hazard
                 ),
-                fmt::format("one of {}", fmt::join(names, ", "))
+                fmt::format("one of {}", joined(names))
             );
         }
         const auto& statements = section_.statements;

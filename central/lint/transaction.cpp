@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/lint/clip.hpp"
 #include "central/lint/expression.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -61,10 +61,8 @@ void judge_many_tables(
         together.insert(all.begin(), all.end());
         s.find(
             Hazard::many_tables_locked,
-            fmt::format("table {}", fmt::join(added, ", table ")),
-            fmt::format(
-                "nobody can write to {} until the transaction ends", fmt::join(together, ", ")
-            )
+            fmt::format("table {}", joined(added, ", table ")),
+            fmt::format("nobody can write to {} until the transaction ends", joined(together))
         );
     }
 }

@@ -5,7 +5,6 @@
 #include <string_view>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/strings.hpp"
 
@@ -166,7 +165,7 @@ Type type_of(Node node) {
 std::string to_string(const Type& type) {
     const std::string modifiers = type.modifiers.empty() || type.name == "interval"
                                       ? ""
-                                      : fmt::format("({})", fmt::join(type.modifiers, ","));
+                                      : fmt::format("({})", joined(type.modifiers, ","));
     return type.name + modifiers + (type.array ? "[]" : "");
 }
 

@@ -2,6 +2,7 @@
 
 #include "central/page/read.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 #include "common/wire.hpp"
 
 namespace tapline::page {
@@ -75,7 +76,7 @@ std::vector<PourLine> read_waiting(
 
 Charges read_charges(pg::Session& session, const std::vector<std::int64_t>& ids) {
     Charges charges;
-    const std::string array = fmt::format("{{{}}}", fmt::join(ids, ","));
+    const std::string array = fmt::format("{{{}}}", joined(ids, ","));
     for (const pg::Row row : session.query(charges_sql, array)) {
         charges[row.integer(0)] = {
             std::string(row.text(1)), line_of(row.bytes(2)).card, row.integer(3), row.integer(4)};

@@ -5,7 +5,6 @@
 #include <set>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/pg/texts.hpp"
 #include "common/error.hpp"
@@ -40,11 +39,11 @@ FROM pg_attribute a WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT 
 
 /// "t.a, t.b"
 std::string columns_of(const SharedTable& table, std::string_view alias) {
-    return fmt::format("{0}.{1}", alias, fmt::join(table.columns, fmt::format(", {}.", alias)));
+    return fmt::format("{0}.{1}", alias, joined(table.columns, fmt::format(", {}.", alias)));
 }
 
 std::string key_sql(const SharedTable& table) {
-    return fmt::format("json_build_array(t.{})::text", fmt::join(table.key, ", t."));
+    return fmt::format("json_build_array(t.{})::text", joined(table.key, ", t."));
 }
 
 /// Row t of the table has the key given.k (text of a JSON array). Every name is qualified: tables
@@ -174,7 +173,7 @@ std::string insert_sql(const SharedTable& table, std::string_view source, std::s
         "INSERT INTO {0} ({1}) OVERRIDING SYSTEM VALUE SELECT {2} FROM {3}, "
         "json_populate_record(NULL::{0}, {4}) AS r",
         table.name,
-        fmt::join(table.columns, ", "),
+        joined(table.columns),
         columns_of(table, "r"),
         source,
         column
@@ -225,9 +224,7 @@ NewRows add_new_rows(
     );
     const std::string bare = insert_sql(table, "unnest($1::text[]) AS j", "j::json");
     const std::string insert = fmt::format(
-        "{} ON CONFLICT DO NOTHING RETURNING json_build_array({})::text",
-        bare,
-        fmt::join(table.key, ", ")
+        "{} ON CONFLICT DO NOTHING RETURNING json_build_array({})::text", bare, joined(table.key)
     );
     const std::string keys = written_since(key_sql(table), table);
     Params params;
@@ -327,7 +324,7 @@ std::int64_t count_differing(
     const std::string select = fmt::format(
         "SELECT t.ctid IS NOT NULL, ROW({})::text FROM unnest($1::text[]) WITH ORDINALITY AS "
         "given(k, place) LEFT JOIN {} AS t ON {} ORDER BY given.place",
-        fmt::join(values, ", "),
+        joined(values),
         table.name,
         match_sql(table)
     );

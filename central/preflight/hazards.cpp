@@ -4,12 +4,12 @@
 #include <iostream>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/lint/lint.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::preflight {
 
@@ -173,7 +173,7 @@ void refuse_row_losses(
         throw Error(
             ErrorKind::refused,
             "rows_would_go",
-            fmt::format("this would drop tables that hold rows: {}", fmt::join(filled, ", ")),
+            fmt::format("this would drop tables that hold rows: {}", joined(filled)),
             "nothing was changed; take a backup, and if you accept losing the rows, run this again "
             "with --discard-rows"
         );

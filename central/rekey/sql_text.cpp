@@ -79,10 +79,6 @@ bool has(const Names& names, std::string_view name) {
     return has_item(names, name);
 }
 
-std::string joined(const Names& parts, std::string_view between) {
-    return tapline::joined(parts, between);
-}
-
 Names names_in(std::string_view sql) {
     Names names;
     for (const Token& token : revision::tokenize(sql, revision::Dialect::postgres)) {

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "common/strings.hpp"
+
 namespace tapline::rekey {
 
 using Names = std::vector<std::string>;
@@ -17,7 +19,6 @@ using Renames = std::map<std::string, std::string, std::less<>>;
 inline constexpr std::size_t max_name_bytes = 63;
 
 [[nodiscard]] bool has(const Names& names, std::string_view name);
-[[nodiscard]] std::string joined(const Names& parts, std::string_view between = ", ");
 
 /// The names in `a, "B c"` or `public."B c"`, still quoted.
 [[nodiscard]] Names names_in(std::string_view sql);

@@ -1,7 +1,6 @@
 #include "common/revision/compose.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/error.hpp"
 #include "common/revision/file.hpp"
@@ -17,7 +16,7 @@ constexpr std::string_view no_way_back_yet =
 
 void add_list(std::string& text, std::string_view key, const std::vector<std::string>& values) {
     if (!values.empty()) {
-        text += fmt::format("-- {}: {}\n", key, fmt::join(values, ", "));
+        text += fmt::format("-- {}: {}\n", key, joined(values));
     }
 }
 
@@ -62,9 +61,8 @@ std::string sections(const NewRevision& revision) {
 
 std::string headers(const NewRevision& revision) {
     std::string text = fmt::format("-- {}\n-- Revision ID: {}\n", revision.message, revision.id);
-    text += revision.revises.empty()
-                ? std::string("-- Revises:\n")
-                : fmt::format("-- Revises: {}\n", fmt::join(revision.revises, ", "));
+    text += revision.revises.empty() ? std::string("-- Revises:\n")
+                                     : fmt::format("-- Revises: {}\n", joined(revision.revises));
     text += fmt::format(
         "-- Create Date: {}\n-- Phase: {}\n", revision.create_date, to_string(revision.phase)
     );

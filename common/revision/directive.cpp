@@ -6,7 +6,6 @@
 #include <cstdint>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/revision/file.hpp"
 #include "common/strings.hpp"
@@ -84,7 +83,7 @@ std::vector<Directive> find_directives(const Source& source, std::span<const Tok
             syntax_error(
                 source,
                 tokens[i].line,
-                fmt::format("one of {} after 'tapline:'", fmt::join(verbs, ", ")),
+                fmt::format("one of {} after 'tapline:'", joined(verbs)),
                 fmt::format("found '{}'", verb)
             );
         }
@@ -122,7 +121,7 @@ std::map<std::string, std::string, std::less<>> parse_arguments(
             syntax_error(
                 source,
                 directive.line,
-                fmt::format("one of {} after '{}'", fmt::join(known, ", "), directive.verb),
+                fmt::format("one of {} after '{}'", joined(known), directive.verb),
                 fmt::format("found '{}'", key)
             );
         }

@@ -5,7 +5,6 @@
 #include <map>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/revision/file.hpp"
 #include "common/revision/name.hpp"
@@ -78,7 +77,7 @@ class Collector {
             syntax_error(
                 source_,
                 line,
-                fmt::format("one of the headers {}, or an empty line", fmt::join(known_keys, ", ")),
+                fmt::format("one of the headers {}, or an empty line", joined(known_keys)),
                 fmt::format("found '{}'", text)
             );
         }

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/error.hpp"
 #include "common/revision/lineage.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -141,7 +141,7 @@ void Lineage::fail_cycle(const std::map<std::string_view, std::size_t>& waiting)
     }
     fail(
         "cycle",
-        fmt::format("these revisions depend on each other in a cycle: {}", fmt::join(circle, ", ")),
+        fmt::format("these revisions depend on each other in a cycle: {}", joined(circle)),
         "check their 'Revises' and 'Depends On' lines and break the cycle"
     );
 }

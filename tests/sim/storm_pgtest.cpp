@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 #include "tests/sim/storm.hpp"
 #include "tests/support/long_run.hpp"
 #include "tests/support/report.hpp"
@@ -35,8 +36,8 @@ StormSize usual_size() {
     return size;
 }
 
-std::string joined(const std::vector<std::string>& lines) {
-    return fmt::format("{}", fmt::join(lines, "\n"));
+std::string in_lines(const std::vector<std::string>& lines) {
+    return joined(lines, "\n");
 }
 
 }  // namespace
@@ -54,7 +55,7 @@ TEST_CASE("Storm.EveryPromisedPourIsSettledOnceWhateverClocksNetworkCardsPowerAn
         const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
         report(fmt::format("storm in {:.0f} s: {}", took.count(), storm.words()));
         const auto wrong = storm.wrong();
-        INFO(joined(wrong));
+        INFO(in_lines(wrong));
         CHECK(wrong.empty());
     }
 }
@@ -83,13 +84,13 @@ TEST_CASE("Storm.TheOracleSeesWhatIsTakenFromCentralOrChangedThere") {
     size.length = std::chrono::minutes(20);
     Storm storm(first_seed, size);
     storm.run();
-    REQUIRE(joined(storm.wrong()).empty());
+    REQUIRE(in_lines(storm.wrong()).empty());
     auto session = storm.connect();
     const auto seen = [&](const std::string& sql) {
         session.run("BEGIN");
         session.run(sql);
         session.run("COMMIT");
-        return joined(storm.wrong());
+        return in_lines(storm.wrong());
     };
     CHECK_THAT(
         seen("UPDATE pours SET volume_ml = volume_ml + 1 WHERE pour_id ="
@@ -119,7 +120,7 @@ TEST_CASE("Storm.TheOracleSeesTapsThatDontSyncWhatTheyPromise") {
     size.full = false;
     Storm storm(first_seed, size);
     storm.run();
-    const auto wrong = joined(storm.wrong());
+    const auto wrong = in_lines(storm.wrong());
     INFO(wrong);
     CHECK_THAT(wrong, Catch::Contains("lost: "));
 }

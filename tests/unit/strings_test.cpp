@@ -1,5 +1,8 @@
 #include "common/strings.hpp"
 
+#include <cstdint>
+#include <set>
+
 #include <catch2/catch.hpp>
 
 #include "common/plain_io.hpp"
@@ -17,6 +20,12 @@ TEST_CASE("Splitting keeps empty parts, so joining gives the text back") {
         CHECK(joined(split_at(text, ','), ",") == text);
     }
     CHECK(split_at("a,,b", ',').size() == 3);
+}
+
+TEST_CASE("Any list of texts or whole numbers can be joined") {
+    CHECK(joined(std::set<std::string_view>{"b", "a"}) == "a, b");
+    CHECK(joined(std::vector<std::int64_t>{-1, 4'294'967'296}, ",") == "-1,4294967296");
+    CHECK(joined(std::vector<int>{}).empty());
 }
 
 TEST_CASE("A quoted name can't end its own quotes") {

@@ -14,10 +14,10 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "common/error.hpp"
 #include "common/shell.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -127,7 +127,7 @@ void check_companions(const std::filesystem::path& file, uid_t owner) {
         "wrong_owner",
         fmt::format(
             "{} {} to user {}, but the journal belongs to {}: somebody opened it as the wrong user",
-            fmt::join(strange, " and "),
+            joined(strange, " and "),
             strange.size() == 1 ? "belongs" : "belong",
             user,
             user_name(owner)
@@ -158,7 +158,7 @@ std::string give_back_command(
     }
     const auto file = in_shell_quotes(journal);
     return owner == 0 ? fmt::format("sudo chown --reference={} {}", words.front(), file)
-                      : fmt::format("sudo chown --reference={} {}", file, fmt::join(words, " "));
+                      : fmt::format("sudo chown --reference={} {}", file, joined(words, " "));
 }
 
 std::filesystem::path real_journal_path(const std::filesystem::path& file) {

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/schema/added_columns.hpp"
@@ -14,6 +13,7 @@
 #include "agent/journal/schema/extras.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -179,7 +179,7 @@ void check_lost(
                 "{}: the new definition of {} leaves out {}",
                 database.file().string(),
                 rebuild.table,
-                fmt::join(lost, ", ")
+                joined(lost)
             ),
             "To delete columns, list them in the rebuild's drop=\"column, column\". Nothing has "
             "changed."
@@ -192,7 +192,7 @@ void check_lost(
             fmt::format(
                 "{}: drop= names {}, which the rebuild of {} doesn't remove",
                 database.file().string(),
-                fmt::join(may_go, ", "),
+                joined(may_go),
                 rebuild.table
             ),
             "Correct the revision; nothing has changed."
@@ -220,7 +220,7 @@ void copy_rows(
         database.exec(fmt::format(
             "INSERT INTO {0} ({1}) SELECT {1} FROM {2}{3}",
             new_name,
-            fmt::join(columns, ", "),
+            joined(columns),
             quote_name(from),
             before.has_rowid && !before.normalised.contains("rowid") ? " ORDER BY rowid" : ""
         ));

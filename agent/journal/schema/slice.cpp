@@ -3,12 +3,12 @@
 #include <array>
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/schema/added_columns.hpp"
 #include "agent/journal/schema/entry.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -56,8 +56,8 @@ class Copier {
               "INSERT INTO {} (rowid{}{}) VALUES ({})",
               table,
               columns.empty() ? "" : ", ",
-              fmt::join(columns, ", "),
-              fmt::join(std::vector<std::string>(columns.size() + 1, "?"), ", ")
+              joined(columns),
+              joined(std::vector<std::string>(columns.size() + 1, "?"))
           ))) {}
 
     void copy(const Statement& from) {
@@ -74,7 +74,7 @@ class Copier {
 
 std::string select_of(std::string_view table, const std::vector<std::string>& columns) {
     return fmt::format(
-        "SELECT rowid{}{} FROM {}", columns.empty() ? "" : ", ", fmt::join(columns, ", "), table
+        "SELECT rowid{}{} FROM {}", columns.empty() ? "" : ", ", joined(columns), table
     );
 }
 

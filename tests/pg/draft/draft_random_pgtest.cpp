@@ -5,7 +5,6 @@
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "central/draft/name.hpp"
 #include "tests/pg/draft/lab.hpp"

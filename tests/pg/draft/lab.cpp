@@ -11,7 +11,6 @@
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "central/catalog/finding_json.hpp"
@@ -23,6 +22,7 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/revision/file.hpp"
+#include "common/strings.hpp"
 #include "tests/support/pg_cluster.hpp"
 
 namespace tapline::test {
@@ -77,7 +77,7 @@ class Directory {
 };
 
 Outcome need(std::vector<std::string> arguments, const std::string& url) {
-    const std::string shown = fmt::format("{}", fmt::join(arguments, " "));
+    const std::string shown = joined(arguments, " ");
     Outcome outcome = run_central(std::move(arguments), url);
     if (outcome.code != 0) {
         throw std::runtime_error(
@@ -199,8 +199,7 @@ Drafted finish(
             need({"verify-migrations", "--lineage", "app", "--dir", directory.name()}, base.url());
         }
     } catch (const std::exception& error) {
-        throw std::runtime_error(fmt::format("{}\n{}", error.what(), fmt::join(drafted.files, "\n"))
-        );
+        throw std::runtime_error(fmt::format("{}\n{}", error.what(), joined(drafted.files, "\n")));
     }
     return drafted;
 }
@@ -283,7 +282,7 @@ Drafted draft_from(const std::string& head, const std::string& schema) {
 }
 
 void check_sound(const Drafted& drafted, bool by_hand) {
-    INFO(fmt::format("{}", fmt::join(drafted.files, "\n")));
+    INFO(joined(drafted.files, "\n"));
     CHECK(drafted.blocking == std::vector<std::string>{});
     CHECK(drafted.drops == std::vector<std::string>{});
     for (const std::string& each : by_hand ? std::vector<std::string>{} : drafted.decide) {

@@ -3,7 +3,6 @@
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "tests/support/lint_cases.hpp"
 

@@ -14,12 +14,12 @@
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
 #include "common/revision/plan.hpp"
 #include "common/revision/range.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/strings.hpp"
 #include "tests/unit/revision/sample.hpp"
 
 using namespace tapline;
@@ -42,7 +42,7 @@ struct Case {
         return fmt::format(
             "{} at [{}]: {} '{}': alembic says '{}', we say '{}'",
             graph,
-            fmt::join(rows, " "),
+            joined(rows, " "),
             operation,
             argument,
             alembic,
@@ -65,7 +65,7 @@ Ids words(const std::string& text) {
 
 std::string sorted(Ids ids) {
     std::sort(ids.begin(), ids.end());
-    return fmt::format("{}", fmt::join(ids, " "));
+    return joined(ids, " ");
 }
 
 bool is_plan(const std::string& answer) {

@@ -4,8 +4,9 @@
 #include <vector>
 
 #include <catch2/catch.hpp>
-#include <fmt/ranges.h>
+#include <fmt/format.h>
 
+#include "common/strings.hpp"
 #include "tests/unit/revision/sample.hpp"
 
 using namespace tapline;
@@ -24,7 +25,7 @@ std::string show(const Plan& plan) {
             text.empty() ? "" : " ",
             step.direction == Direction::upgrade ? '+' : '-',
             step.id,
-            fmt::join(step.heads_after, ",")
+            joined(step.heads_after, ",")
         );
     }
     const Ids last = plan.steps.empty() ? plan.heads_after : plan.steps.back().heads_after;

@@ -4,8 +4,9 @@
 #include <vector>
 
 #include <catch2/catch.hpp>
-#include <fmt/ranges.h>
+#include <fmt/format.h>
 
+#include "common/strings.hpp"
 #include "tests/unit/revision/sample.hpp"
 
 using namespace tapline;
@@ -18,7 +19,7 @@ namespace {
 std::string listed(const Ids& applied, const char* text) {
     try {
         const Ids ids = list_range(sample::line(), applied, split_range(text).value());
-        return fmt::format("{}", fmt::join(ids, " "));
+        return joined(ids, " ");
     } catch (const Error& error) {
         return error.code();
     }
@@ -31,7 +32,7 @@ std::string offline(Direction direction, const char* text) {
         for (const Step& step : found.plan.steps) {
             steps += " " + step.id;
         }
-        return fmt::format("{}:{}", fmt::join(found.from, " "), steps);
+        return fmt::format("{}:{}", joined(found.from, " "), steps);
     } catch (const Error& error) {
         return error.code();
     }

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include <catch2/catch.hpp>
-#include <fmt/ranges.h>
 
+#include "common/strings.hpp"
 #include "tests/unit/revision/sample.hpp"
 
 using namespace tapline::revision;
@@ -16,7 +16,7 @@ namespace {
 
 /// The ids with a bar between, "base" for none, or the error's code.
 std::string show_ids(const Ids& ids) {
-    return ids.empty() ? "base" : fmt::format("{}", fmt::join(ids, "|"));
+    return ids.empty() ? "base" : tapline::joined(ids, "|");
 }
 
 std::string absolute(const Lineage& lineage, std::string_view text) {
