@@ -5,7 +5,13 @@
 #include <chrono>
 #include <string>
 
-#include <boost/asio/awaitable.hpp>
+// Most users only read the time, and Asio's headers are slow to compile. Who sleeps includes
+// <boost/asio/awaitable.hpp>.
+namespace boost::asio {
+class any_io_executor;
+template <typename T, typename Executor>
+class awaitable;
+}  // namespace boost::asio
 
 namespace tapline {
 
@@ -14,6 +20,8 @@ using MonoTime = std::chrono::time_point<std::chrono::steady_clock, std::chrono:
 
 class Clock {
   public:
+    using Sleep = boost::asio::awaitable<void, boost::asio::any_io_executor>;
+
     Clock() = default;
     virtual ~Clock() = default;
     Clock(const Clock&) = delete;
@@ -23,15 +31,14 @@ class Clock {
     /// Never jumps; doesn't count time in suspend. Only differences mean anything.
     [[nodiscard]] virtual MonoTime now_mono() const = 0;
     /// Ends early without an error when the coroutine is cancelled.
-    [[nodiscard]] virtual boost::asio::awaitable<void> sleep(std::chrono::milliseconds duration
-    ) = 0;
+    [[nodiscard]] virtual Sleep sleep(std::chrono::milliseconds duration) = 0;
 };
 
 class SystemClock final : public Clock {
   public:
     [[nodiscard]] UtcTime now_utc() const override;
     [[nodiscard]] MonoTime now_mono() const override;
-    [[nodiscard]] boost::asio::awaitable<void> sleep(std::chrono::milliseconds duration) override;
+    [[nodiscard]] Sleep sleep(std::chrono::milliseconds duration) override;
 };
 
 /// The one that everybody uses who has no other; it holds nothing.

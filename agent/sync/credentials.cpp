@@ -1,6 +1,7 @@
 #include "agent/sync/credentials.hpp"
 
 #include <boost/asio/ssl/context.hpp>
+#include <boost/system/system_error.hpp>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 

@@ -1,6 +1,7 @@
 #include "central/gateway/server_tls.hpp"
 
 #include <boost/asio/ssl/context.hpp>
+#include <boost/system/system_error.hpp>
 #include <fmt/format.h>
 #include <openssl/ssl.h>
 
