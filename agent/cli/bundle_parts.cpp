@@ -197,7 +197,7 @@ Part PartMaker::settings_part() const {
         {"retry_base_ms", settings_.backoff.base.count()},
         {"retry_cap_ms", settings_.backoff.cap.count()},
         {"keep_days", settings_.keep_pours / 24h}};
-    return finished({"settings.json", pretty(exact_json_text(shown)), "", 0ms});
+    return finished({"settings.json", pretty(json_text(shown)), "", 0ms});
 }
 
 Part PartMaker::identity_part() const {
@@ -224,7 +224,7 @@ Part PartMaker::identity_part() const {
             {"from", format_utc(identity->not_before)},
             {"until", format_utc(identity->not_after)},
             {"authorities", roots}};
-        part.text = pretty(exact_json_text(shown));
+        part.text = pretty(json_text(shown));
     } catch (const Error& failure) {
         part.note = failure.what();
     }

@@ -40,7 +40,7 @@ std::string value_text(const Json& value) {
         }
         return text;
     }
-    return plain(exact_json_text(value));
+    return plain(json_text(value));
 }
 
 std::string at_text(const Json& object, const char* key) {

@@ -62,7 +62,7 @@ void report_findings(
         if (accepted) {
             json["accepted"] = *accepted;
         }
-        std::cout << exact_json_text(json) << '\n';
+        std::cout << json_text(json) << '\n';
     } else {
         std::cout << catalog::findings_text(findings)
                   << (findings.empty() ? std::string("no differences\n")
@@ -231,7 +231,7 @@ void run_snapshot(Context& context, CatalogOptions options) {
         }
     }
     if (context.json) {
-        std::cout << exact_json_text(nlohmann::ordered_json{{"snapshots", written}}) << '\n';
+        std::cout << json_text(nlohmann::ordered_json{{"snapshots", written}}) << '\n';
     }
 }
 

@@ -44,13 +44,12 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
             each.revision,
             each.settled,
             each.rows,
-            each.broken
-                ? fmt::format(
-                      ": BROKEN, {}{}",
-                      each.refused,
-                      each.quarantined.empty() ? "" : exact_json_text(Json(each.quarantined))
-                  )
-                : ""
+            each.broken ? fmt::format(
+                              ": BROKEN, {}{}",
+                              each.refused,
+                              each.quarantined.empty() ? "" : json_text(Json(each.quarantined))
+                          )
+                        : ""
         );
     }
     text += result.way_back_proven

@@ -175,7 +175,7 @@ void refuse(
             {"hint", hint},
             {"steps", missing_json(missing)},
             {"revisions", revisions_json(all)}};
-        std::cout << exact_json_text(nlohmann::ordered_json{{"error", body}}) << '\n';
+        std::cout << json_text(nlohmann::ordered_json{{"error", body}}) << '\n';
     }
     std::cerr << fmt::format(
         "{}{}",

@@ -102,7 +102,7 @@ void run_import(const Context& context, const ImportFlags& flags) {
     check_pours_database(options.database_url);
     const auto result = offline::import_pours(flags.file, options);
     if (context.json) {
-        std::cout << exact_json_text(import_json(result, flags.dry_run)) << '\n';
+        std::cout << json_text(import_json(result, flags.dry_run)) << '\n';
     } else {
         print_import(result, flags.dry_run);
     }

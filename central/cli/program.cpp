@@ -92,7 +92,7 @@ int report_error(const Context& context, const Error& error) {
         if (const auto* no_space = dynamic_cast<const hold::NoSpace*>(&error)) {
             body["journals"] = keepers_json(no_space->full());
         }
-        std::cout << exact_json_text(nlohmann::ordered_json{{"error", body}}) << '\n';
+        std::cout << json_text(nlohmann::ordered_json{{"error", body}}) << '\n';
     }
     if (blocked != nullptr) {
         std::cerr << blockers_text(blocked->blockers());

@@ -135,7 +135,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         for (const auto& item : items) {
             json.push_back(item_json(item));
         }
-        std::cout << exact_json_text(Json{{"quarantine", json}}) << '\n';
+        std::cout << json_text(Json{{"quarantine", json}}) << '\n';
         return;
     }
     if (items.empty()) {
@@ -176,7 +176,7 @@ void show_waiting(const Context& context, const QuarantineOptions& options) {
         );
     }
     // One layout for people and one for programs; the row itself is JSON in both.
-    std::cout << exact_json_text(json, context.json ? -1 : 2) << '\n';
+    std::cout << json_text(json, context.json ? -1 : 2) << '\n';
 }
 
 /// Exit code 5 tells that pours still wait.
@@ -191,7 +191,7 @@ void print_results(Context& context, const std::vector<settle::MoveResult>& resu
         }
     }
     if (context.json) {
-        std::cout << exact_json_text(Json{{"results", json}, {"waiting", waiting}}) << '\n';
+        std::cout << json_text(Json{{"results", json}, {"waiting", waiting}}) << '\n';
     } else if (results.empty()) {
         std::cout << "No pours are waiting.\n";
     }

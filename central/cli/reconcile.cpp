@@ -271,7 +271,7 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
         book_by_guest(books, pours, printable(options.reason, 1'000));
     }
     if (context.json) {
-        std::cout << exact_json_text(wrong_json(pours, book)) << '\n';
+        std::cout << json_text(wrong_json(pours, book)) << '\n';
     } else if (pours.empty()) {
         std::cout << "Every pour cost the price that was in effect when it was poured.\n";
     } else {

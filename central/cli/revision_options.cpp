@@ -169,7 +169,7 @@ fs::path lineage_directory(const std::string& directory, revision::LineageName n
 
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text) {
     if (context.json) {
-        std::cout << exact_json_text(json) << '\n';
+        std::cout << json_text(json) << '\n';
     } else {
         std::cout << text;
     }

@@ -161,6 +161,16 @@ class CentralVerbs(unittest.TestCase):
         gone = {"DATABASE_URL": "postgresql://nobody@127.0.0.1:1/none"}
         self.assertEqual(self.error_of("current", code=4, env=gone), "connect_failed")
 
+    def test_json_is_printed_also_if_an_argument_is_not_utf8(self):
+        latin1 = os.fsdecode("b\u00e4r".encode("latin-1"))
+        self.assertEqual(self.error_of("heads", f"--{latin1}", code=2), "usage")
+        with tempfile.TemporaryDirectory() as parent:
+            directory = os.path.join(parent, latin1)
+            rc, out, err = self.verb("init", directory, "--json")
+            self.assertEqual(rc, 0, out + err)
+            self.assertIn("b\ufffdr", json.dumps(json.loads(out), ensure_ascii=False))
+            self.assertTrue(os.listdir(directory))
+
     def hint_of(self, *arguments, code):
         rc, out, err = self.verb(*arguments, "--json")
         self.assertEqual(rc, code, out + err)
