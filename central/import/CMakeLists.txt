@@ -1,3 +1,3 @@
-tapline_library(tapline_import
+tapline_library(tapline_import SMALL
     SOURCES convert.cpp history.cpp project.cpp proof.cpp rendered.cpp table_data.cpp traceback.cpp
     LINK tapline_catalog tapline_lint tapline_central_revision)
