@@ -174,6 +174,12 @@ TEST_CASE("Catalog.OneConnectionIsEnough") {
 
 TEST_CASE("Catalog.ObjectsThatComeAndGoMeanwhileAreNoError") {
     const CopyOf copy(rich_database());
+    const bool two_connections = GENERATE(false, true);
+    CAPTURE(two_connections);
+    if (two_connections) {
+        fill_to(copy, catalog::most_relations_for_one_connection + 1);
+    }
+    const catalog::Catalog quiet = read(copy.name());
     std::atomic<bool> stop = false;
     std::thread churn([&copy, &stop] {
         auto session = copy.connect();
@@ -189,7 +195,7 @@ TEST_CASE("Catalog.ObjectsThatComeAndGoMeanwhileAreNoError") {
     int refused = 0;
     for (int i = 0; i < 10; ++i) {
         try {
-            const auto findings = compare(rich_catalog(), read(copy.name()));
+            const auto findings = compare(quiet, read(copy.name()));
             for (const catalog::Finding& finding : findings) {
                 CHECK(finding.object.find("brief") != std::string::npos);
             }
