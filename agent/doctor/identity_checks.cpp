@@ -10,6 +10,7 @@
 #include "agent/sync/https_transport.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::doctor {
 
@@ -30,7 +31,8 @@ void check_mode(const std::string& state_dir, const Tell& tell) {
         "identity_mode",
         fmt::format("mode {:o}", file.st_mode & 07777U),
         fmt::format(
-            "Run sudo chmod 600 {}. Others may have read the key, so enrol this device again.", path
+            "Run sudo chmod 600 {}. Others may have read the key, so enrol this device again.",
+            in_shell_quotes(path)
         )
     ));
 }

@@ -17,6 +17,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/pour.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::doctor {
 
@@ -65,7 +66,7 @@ bool check_integrity(
         check.what_to_do = fmt::format(
             "The running agent salvages the journal by itself. If no agent is running, run: "
             "tapline-agent journal salvage {}",
-            file
+            in_shell_quotes(file)
         );
     }
     tell(check);
@@ -83,7 +84,10 @@ void check_drift(
         check.measured = sound ? "tapline's tables or triggers were changed by hand"
                                : "not checked, because the file is damaged: see journal_integrity";
         check.what_to_do =
-            sound ? fmt::format("List the changes: tapline-agent journal check {}", file) : "";
+            sound ? fmt::format(
+                        "List the changes: tapline-agent journal check {}", in_shell_quotes(file)
+                    )
+                  : "";
     }
     tell(check);
 }
@@ -107,7 +111,7 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
             "The tap's old sync loop is running, or has run: see `tapline-agent journal "
             "handover {} --check`. (If central was restored from a backup, the agent made "
             "these marks itself, and the warning ends once the pours are sent again.)",
-            file
+            in_shell_quotes(file)
         )
     ));
 }
@@ -122,7 +126,7 @@ void check_migration(journal::Database& database, const std::string& file, const
         fmt::format(
             "If this persists, stop the agent, run tapline-agent journal upgrade {}, then "
             "start the agent.",
-            file
+            in_shell_quotes(file)
         )
     ));
 }

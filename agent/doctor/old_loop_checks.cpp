@@ -6,6 +6,7 @@
 #include "agent/doctor/tap_program.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
+#include "common/shell.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::doctor {
@@ -36,7 +37,7 @@ Check settings_check(
                 "handover {} --check, then start the agent.",
                 switched_off,
                 program.pid,
-                journal
+                in_shell_quotes(journal)
             );
         }
     }

@@ -15,6 +15,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "common/error.hpp"
+#include "common/shell.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::handover {
@@ -186,7 +187,7 @@ class Handover {
              fmt::format(
                  "To verify: sudo systemctl stop tapline-agent; tapline-agent journal handover {} "
                  "--check; then start the agent again.",
-                 journal
+                 in_shell_quotes(journal)
              ),
              journal}
         );
@@ -273,7 +274,7 @@ Outcome hand_over(const Order& order, const Tell& tell, const std::function<void
             "not_root",
             "a handover needs root, because it inspects other users' processes and writes "
             "systemd's settings",
-            fmt::format("sudo tapline-agent journal handover {}", order.journal)
+            fmt::format("sudo tapline-agent journal handover {}", in_shell_quotes(order.journal))
         );
     }
     return Handover(order, tell, waits).run();

@@ -14,6 +14,7 @@
 #include "common/child.hpp"
 #include "common/log.hpp"
 #include "common/secret_file.hpp"
+#include "common/shell.hpp"
 #include "common/strings.hpp"
 
 namespace fs = std::filesystem;
@@ -240,9 +241,11 @@ std::vector<std::string> commands_for(const SwitchOn& order) {
         ));
     }
     const auto owner = journal::owner_names(order.journal);
-    commands.push_back(
-        fmt::format("sudo -u {} tapline-agent run --config {}", owner.user, order.config.string())
-    );
+    commands.push_back(fmt::format(
+        "sudo -u {} tapline-agent run --config {}",
+        owner.user,
+        in_shell_quotes(order.config.string())
+    ));
     return commands;
 }
 

@@ -60,7 +60,7 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
             "A migration in steps was interrupted or is under way. No pour is missing, and the tap "
             "works. To resume the migration, stop the agent and run `tapline-agent journal {} {}`.",
             report.adopted ? "upgrade" : "adopt",
-            file.string()
+            in_shell_quotes(file.string())
         );
     }
     if (report.adopted) {

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import subprocess
 import sys
 import unittest
@@ -102,6 +103,19 @@ class PlantedFaults(DoctorCase):
         done = subprocess.run([sys.executable, PLANTER, "--list"], stdout=subprocess.PIPE, text=True, check=True)
         self.assertEqual(set(done.stdout.split()), set(NAMED) | HANGS)
         self.assertGreaterEqual(len([ids for ids in NAMED.values() if ids]), 20)
+
+    def test_a_suggested_command_quotes_its_path_for_the_shell(self):
+        for name, check in (("dropped_trigger", "schema_drift"), ("marked_by_another", "foreign_status"),
+                            ("damaged_page", "journal_integrity"), ("readable_key", "identity_mode")):
+            with self.subTest(name):
+                self.fresh()
+                self.plant(name)
+                journal, state = os.path.join(self.home, "tap $1.db"), self.state + " of tap"
+                os.rename(self.journal, journal)
+                os.rename(self.state, state)
+                self.state = state
+                path = os.path.join(state, "identity.pem") if name == "readable_key" else journal
+                self.assertIn(shlex.quote(path), self.doctor(journal=journal)[check]["what_to_do"])
 
     def test_each_planted_fault_is_named_and_nothing_else_is(self):
         ids = None
