@@ -35,6 +35,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/salvage_note.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::cli {
 
@@ -50,7 +51,8 @@ std::string how_to_start(const std::string& journal) {
     const bool handed_over = std::filesystem::exists(service::drop_in_file, unreadable);
     return handed_over || !std::filesystem::exists(service::systemd_runs, unreadable)
                ? "start the agent: systemctl start tapline-agent"
-               : "hand the journal to the service: sudo tapline-agent journal handover " + journal;
+               : "hand the journal to the service: sudo tapline-agent journal handover " +
+                     in_shell_quotes(journal);
 }
 
 struct StatusArguments {

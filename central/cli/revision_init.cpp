@@ -15,6 +15,7 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
+#include "common/shell.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -74,7 +75,7 @@ void init(const Context& context, const std::string& directory) {
         fmt::format(
             "{}\nnext: tapline-central revision -m \"what changes\" --lineage app --dir {}\n",
             joined(written, "\n"),
-            directory
+            in_shell_quotes(directory)
         )
     );
 }

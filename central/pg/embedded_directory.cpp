@@ -14,6 +14,7 @@
 
 #include "common/error.hpp"
 #include "common/row_hash.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::pg {
 
@@ -70,7 +71,7 @@ void check_parents(const fs::path& directory, const Account& account) {
                 ),
                 fmt::format(
                     "use a directory that it can reach, such as /var/lib/tapline, or: chmod o+x {}",
-                    prefix.string()
+                    in_shell_quotes(prefix.string())
                 )
             );
         }

@@ -6,6 +6,7 @@
 
 #include "common/error.hpp"
 #include "common/secret_file.hpp"
+#include "common/shell.hpp"
 
 namespace tapline::trust {
 
@@ -107,7 +108,7 @@ Material init(
             fmt::format("{} already exists and won't be overwritten", paths.key.string()),
             fmt::format(
                 "`tapline-central tls renew --dir {}` makes a new server certificate",
-                directory.string()
+                in_shell_quotes(directory.string())
             )
         );
     }

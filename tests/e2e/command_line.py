@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import shutil
 import sqlite3
 import subprocess
@@ -170,6 +171,13 @@ class CentralVerbs(unittest.TestCase):
             self.assertEqual(rc, 0, out + err)
             self.assertIn("b\ufffdr", json.dumps(json.loads(out), ensure_ascii=False))
             self.assertTrue(os.listdir(directory))
+
+    def test_a_suggested_command_quotes_its_directory_for_the_shell(self):
+        with tempfile.TemporaryDirectory(suffix=" of the bar") as directory:
+            self.assertEqual(shlex.split(self.verb("init", directory)[1].splitlines()[-1])[-2:], ["--dir", directory])
+            tls_init = ("tls", "init", "--dir", directory, "--name", "localhost")
+            self.assertEqual(self.verb(*tls_init)[0], 0)
+            self.assertIn(f"--dir {shlex.quote(directory)}", self.hint_of(*tls_init, code=3)[1])
 
     def hint_of(self, *arguments, code):
         rc, out, err = self.verb(*arguments, "--json")
