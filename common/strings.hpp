@@ -39,10 +39,11 @@ template <typename List = std::vector<std::string>>
     for (const auto& part : parts) {
         text += before;
         before = between;
-        if constexpr (std::is_integral_v<std::remove_cvref_t<decltype(part)>>) {
+        using Part = std::remove_cvref_t<decltype(part)>;
+        if constexpr (std::is_integral_v<Part> && sizeof(Part) > sizeof(char)) {
             text += std::to_string(part);
         } else {
-            text += part;
+            text += std::string_view(part);
         }
     }
     return text;
