@@ -5,8 +5,8 @@
 #include <chrono>
 #include <string>
 
-// Most users only read the time, and Asio's headers are slow to compile. Who sleeps includes
-// <boost/asio/awaitable.hpp>.
+// Most users only read the time, and Asio's headers are slow to compile. Code that calls
+// sleep() must include <boost/asio/awaitable.hpp>.
 namespace boost::asio {
 class any_io_executor;
 template <typename T, typename Executor>

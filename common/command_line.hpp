@@ -92,7 +92,7 @@ class Verb {
 
     /// The end of the help. Verbs that are added afterwards inherit it.
     Verb* footer(const std::string& text);
-    /// The heading under which the help of the verb above lists this one.
+    /// The heading under which the parent verb's help lists this one.
     void group(const std::string& heading);
     /// The work runs after the whole line has been parsed, also when a verb of this verb is called.
     void callback(std::function<void()> work);
@@ -119,8 +119,8 @@ class CommandLine {
 
     [[nodiscard]] Verb& program() noexcept { return program_; }
 
-    /// CLI11 says of a mistyped verb only that one is required, so call this before run(). Looks
-    /// at verbs of verbs, too. Throws Error{usage, "usage"}, which lists the valid ones.
+    /// Throws Error{usage, "usage"} with the valid verbs if a verb is mistyped, at any level. Call
+    /// it before run(), which would only say that a verb is required.
     void check_verbs(int argc, char** argv) const;
 
     /// Runs the verb that the arguments name, or prints the help or the version. Returns what is

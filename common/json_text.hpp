@@ -24,12 +24,12 @@ template <typename Json = nlohmann::json>
 template <typename Json>
 [[nodiscard]] std::string json_text(const Json& json, int indent = -1);
 
-/// The same in one line, with \u escapes for all that isn't ASCII.
+/// The same in one line, with \u escapes for every character that isn't ASCII.
 template <typename Json>
 [[nodiscard]] std::string ascii_json_text(const Json& json);
 
-/// For what is hashed or must be read back unchanged: throws nlohmann's type_error instead of
-/// replacing a byte.
+/// Throws nlohmann's type_error instead of replacing a byte. Use it where failing is better than
+/// a changed text.
 template <typename Json>
 [[nodiscard]] std::string exact_json_text(const Json& json, int indent = -1);
 
