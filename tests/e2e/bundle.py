@@ -86,6 +86,12 @@ class Bundle(unittest.TestCase):
         self.made()
         self.assertEqual((sql(self.journal, "SELECT * FROM pours"), sorted(os.listdir(self.home))), before)
 
+    def test_it_is_made_for_a_journal_whose_name_is_not_utf8(self):
+        journal = os.path.join(self.home, os.fsdecode("b\u00e4r.db".encode("latin-1")))
+        os.rename(self.journal, journal)
+        parts, _ = self.made("--journal", journal)
+        self.assertEqual(json.loads(parts["settings.json"])["journal"], [os.path.join(self.home, "b\ufffdr.db")])
+
     def test_it_is_made_when_nothing_is_well(self):
         with open(self.config, "w", encoding="utf-8") as file:
             file.write("nonsense = 1\n")
