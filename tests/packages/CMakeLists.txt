@@ -4,14 +4,22 @@ if(TAPLINE_LONG)
     foreach(release IN ITEMS bookworm trixie)
         add_test(NAME packages.container.${release}
             COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/container.py)
+        # Each removes the half-made trees that it finds, so they must not overlap.
         set_tests_properties(packages.container.${release} PROPERTIES
-            LABELS packages TIMEOUT 1800 RUN_SERIAL ON ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
+            LABELS packages TIMEOUT 1800 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
+            ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
         # Adopts the journals of each release of the tap's program and sends their pours, and looks at the machine.
         foreach(kind IN ITEMS arm64 armhf armv6)
             add_test(NAME packages.${kind}.${release}
                 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/foreign_tree ${kind} every_release doctor)
+            # A test unregisters its emulator at its end, so only one at a time may use it.
+            set(emulator qemu-arm)
+            if(kind STREQUAL arm64)
+                set(emulator qemu-aarch64)
+            endif()
             set_tests_properties(packages.${kind}.${release} PROPERTIES
-                LABELS packages TIMEOUT 1800 RUN_SERIAL ON ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
+                LABELS packages TIMEOUT 1800 RESOURCE_GROUPS halves:2 RESOURCE_LOCK ${emulator}
+                ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
         endforeach()
     endforeach()
 endif()
