@@ -1,6 +1,8 @@
 // What must not be called drift.
 #include <atomic>
 #include <chrono>
+#include <future>
+#include <optional>
 #include <thread>
 
 #include <catch2/catch.hpp>
@@ -144,6 +146,30 @@ std::int64_t ended_sessions(const CopyOf& copy) {
     return found[0].integer(0);
 }
 
+/// Reads the catalog, and commits `sql` after the first connection has taken its snapshot and
+/// before the second one starts. A lock holds the first one in between. nullopt: the machine was so
+/// busy that the reader stopped waiting for that lock.
+std::optional<catalog::Catalog> read_across_a_commit(const CopyOf& copy, const std::string& sql) {
+    constexpr const char* waiting =
+        "SELECT 1 FROM pg_locks WHERE relation = 'pg_depend'::regclass AND NOT granted";
+    pg::Session writer = copy.connect();
+    pg::Transaction transaction(writer);
+    writer.run(sql + "; LOCK TABLE pg_depend");
+    auto reading = std::async(std::launch::async, [&copy] { return read(copy.name()); });
+    while (reading.wait_for(std::chrono::milliseconds(5)) != std::future_status::ready) {
+        if (!writer.run(waiting).empty()) {
+            transaction.commit();
+            break;
+        }
+    }
+    try {
+        return reading.get();
+    } catch (const Error& error) {
+        REQUIRE(error.code() == "lock_timeout");
+        return std::nullopt;
+    }
+}
+
 }  // namespace
 
 TEST_CASE("Catalog.OnlyALargeSchemaIsReadOnTwoConnections") {
@@ -154,6 +180,23 @@ TEST_CASE("Catalog.OnlyALargeSchemaIsReadOnTwoConnections") {
         (void)read(copy.name());
         CHECK(ended_sessions(copy) - before == 1 + more);
     }
+}
+
+TEST_CASE("Catalog.BothConnectionsReadTheSchemaOfOneMoment") {
+    const CopyOf copy(rich_database());
+    copy.connect().run("CREATE TABLE growing (a integer)");
+    fill_to(copy, catalog::most_relations_for_one_connection + 1);
+    catalog::Catalog before;
+    std::optional<catalog::Catalog> during;
+    for (int tries = 0; tries < 5 && !during; ++tries) {
+        before = read(copy.name());
+        // The second connection reads the CHECKs.
+        during = read_across_a_commit(copy, "ALTER TABLE growing ADD CHECK (a > 0)");
+    }
+    REQUIRE(during);
+    INFO(shown(compare(before, *during)));
+    CHECK(compare(before, *during).empty());
+    CHECK(compare(before, read(copy.name())).size() == 1);
 }
 
 TEST_CASE("Catalog.OneConnectionIsEnough") {
