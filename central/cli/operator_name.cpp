@@ -19,7 +19,7 @@ std::string operator_name() {
     }
     // NOLINTNEXTLINE(concurrency-mt-unsafe): before any thread
     const passwd* user = ::getpwuid(::getuid());
-    return user != nullptr ? std::string(user->pw_name) : fmt::format("uid {}", ::getuid());
+    return user != nullptr ? printable(user->pw_name, 100) : fmt::format("uid {}", ::getuid());
 }
 
 }  // namespace tapline::cli

@@ -10,6 +10,7 @@
 #include "central/pg/texts.hpp"
 #include "central/revision/known_heads.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 #include "common/revision/digest.hpp"
 #include "common/strings.hpp"
 
@@ -151,7 +152,8 @@ std::string who() {
     const passwd* entry = getpwuid(getuid());
     const std::string name = entry == nullptr ? std::to_string(getuid()) : entry->pw_name;
     const std::string self = fmt::format("{}@{}", name, host.data());
-    return sudo_user == nullptr ? self : fmt::format("{} ({})", self, sudo_user);
+    // These names needn't be UTF-8, but PostgreSQL and a manifest accept nothing else.
+    return printable(sudo_user == nullptr ? self : fmt::format("{} ({})", self, sudo_user));
 }
 
 namespace {

@@ -35,6 +35,11 @@ class Backup(unittest.TestCase):
     def databases(self):
         return [name for (name,) in self.stage.cluster.rows("SELECT datname FROM pg_database ORDER BY 1")]
 
+    def test_a_user_whose_name_is_not_utf8_takes_a_backup(self):
+        code, made, errors = self.verb("take", env={"SUDO_USER": os.fsdecode(b"b\xe4r")})
+        self.assertEqual(code, 0, f"{made}\n{errors}")
+        self.assertRegex(self.stage.cluster.one("SELECT to_jsonb(b)::text FROM tapline.backup b"), r"\(b\\\\xe4r\)")
+
     def test_a_slow_dump_tells_how_far_it_is_and_how_long_it_will_take(self):
         cluster = self.stage.cluster
         cluster.rows("CREATE TABLE notes (note text); ALTER TABLE notes ALTER note SET STORAGE EXTERNAL; "
