@@ -285,12 +285,16 @@ run_ctest() {
         with_progress ctest testing ctest --test-dir "$directory" --output-on-failure "$@"
 }
 
-# Fills ctest_cost, in milliseconds by a test's number, from what CTest noted in earlier runs. A test without such a
-# note counts as an average one; without any note all count the same.
+# Fills ctest_cost, in milliseconds by a test's number, from the seconds that ctest_result noted in earlier runs. CTest's
+# own notes are of no use: it averages a test's time with its COST. A test without a note counts as an average one;
+# without any note all count the same.
 ctest_plan() {
-    local directory=$1 number cost costs=$1/Testing/Temporary/CTestCostData.txt
+    local directory=$1 number cost
     shift
-    [ -r "$costs" ] || costs=/dev/null
+    ctest_notes=$directory/Testing/Temporary/seconds
+    # Only the newest note of each test stays.
+    touch "$ctest_notes"
+    tac "$ctest_notes" | LC_ALL=C sort --stable --unique --key=2 --output="$ctest_notes"
     ctest_cost=() ctest_work=0 ctest_known=0
     while read -r number cost; do
         if [ "$number" = known ]; then
@@ -300,8 +304,7 @@ ctest_plan() {
             ctest_work=$((ctest_work + cost))
         fi
     done < <(timeout 60 ctest --test-dir "$directory" "$@" -N 2>/dev/null </dev/null | awk '
-        noted && /^---$/ { noted = 0 }
-        noted && $(NF - 1) > 0 && $NF > 0 { cost = $NF; sub(/ [0-9]+ [^ ]+$/, ""); costs[$0] = int(cost * 1000) + 1 }
+        noted { cost = $1; sub(/^[^ ]+ /, ""); costs[$0] = int(cost * 1000) + 1 }
         !listed { next }
         /^ *Test +#[0-9]+: / {
             number = $0; sub(/^ *Test +#/, "", number); sub(/:.*/, "", number)
@@ -313,10 +316,11 @@ ctest_plan() {
             average = known ? int(sum / known) + 1 : 1000
             print "known", known + 0
             for (number in planned) print number, (planned[number] in costs) ? costs[planned[number]] : average
-        }' noted=1 "$costs" noted=0 listed=1 -)
+        }' noted=1 "$ctest_notes" noted=0 listed=1 -)
 }
 
 ctest_names=() ctest_since=() ctest_done=0 ctest_total=0 ctest_bad=0 ctest_finished=0 ctest_part=head
+ctest_notes=/dev/null
 
 ctest_line() {
     local line=$1
@@ -356,7 +360,7 @@ ctest_result() {
     read -r -a words <<<"${result//\*\*\*/ }"
     result=${words[*]}
     case $result in
-    "Passed "*) ;;
+    "Passed "*) printf '%s %s\n' "${words[1]}" "$name" >>"$ctest_notes" ;;
     "Skipped "*) progress_print "not run: $name (skipped)" ;;
     "Not Run (Disabled) "*) progress_print "not run: $name (disabled)" ;;
     *)

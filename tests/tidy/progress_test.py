@@ -233,7 +233,7 @@ class Progress(unittest.TestCase):
                 self.assertEqual(-signal.SIGINT, self.exit_code())
                 self.assertEqual([""], self.rows())
                 self.assertEqual([], os.listdir(self.fake / "tmp"))
-                self.assertEqual([], os.listdir(self.fake / "build/Testing/Temporary"))
+                self.assertEqual(set(), set(os.listdir(self.fake / "build/Testing/Temporary")) - {"seconds"})
 
     SUMMARY = ["67% tests passed, 1 tests failed out of 3", "", "Label Time Summary:",
                "pg      =   0.02 sec*proc (3 tests)", "",
@@ -272,18 +272,20 @@ class Progress(unittest.TestCase):
                                  "testing: 3 of 4, 1 failed, now pg.e"]),
                          sorted(self.rows()))
 
-    def test_time_left_of_tests_comes_from_the_costs_that_ctest_noted(self):
+    def test_time_left_of_tests_comes_from_their_last_run_and_not_from_the_costs_that_ctest_noted(self):
         (self.fake / "plan").write_text("  Test  #1: short\n  Test  #2: long one\n  Test  #3: new\n\nTotal Tests: 3\n")
-        (self.fake / "build/Testing/Temporary/CTestCostData.txt").write_text(
-            "short 2 20\nlong one 1 400.5\nnew 0 0\nnot chosen 1 9000\n---\nshort\n")
+        (self.fake / "build/Testing/Temporary/CTestCostData.txt").write_text("short 9 10\nlong one 9 10\n---\n")
+        notes = self.fake / "build/Testing/Temporary/seconds"
+        notes.write_text("7.00 long one\n20.00 short\n9000.00 not chosen\n400.50 long one\n")
         self.start("run_ctest", str(self.fake / "build"), columns=100)
         self.wait_for("testing: 0 of 3")
         self.order("      Start 1: short", "      Start 2: long one")
         self.wait_for("now short, long one")
-        self.order("1/3 Test #1: short ......   Passed   20.00 sec")
+        self.order("1/3 Test #1: short ......   Passed   21.00 sec")
         self.set_clock(1100)
         # 120 s of work are done in 100 s; 300 s of the long one and the average of 210 s remain.
         self.wait_for("testing (1:40): 1 of 3, about 8 min left, now long one")
+        self.assertEqual(notes.read_text(), "400.50 long one\n9000.00 not chosen\n20.00 short\n21.00 short\n")
 
     def test_apt_tells_downloads_packages_and_who_holds_its_lock(self):
         self.start("with_progress", "apt", "installing packages", "apt-get", columns=100)
