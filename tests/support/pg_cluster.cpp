@@ -51,10 +51,20 @@ void sweep(const fs::path& base) {
     }
 }
 
-void copy_data(const fs::path& from, const fs::path& to) {
-    if (pg::run({{"/bin/cp", "-a", from.string(), to.string()}, {}, SIGKILL}, {}) != 0) {
-        throw std::runtime_error(fmt::format("{} can't be copied to {}", from.string(), to.string())
-        );
+/// Unpacking one archive is cheaper than copying a thousand files.
+void run_tar(const char* verb, const fs::path& archive, const fs::path& data) {
+    const pg::Spawn tar{
+        {"/bin/tar",
+         verb,
+         "--sparse",
+         "--record-size=256K",
+         "--file=" + archive.string(),
+         "--directory=" + data.string(),
+         "."},
+        {},
+        SIGKILL};
+    if (pg::run(tar, {}) != 0) {
+        throw std::runtime_error(fmt::format("tar {} failed for {}", verb, archive.string()));
     }
 }
 
@@ -67,6 +77,7 @@ void run_initdb(const fs::path& directory, const pg::Account& account) {
          "--encoding=UTF8",
          "--locale=C.UTF-8",
          "--no-sync",
+         is_long_run() ? "--wal-segsize=16" : "--wal-segsize=1",
          "--no-instructions"},
         directory / "log",
         SIGKILL};
@@ -84,12 +95,8 @@ fs::path kept_cluster(const char* name) {
 
 void keep_cluster(const fs::path& data, const fs::path& kept) {
     const fs::path partial = fmt::format("{}.{}", kept.string(), getpid());
-    copy_data(data, partial);
-    std::error_code another_was_first;
-    fs::rename(partial, kept, another_was_first);
-    if (another_was_first) {
-        fs::remove_all(partial);
-    }
+    run_tar("--create", partial, data);
+    fs::rename(partial, kept);  // whoever is reading another test's archive keeps that one
 }
 
 constexpr const char* as_initdb_made_it = "tapline";
@@ -101,7 +108,8 @@ bool make_cluster(const fs::path& directory, const pg::Account& account) {
     for (const char* name : {with_template, as_initdb_made_it}) {
         const fs::path kept = kept_cluster(name);
         if (!kept.empty() && fs::exists(kept)) {
-            copy_data(kept, directory / "data");
+            fs::create_directory(directory / "data");
+            run_tar("--extract", kept, directory / "data");
             return name == with_template;
         }
     }

@@ -38,10 +38,12 @@ log_lock_waits = on
 # In the data directory, which is removed. A killed server would leave its segments in /dev/shm for ever.
 dynamic_shared_memory_type = mmap
 """
+INITDB_OPTIONS = ["-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8", "-N"]
 # The short tests of ./test have little data and start hundreds of servers. Each touches its buffers for the first time
 # and searches all of them whenever it drops a table. The long run and the benchmarks keep PostgreSQL's default.
 if "TAPLINE_CLUSTERS" in os.environ and not LONG:
     SETTINGS += "shared_buffers = 12MB\n"
+    INITDB_OPTIONS.append("--wal-segsize=1")  # each server starts from a copy, which includes a segment
 
 
 def server_programs():
@@ -93,32 +95,33 @@ def template(name=USER):
 
 
 def keep(data, kept):
-    """For the next test; its server doesn't run."""
+    """For the next test; its server doesn't run. Unpacking one archive is cheaper than copying a thousand files."""
     partial = f"{kept}.{os.getpid()}"
-    subprocess.run(["cp", "-a", data, partial], check=True)
-    try:
-        os.rename(partial, kept)
-    except OSError:  # another test was first
-        shutil.rmtree(partial)
+    subprocess.run(["tar", "--create", "--sparse", "--file", partial, "--directory", data, "."], check=True)
+    os.rename(partial, kept)  # if another test was first, whoever is reading its archive keeps that one
+
+
+def unpack(kept: str, data: str) -> None:
+    os.mkdir(data, 0o700)
+    subprocess.run(["tar", "--extract", "--record-size=256K", "--file", kept, "--directory", data], check=True)
 
 
 def make_data(data, directory, prepared):
     """Whether it is what somebody has prepared under that name."""
     kept = template()
     if prepared and not living and os.path.exists(template(prepared)):
-        subprocess.run(["cp", "-a", template(prepared), data], check=True)
+        unpack(template(prepared), data)
         living.add(directory)
         return True
     if living or not os.path.exists(kept):
-        command = [os.path.join(server_programs(), "initdb"), "-D", data, "-U", USER, "-A", "trust"]
-        command += ["-E", "UTF8", "--locale=C.UTF-8", "-N"]
+        command = [os.path.join(server_programs(), "initdb"), "-D", data, *INITDB_OPTIONS]
         made = subprocess.run(
             as_postgres(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, cwd="/", timeout=120, check=False
         )
         if made.returncode != 0:
             raise RuntimeError(f"initdb failed: {made.stdout.decode(errors='replace')}")
     else:
-        subprocess.run(["cp", "-a", kept, data], check=True)
+        unpack(kept, data)
     if not os.path.exists(kept):
         keep(data, kept)
     living.add(directory)

@@ -11,7 +11,7 @@ import sys
 import psycopg2
 
 from .bar import Bar
-from .cluster import Cluster
+from .cluster import Cluster, keep
 from .journals import sql, unmarked
 from .oracle import Oracle
 from .programs import Agent, Central, TapSim, adopt, must
@@ -103,7 +103,7 @@ class Stage:
         self.cluster.halt()
         files = os.path.join(place, "files")
         shutil.copytree(self.directory, files, ignore=shutil.ignore_patterns("*.log", "*.toml"))
-        subprocess.run(["cp", "-a", self.cluster.data, os.path.join(place, "data")], check=True)
+        keep(self.cluster.data, os.path.join(place, "data"))
         names = [os.path.basename(journal) for journal in self.journals]
         agents = [(agent.name, [os.path.basename(journal) for journal in agent.journals]) for agent in self.agents]
         # The last one, because it says that the others are whole.
