@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <fstream>
-#include <iterator>
+
+#include "tests/sqlite/files.hpp"
 
 namespace fs = std::filesystem;
 
@@ -11,11 +12,6 @@ namespace tapline::test {
 namespace {
 
 constexpr std::size_t sector_bytes = 512;
-
-std::string read_file(const fs::path& path) {
-    std::ifstream in(path, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), {}};
-}
 
 }  // namespace
 
@@ -48,7 +44,7 @@ void FaultyCard::arm(Fault fault, std::int64_t n, std::uint32_t seed) {
     for (const auto& entry : fs::directory_iterator(fs::path(prefix_).parent_path())) {
         const auto path = entry.path().string();
         if (entry.is_regular_file() && counts(path.c_str())) {
-            files_[path].durable = read_file(path);
+            files_[path].durable = all_of(path);
         }
     }
 }

@@ -4,8 +4,8 @@
 #include <csignal>
 #include <cstdio>
 #include <fstream>
-#include <iterator>
 #include <memory>
+#include <sstream>
 #include <stdexcept>
 
 #include <poll.h>
@@ -167,13 +167,17 @@ Account account_of(const fs::path& file, std::string_view status_column) {
     return account;
 }
 
+std::string all_of(const fs::path& file) {
+    std::ostringstream bytes;
+    bytes << std::ifstream(file, std::ios::binary).rdbuf();
+    return std::move(bytes).str();
+}
+
 std::map<std::string, std::string> bytes_of(const fs::path& directory) {
     std::map<std::string, std::string> files;
     for (const auto& entry : fs::recursive_directory_iterator(directory)) {
         if (entry.is_regular_file()) {
-            std::ifstream stream(entry.path(), std::ios::binary);
-            files[fs::relative(entry.path(), directory).string()] =
-                std::string(std::istreambuf_iterator<char>(stream), {});
+            files[fs::relative(entry.path(), directory).string()] = all_of(entry.path());
         }
     }
     return files;

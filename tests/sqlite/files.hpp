@@ -77,6 +77,9 @@ struct Account {
     const std::filesystem::path& file, std::string_view status_column = "status"
 );
 
+/// The file's bytes. A missing file has none.
+[[nodiscard]] std::string all_of(const std::filesystem::path& file);
+
 /// Every file in the journal's directory but the lock, with its bytes.
 [[nodiscard]] std::map<std::string, std::string> bytes_of(const std::filesystem::path& directory);
 

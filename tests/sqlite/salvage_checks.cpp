@@ -1,7 +1,5 @@
 #include "tests/sqlite/salvage_checks.hpp"
 
-#include <fstream>
-
 #include <catch2/catch.hpp>
 
 #include "agent/journal/check.hpp"
@@ -78,11 +76,6 @@ std::set<std::int64_t> pages_of(const std::map<std::int64_t, std::set<std::int64
 
 std::int64_t nth(const std::set<std::int64_t>& pages, std::size_t number) {
     return *std::next(pages.begin(), static_cast<std::ptrdiff_t>(number));
-}
-
-std::string all_of(const fs::path& file) {
-    std::ifstream stream(file, std::ios::binary);
-    return {std::istreambuf_iterator<char>(stream), {}};
 }
 
 void copy_journal(const fs::path& from, const fs::path& to) {

@@ -3,6 +3,7 @@
 
 #include "agent/salvage/salvage.hpp"
 #include "tests/sqlite/damage.hpp"
+#include "tests/sqlite/files.hpp"
 
 namespace tapline::test {
 
@@ -24,7 +25,6 @@ void check_salvage(const std::filesystem::path& file, const PageMap& map, const 
     const std::map<std::int64_t, std::set<std::int64_t>>& map
 );
 [[nodiscard]] std::int64_t nth(const std::set<std::int64_t>& pages, std::size_t number);
-[[nodiscard]] std::string all_of(const std::filesystem::path& file);
 
 /// With its -wal and without a -shm, as after a power cut.
 void copy_journal(const std::filesystem::path& from, const std::filesystem::path& to);
