@@ -181,11 +181,11 @@ class Watched(ChangeCase):
 
         def fail():
             """What an application does whose statements the new schema breaks."""
-            while not stop.wait(0.02):
-                if self.stage.cluster.one("SELECT to_regclass('more') IS NOT NULL"):
-                    for _ in range(20):
-                        with contextlib.suppress(psycopg2.Error):
-                            self.stage.cluster.rows("INSERT INTO more VALUES (NULL)")
+            wait_until(lambda: stop.is_set() or self.stage.cluster.one("SELECT to_regclass('more')"), 120, "it is there")
+            with contextlib.closing(self.stage.cluster.connect()) as connection:
+                while not stop.wait(0.005):
+                    with contextlib.suppress(psycopg2.Error):
+                        connection.cursor().execute("INSERT INTO more VALUES (NULL)")
 
         failing = threading.Thread(target=fail)
         failing.start()

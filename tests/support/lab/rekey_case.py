@@ -151,7 +151,7 @@ class Till(threading.Thread):
 
     def run(self):
         try:
-            while not self.over.wait(0.02):
+            while not self.over.wait(0.05):
                 self.sell(f"{self.kind} {uuid.uuid4()}", f"guest_{self.kind}")
         except (psycopg2.Error, AssertionError) as error:
             self.failure = error
