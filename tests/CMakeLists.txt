@@ -20,7 +20,12 @@ if(TAPLINE_MORE_TESTS)
 endif()
 
 # RESOURCE_GROUPS says how many halves of a core a test keeps busy, and ./test tells CTest how many there are. Most of
-# the end-to-end tests wait, so they ask for none. What takes long has a COST and begins first.
+# the end-to-end tests wait, so they ask for none. What takes long has a COST and begins first. Many tests of the suites
+# unit and sqlite wait for a lock or a slow disk, so each gets a whole core only with the long run's data or under qemu.
+set(case_halves 1)
+if(TAPLINE_LONG OR CMAKE_CROSSCOMPILING)
+    set(case_halves 2)
+endif()
 
 # What a build for another machine runs of the tests (./test --suite cross).
 add_custom_target(unit_tests)
@@ -69,7 +74,7 @@ function(tapline_tests name label)
     if(NOT label STREQUAL unit)
         catch_discover_tests(${name} TEST_PREFIX "${label}.")
         # Given to catch_discover_tests, a list of labels would fall apart.
-        set(properties "LABELS \"${label};${name}\" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS halves:2")
+        set(properties "LABELS \"${label};${name}\" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS halves:${case_halves}")
         if(TAPLINE_LONG)
             string(APPEND properties " ENVIRONMENT TAPLINE_LONG=1")
         endif()
@@ -85,7 +90,7 @@ function(tapline_tests name label)
             get_filename_component(stem ${source} NAME_WE)
             add_test(NAME ${label}.${name}.${stem} COMMAND ${name} -\# "[#${stem}]" ${without_tests})
             set_tests_properties(${label}.${name}.${stem} PROPERTIES
-                LABELS "${label};${name}" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS halves:2)
+                LABELS "${label};${name}" TIMEOUT ${ARG_TIMEOUT} RESOURCE_GROUPS halves:${case_halves})
         endif()
     endforeach()
 endfunction()
