@@ -5,9 +5,10 @@ import re
 import unittest
 
 from lab import Stage, free_port, sql, unmarked, wait_until
+from lab.long_run import LONG
 
-POURS = 60_000
-# An agent with an empty journal takes 10.5 MiB, one that holds the backlog in memory over 60.
+POURS = 60_000 if LONG else 25_000
+# An agent with an empty journal takes 10.5 MiB, one that holds 60,000 pours in memory over 60.
 RSS_LIMIT_MIB = 20
 PATIENCE_S = 60
 

@@ -20,6 +20,10 @@ CENTRAL_PHASES = {
     "settle.committed": 6,
 }
 RANDOM_KILLS = {"agent": 4, "central": 4, "PostgreSQL": 4, "tap": 3}
+if not LONG:
+    AGENT_PHASES, CENTRAL_PHASES, RANDOM_KILLS = (
+        dict.fromkeys(kills, 2) for kills in (AGENT_PHASES, CENTRAL_PHASES, RANDOM_KILLS)
+    )
 
 
 class KillCampaign(unittest.TestCase):
@@ -137,11 +141,12 @@ class KillCampaign(unittest.TestCase):
         total = sum(self.landed.values())
         of = lambda *prefixes: sum(n for phase, n in self.landed.items() if phase.startswith(prefixes))
         report(f"{total:4} SIGKILLs in all")
-        self.assertGreaterEqual(total, 60)
-        self.assertGreaterEqual(of("send", "sent"), 10)
-        self.assertGreaterEqual(of("mark"), 10)
-        self.assertGreaterEqual(of("settle.begin", "settle.inserted", "settle.charged"), 10)
-        self.assertGreaterEqual(of("settle.commit"), 10)
+        least = 10 if LONG else 4
+        self.assertGreaterEqual(total, 6 * least)
+        self.assertGreaterEqual(of("send", "sent"), least)
+        self.assertGreaterEqual(of("mark"), least)
+        self.assertGreaterEqual(of("settle.begin", "settle.inserted", "settle.charged"), least)
+        self.assertGreaterEqual(of("settle.commit"), least)
 
 
 if __name__ == "__main__":

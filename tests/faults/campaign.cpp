@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "tests/support/long_run.hpp"
 #include "tests/support/report.hpp"
 
 namespace fs = std::filesystem;
@@ -121,10 +120,6 @@ void check_kept(const fs::path& file, const std::set<std::string>& promised) {
         INFO("pour " << id);
         REQUIRE(there.contains(id));
     }
-}
-
-int stride_of(int stride) {
-    return is_long_run() ? 1 : stride;
 }
 
 /// The n-th operation for n = 1, 1 + stride, … until the path is through without having met it.

@@ -11,6 +11,7 @@
 #include "agent/journal/journal.hpp"
 #include "tests/faults/faulty_disk.hpp"
 #include "tests/sqlite/files.hpp"
+#include "tests/support/long_run.hpp"
 
 namespace tapline::test {
 
@@ -52,9 +53,6 @@ struct Campaign {
     std::function<void()> path;
     std::function<void()> check;  ///< with a disk that works again
 };
-
-/// With TAPLINE_LONG every operation, else every `stride`-th.
-[[nodiscard]] int stride_of(int stride);
 
 /// The n-th operation for n = 1, 1 + stride, … until the path is through without having met it.
 /// Prints how many points that were.

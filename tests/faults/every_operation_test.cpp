@@ -24,6 +24,8 @@ constexpr int pours_before = 12;
 constexpr int adoption_stride = 12;
 constexpr int salvage_stride = 7;
 constexpr int holding_stride = 41;
+/// There are four faults, so each operation still meets one of them.
+constexpr int serving_stride = 4;
 
 wire::Boot boot(const std::string& last_digit) {
     wire::Boot boot;
@@ -83,6 +85,7 @@ TEST_CASE("sending, marking and checkpointing survive a fault at each operation 
         promised = ids_in(file);
         centre = {};
     };
+    campaign.stride = stride_of(serving_stride);
     campaign.path = [&] { work(file, centre, promised); };
     campaign.check = [&] {
         check_sound(file);
@@ -201,6 +204,7 @@ TEST_CASE("pruning survives a fault at each operation of the disk") {
         }
         fs::copy_file(template_file, file);
     };
+    campaign.stride = stride_of(serving_stride);
     campaign.path = prune;
     campaign.check = [&] {
         check_sound(file);

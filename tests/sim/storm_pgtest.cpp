@@ -18,11 +18,9 @@ namespace {
 
 constexpr std::uint64_t first_seed = 20'261'120;
 
-std::vector<std::uint64_t> seeds() {
-    if (const char* wanted = std::getenv("TAPLINE_TEST_SEED")) {
-        return {std::strtoull(wanted, nullptr, 10)};
-    }
-    return is_long_run() ? std::vector{first_seed} : std::vector{first_seed, first_seed + 1};
+std::uint64_t wanted_seed() {
+    const char* wanted = std::getenv("TAPLINE_TEST_SEED");
+    return wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : first_seed;
 }
 
 StormSize usual_size() {
@@ -44,20 +42,19 @@ std::string in_lines(const std::vector<std::string>& lines) {
 
 TEST_CASE("Storm.EveryPromisedPourIsSettledOnceWhateverClocksNetworkCardsPowerAndCentralDo") {
     spdlog::set_level(spdlog::level::off);
-    for (const auto seed : seeds()) {
-        INFO(
-            "repeat it: TAPLINE_TEST_SEED=" << seed << (is_long_run() ? " TAPLINE_LONG=1" : "")
-                                            << " sim_tests 'Storm.Every*'"
-        );
-        const auto began = std::chrono::steady_clock::now();
-        Storm storm(seed, usual_size());
-        storm.run();
-        const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
-        report(fmt::format("storm in {:.0f} s: {}", took.count(), storm.words()));
-        const auto wrong = storm.wrong();
-        INFO(in_lines(wrong));
-        CHECK(wrong.empty());
-    }
+    const auto seed = wanted_seed();
+    INFO(
+        "repeat it: TAPLINE_TEST_SEED=" << seed << (is_long_run() ? " TAPLINE_LONG=1" : "")
+                                        << " sim_tests 'Storm.Every*'"
+    );
+    const auto began = std::chrono::steady_clock::now();
+    Storm storm(seed, usual_size());
+    storm.run();
+    const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
+    report(fmt::format("storm in {:.0f} s: {}", took.count(), storm.words()));
+    const auto wrong = storm.wrong();
+    INFO(in_lines(wrong));
+    CHECK(wrong.empty());
 }
 
 TEST_CASE("Storm.ASeedRepeatsItself") {

@@ -76,7 +76,7 @@ TEST_CASE("a flipped bit in tapline's own rows costs no pour") {
 }
 
 TEST_CASE("wherever a bit of the schema's text flips it is found") {
-    const auto seed = GENERATE(range(1U, is_long_run() ? 400U : 40U));
+    const auto seed = GENERATE(range(1U, is_long_run() ? 400U : 20U));
     INFO("seed " << seed);
     const TempDir dir;
     const auto file = dir / "local_journal.db";

@@ -9,4 +9,10 @@ namespace tapline::test {
     return std::getenv("TAPLINE_LONG") != nullptr;
 }
 
+/// The long run tries every round of a campaign, and a usual run every `stride`-th.
+template <typename Number>
+[[nodiscard]] Number stride_of(Number stride) {
+    return is_long_run() ? 1 : stride;
+}
+
 }  // namespace tapline::test

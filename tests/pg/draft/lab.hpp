@@ -11,10 +11,11 @@
 
 namespace tapline::test {
 
-/// A draft of one change and its way back take more than a second: a usual run tries every third of a list, and
-/// draft_rich_pgtest.cpp tries an object of each kind at once. ./test --long tries each by itself.
+/// A draft of one change and its way back take more than a second: a usual run tries every third of
+/// a list, and draft_rich_pgtest.cpp tries an object of each kind at once. ./test --long tries each
+/// by itself.
 [[nodiscard]] inline std::size_t draft_stride() {
-    return is_long_run() ? 1 : 3;
+    return stride_of(3U);
 }
 
 struct Drafted {
