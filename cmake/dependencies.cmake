@@ -29,8 +29,11 @@ if(TAPLINE_CENTRAL)
     pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
     pkg_check_modules(QRENCODE REQUIRED IMPORTED_TARGET libqrencode)
     if(TAPLINE_PORTABLE)
-        find_library(PG_QUERY_LIBRARY libpg_query.a REQUIRED)
-        find_library(PQXX_LIBRARY libpqxx.a REQUIRED)
+        # These have cache entries of their own, because one build directory is linked both ways.
+        find_library(PG_QUERY_ARCHIVE libpg_query.a REQUIRED)
+        find_library(PQXX_ARCHIVE libpqxx.a REQUIRED)
+        set(PG_QUERY_LIBRARY ${PG_QUERY_ARCHIVE})
+        set(PQXX_LIBRARY ${PQXX_ARCHIVE})
     else()
         find_library(PG_QUERY_LIBRARY pg_query REQUIRED)
         find_library(PQXX_LIBRARY pqxx REQUIRED)
@@ -45,18 +48,21 @@ target_compile_definitions(tapline_asio INTERFACE
     BOOST_ASIO_SEPARATE_COMPILATION BOOST_BEAST_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
 target_link_libraries(tapline_asio INTERFACE Boost::headers OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
 
-# Debian has no static library of these three, but their headers hold the code: spdlog's is compiled once, in
-# common/log_impl.cpp, toml++'s in common/config.cpp, its only user.
+# Debian has no static library of these three, but their headers hold the code. A program that can't use the shared
+# library compiles it once: fmt in common/fmt_impl.cpp, spdlog in common/log_impl.cpp, toml++ in common/config.cpp.
+# TAPLINE_PORTABLE must not change how any other file is compiled, because ./package reuses the objects of ./test.
 add_library(tapline_text INTERFACE)
 add_library(tapline_log INTERFACE)
 add_library(tapline_toml INTERFACE)
+target_include_directories(tapline_text SYSTEM INTERFACE $<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>)
+target_include_directories(tapline_log SYSTEM INTERFACE $<TARGET_PROPERTY:spdlog::spdlog,INTERFACE_INCLUDE_DIRECTORIES>)
+target_compile_definitions(tapline_log INTERFACE SPDLOG_COMPILED_LIB SPDLOG_FMT_EXTERNAL)
+target_link_libraries(tapline_log INTERFACE tapline_text Threads::Threads)
 if(TAPLINE_STATIC OR TAPLINE_PORTABLE)
-    target_link_libraries(tapline_text INTERFACE fmt::fmt-header-only)
-    target_compile_definitions(tapline_log INTERFACE SPDLOG_COMPILED_LIB SPDLOG_FMT_EXTERNAL)
-    target_link_libraries(tapline_log INTERFACE tapline_text Threads::Threads)
+    target_link_libraries(tapline_text INTERFACE $<LINK_ONLY:tapline_fmt>)
 else()
-    target_link_libraries(tapline_text INTERFACE fmt::fmt)
-    target_link_libraries(tapline_log INTERFACE spdlog::spdlog)
+    target_link_libraries(tapline_text INTERFACE $<LINK_ONLY:fmt::fmt>)
+    target_link_libraries(tapline_log INTERFACE $<LINK_ONLY:spdlog::spdlog>)
 endif()
 if(NOT TAPLINE_STATIC)
     target_link_libraries(tapline_toml INTERFACE tomlplusplus::tomlplusplus)

@@ -9,6 +9,7 @@ tapline_library(tapline_common
         tapline_toml OpenSSL::Crypto)
 if(TAPLINE_STATIC OR TAPLINE_PORTABLE)
     target_sources(tapline_common PRIVATE log_impl.cpp)
+    tapline_library(tapline_fmt SOURCES fmt_impl.cpp)
 endif()
 target_compile_definitions(tapline_common PUBLIC TAPLINE_VERSION="${PROJECT_VERSION}")
 # Most tests link the library above and need no command line.
