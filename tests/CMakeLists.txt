@@ -37,7 +37,7 @@ function(tapline_test_program name)
     tapline_program(${name} ${ARG_UNPARSED_ARGUMENTS})
     target_link_libraries(${name} PRIVATE Catch2::Catch2WithMain)
     # The program that is tested keeps its flags; the tests themselves needn't be fast.
-    target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+    target_compile_options(${name} PRIVATE $<$<CONFIG:Release>:-Og>)
     set(kind plain)
     if(ARG_SANITIZED)
         set(kind sanitized)
