@@ -114,6 +114,8 @@ use_ccache() {
     export CCACHE_DIR="${CCACHE_DIR:-${XDG_CACHE_HOME:-${HOME:-/var/tmp}/.cache}/tapline-ccache}"
     # Another clone of the tree hits the same cache.
     export CCACHE_BASEDIR="${CCACHE_BASEDIR:-$root}" CCACHE_NOHASHDIR=1
+    # Otherwise ccache would preprocess each file that it doesn't know, and the compiler would do so again.
+    export CCACHE_DEPEND=1
 }
 
 # Runs a command quietly; its output is shown only when it fails.
