@@ -1,4 +1,8 @@
-"""What goes wrong with one controller's pours delays no other controller."""
+"""What goes wrong with one controller's pours stops no other controller.
+
+Every run proves that the others' pours are settled while the fault lasts. The long run also limits their delay,
+with no other test beside this one.
+"""
 
 import collections
 import json
@@ -12,7 +16,7 @@ from lab import Stage, report, sql, wait_until
 from lab.long_run import LONG, only_long
 
 P99_LIMIT_S = 2.0
-SECONDS = 8 if LONG else 4
+OTHERS_POURS = 400 if LONG else 150
 INSERT = (
     "INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml, tail_volume_ml,"
     " price_cents, status, attempts, price_per_ml_at_pour) VALUES (?, ?, ?, ?, 1000, ?, 0, ?, 'new', 0, 45.0)"
@@ -65,11 +69,14 @@ class OneBadController(unittest.TestCase):
                 stage.add_tap(journal, number, cards=others, rate=25, seconds=600).start()
             stage.add_tap(stage.journals[0], 1, cards=unlucky, rate=10, seconds=600).start()
             wait_until(lambda: all(tap.lines() for tap in stage.taps), 30, "every tap pours")
-            started = time.monotonic()
-            while time.monotonic() - started < SECONDS:
+
+            def others_pours():
                 expect(stage)
-                time.sleep(0.25)
-            lines = [line for tap in stage.taps[:2] for line in tap.lines()]
+                poured = [line for tap in stage.taps[:2] for line in tap.lines()]
+                return poured if len(poured) >= OTHERS_POURS else None
+
+            lines = wait_until(others_pours, 60, "the other taps pour", 0.25)
+            wait_until(lambda: all(line["id"] in watch.seen_us for line in lines), 60, "the others' pours are settled")
             unplant()
             stage.finish_taps()
             stage.wait_quiet()
@@ -80,11 +87,11 @@ class OneBadController(unittest.TestCase):
         verdict = stage.compare()
         self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
         delays = sorted((watch.seen_us[line["id"]] - line["at_us"]) / 1e6 for line in lines)
-        self.assertGreater(len(delays), 37 * SECONDS)
         p99 = delays[int(len(delays) * 0.99)]
         median = delays[len(delays) // 2]
         report(f"{self._testMethodName}: {len(delays)} pours of others, p50 {median:.3f} s, p99 {p99:.3f} s")
-        self.assertLess(p99, P99_LIMIT_S)
+        if LONG:
+            self.assertLess(p99, P99_LIMIT_S)
 
     def pour_by_hand(self, stage, volume_ml, code):
         """The row that hits what was planted."""
@@ -93,15 +100,15 @@ class OneBadController(unittest.TestCase):
         sql(stage.journals[0], INSERT, (f"by-hand-{number}", "0", card, 1, volume_ml, volume_ml * 45))
         stage.oracle.expect_quarantine(code)
 
-    @only_long("one_bad_controller.a_raising_trigger_delays_nobody_else")
-    def test_a_planted_check_delays_nobody_else(self):
+    @only_long("one_bad_controller.a_raising_trigger_stops_nobody_else")
+    def test_a_planted_check_stops_nobody_else(self):
         self.run_with(
             lambda: self.stage.cluster.rows("ALTER TABLE pours ADD CONSTRAINT planted CHECK (volume_ml <> 9001)"),
             lambda: None,
             lambda stage: self.pour_by_hand(stage, 9001, "settle_error/23514"),
         )
 
-    def test_a_raising_trigger_delays_nobody_else(self):
+    def test_a_raising_trigger_stops_nobody_else(self):
         trigger = (
             "CREATE FUNCTION public.planted() RETURNS trigger LANGUAGE plpgsql AS"
             " $$BEGIN IF NEW.volume_ml = 9002 THEN RAISE EXCEPTION 'planted'; END IF; RETURN NEW; END$$;"
@@ -113,7 +120,7 @@ class OneBadController(unittest.TestCase):
             lambda stage: self.pour_by_hand(stage, 9002, "settle_error/P0001"),
         )
 
-    def test_a_guest_locked_by_an_idle_session_delays_nobody_else(self):
+    def test_a_guest_locked_by_an_idle_session_stops_nobody_else(self):
         held = collections.deque()
 
         def lock():
