@@ -41,7 +41,7 @@ class ImportPours(unittest.TestCase):
             stage.finish_taps()
             stage.wait_quiet()
             self.assertEqual(agent.stop(), 0)
-        stage.add_tap(journal, count=alone - len(BAD), rate=2000, bad=BAD).start()
+        stage.add_tap(journal, count=alone - len(BAD), rate=2000, bad=BAD, connection="persistent").start()
         stage.finish_taps()
         return agent, journal
 
