@@ -34,9 +34,10 @@ class KillCampaign(unittest.TestCase):
     def test_loses_and_doubles_nothing(self):
         with Stage(taps=3) as stage:
             self.stage = stage
-            for number in range(3):
+            # Two agents return at once, so the next kill needn't wait for them. The third returns with a backlog.
+            for number, retry_cap_ms in enumerate((200, 200, 4000)):
                 journal = stage.new_journal()
-                stage.add_agent(journal).start()
+                stage.add_agent(journal, retry_cap_ms=retry_cap_ms).start()
                 self.start_tap(journal, number + 1)
             for turn in range(ROUNDS):
                 self.kill_agents()

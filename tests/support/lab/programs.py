@@ -177,13 +177,14 @@ class Central(Program):
 
 
 class Agent(Program):
-    def __init__(self, directory, journals, central_url, name="agent", user=None, env=None, state_dir=None, before=()):
+    def __init__(self, directory, journals, central_url, name="agent", user=None, env=None, state_dir=None, before=(),
+                 retry_cap_ms=4000):
         """journals: one path or several. before: what stands before the command. The first retry isn't
         spread out as it is in a fleet."""
         self.journals = [journals] if isinstance(journals, str) else list(journals)
         command = [*before, program("tapline-agent"), "run", "--name", name]
         command += ["--central", central_url] if central_url else []
-        command += ["--first-retry-spread-s", "0", "--retry-cap-ms", "4000"]
+        command += ["--first-retry-spread-s", "0", "--retry-cap-ms", str(retry_cap_ms)]
         self.status_file = os.path.join(directory, f"{name}.status")
         command += ["--status-file", self.status_file]
         command += ["--state-dir", state_dir] if state_dir else []
