@@ -142,3 +142,26 @@ build_preset() {
     NINJA_STATUS='@step %f %t ' with_progress ninja "building preset $preset" \
         cmake --build --preset "$preset" -j "$(build_jobs)" "${targets[@]}"
 }
+
+# What later stages will need: each is "<build directory> <target>...".
+later_builds=()
+
+# build_while <command...>: runs the command and passes its exit code on. Whenever it leaves a core idle, that core works
+# on later_builds. No build outlives the command or this shell.
+build_while() {
+    local - builder='' status=0
+    set +m # with job control, setsid would fork
+    if [ ${#later_builds[@]} != 0 ]; then
+        # Half of the usual jobs leave memory for the command.
+        setpriv --pdeathsig TERM setsid "$root/tests/support/idle_builder" $((($(build_jobs) + 1) / 2)) \
+            "${later_builds[@]}" >/dev/null 2>&1 &
+        builder=$!
+    fi
+    "$@" || status=$?
+    # Once it has ended, its pid may belong to another process.
+    if [ -n "$builder" ] && grep -qx "$builder" <<<"$(jobs -pr)"; then
+        kill "$builder" 2>/dev/null || true
+        wait "$builder" || true
+    fi
+    return $status
+}
