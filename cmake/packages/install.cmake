@@ -21,20 +21,21 @@ function(tapline_install_papers component)
     install(FILES ${TAPLINE_PAPERS}/changelog.gz DESTINATION ${place} COMPONENT ${component} ${papers_optional})
 endfunction()
 
-# A package has its units where Debian has them. By hand they go below the prefix, and start the programs there.
+# A package has its units where Debian has them. By hand they go below the prefix, and start the programs there. The
+# prefix decides this, because one build directory can serve both purposes.
 function(tapline_install_units component)
+    set(for_packages $<OR:$<BOOL:${TAPLINE_PORTABLE}>,$<BOOL:${TAPLINE_STATIC}>>)
     foreach(unit IN LISTS ARGN)
-        set(source ${CMAKE_SOURCE_DIR}/systemd/${unit})
-        if(TAPLINE_PORTABLE OR TAPLINE_STATIC)
-            install(FILES ${source} DESTINATION /lib/systemd/system COMPONENT ${component})
-        else()
-            install(CODE "
-                file(READ \"${source}\" text)
-                string(REPLACE /usr/bin/tapline \"\${CMAKE_INSTALL_PREFIX}/bin/tapline\" text \"\${text}\")
-                set(place \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/${unit}\")
+        install(CODE "
+            file(READ \"${CMAKE_SOURCE_DIR}/systemd/${unit}\" text)
+            string(REPLACE /usr/bin/tapline \"\${CMAKE_INSTALL_PREFIX}/bin/tapline\" text \"\${text}\")
+            set(place \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/systemd/system/${unit}\")
+            if(${for_packages} AND CMAKE_INSTALL_PREFIX STREQUAL /usr)
+                file(INSTALL \"${CMAKE_SOURCE_DIR}/systemd/${unit}\" DESTINATION /lib/systemd/system)
+            else()
                 message(STATUS \"Installing: \${place}\")
-                file(WRITE \"\${place}\" \"\${text}\")" COMPONENT ${component})
-        endif()
+                file(WRITE \"\${place}\" \"\${text}\")
+            endif()" COMPONENT ${component})
     endforeach()
 endfunction()
 
