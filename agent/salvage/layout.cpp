@@ -78,9 +78,11 @@ std::size_t place_of_seq(const PourLayout& layout) {
 }  // namespace
 
 PourLayout pour_layout() {
+    static const auto newest = columns_at("head");
+    static const auto fewest = columns_at(journal::first_journal_revision).size();
     PourLayout layout;
-    layout.columns = columns_at("head");
-    layout.fewest = columns_at(journal::first_journal_revision).size();
+    layout.columns = newest;
+    layout.fewest = fewest;
     return layout;
 }
 

@@ -63,7 +63,8 @@ void rebuild_entry(Database& database, const std::string& found) {
         columns += column.stored ? ", " + quote_name(column.name) : "";
     }
     database.exec(sql_rename);
-    database.exec(gen8_create());
+    static const auto create = gen8_create();
+    database.exec(create);
     add_columns(database, "pours", added);
     database.exec(fmt::format(
         "INSERT INTO pours (rowid{0}) SELECT {1}{0} FROM tapline_old ORDER BY rowid",

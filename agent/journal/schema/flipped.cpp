@@ -10,7 +10,6 @@
 
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
-#include "common/revision/digest.hpp"
 
 namespace tapline::journal {
 
@@ -75,7 +74,7 @@ LogEntry as_written(LogEntry entry) {
     const auto& lineage = journal_lineage();
     const auto* named = lineage.find(entry.revision);
     const auto fits = [&](const revision::Revision& revision, int most) {
-        const auto bits = flipped_bits(entry.digest, revision::digest(revision));
+        const auto bits = flipped_bits(entry.digest, built_in_digest(revision.id));
         return bits && *bits <= most;
     };
     if (named == nullptr || !fits(*named, most_flipped)) {
@@ -87,7 +86,7 @@ LogEntry as_written(LogEntry entry) {
     if (named != nullptr) {
         entry.revision = named->id;
         entry.revises = named->revises.empty() ? std::string() : named->revises.front();
-        entry.digest = revision::digest(*named);
+        entry.digest = built_in_digest(named->id);
     }
     if (entry.current_after != entry.revision && entry.current_after != entry.revises) {
         entry.current_after = entry.direction == "downgrade" ? entry.revises : entry.revision;
@@ -119,7 +118,7 @@ std::string flipped_schema(Database& database) {
     }
     Texts found;
     add_texts(database, found);
-    const auto known = known_texts();
+    static const auto known = known_texts();
     std::erase_if(found, [&](const auto& entry) { return known.contains(entry.first); });
     for (const auto& [text, name] : found) {
         for (const auto& [right, right_name] : known) {

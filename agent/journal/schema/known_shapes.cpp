@@ -10,6 +10,7 @@
 
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/ledger.hpp"
+#include "agent/journal/schema/per_revision.hpp"
 #include "agent/journal/schema/run_section.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/directory.hpp"
@@ -116,7 +117,7 @@ void check_digests(const std::vector<LogEntry>& ledger, const std::string& curre
             std::find_if(ledger.rbegin(), ledger.rend(), [&](const LogEntry& candidate) {
                 return candidate.revision == id && candidate.direction != "downgrade";
             });
-        if (entry != ledger.rend() && entry->digest != revision::digest(lineage.at(id))) {
+        if (entry != ledger.rend() && entry->digest != built_in_digest(id)) {
             throw Error(
                 ErrorKind::refused,
                 "revision_changed",
@@ -235,17 +236,24 @@ const std::vector<EntryShape>& entry_shapes() {
 }
 
 TableShape expected_pours(const std::string& revision) {
-    auto database = Database::scratch();
-    for (const auto& step : revision::plan_upgrade(journal_lineage(), {}, revision).steps) {
-        run_upgrade(database, journal_lineage().at(step.id));
-    }
-    return read_pours(database);
+    static PerRevision<TableShape> shapes;
+    return shapes.get(revision, [&] {
+        auto database = Database::scratch();
+        for (const auto& step : revision::plan_upgrade(journal_lineage(), {}, revision).steps) {
+            run_upgrade(database, journal_lineage().at(step.id));
+        }
+        return read_pours(database);
+    });
+}
+
+std::string built_in_digest(const std::string& revision) {
+    static PerRevision<std::string> digests;
+    return digests.get(revision, [&] { return revision::digest(journal_lineage().at(revision)); });
 }
 
 std::map<std::string, std::string> columns_of_shape(const std::string& name) {
-    static const auto journal = expected_pours(std::string(first_journal_revision));
     if (name == first_journal_revision) {
-        return journal.columns;
+        return expected_pours(name).columns;
     }
     for (const auto* shapes : {&legacy_shapes(), &entry_shapes()}) {
         for (const auto& shape : *shapes) {

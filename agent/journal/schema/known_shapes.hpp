@@ -32,6 +32,9 @@ struct EntryShape {
 /// The shape of `pours` right after that revision. Throws not_found.
 [[nodiscard]] TableShape expected_pours(const std::string& revision);
 
+/// The digest of that revision of journal_lineage(). Throws not_found.
+[[nodiscard]] std::string built_in_digest(const std::string& revision);
+
 /// Lower-case names of the columns of `pours`, with what they are, in a revision or an entry shape.
 [[nodiscard]] std::map<std::string, std::string> columns_of_shape(const std::string& name);
 

@@ -6,6 +6,7 @@
 
 #include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
+#include "agent/journal/schema/per_revision.hpp"
 #include "agent/journal/schema/schema.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
@@ -42,11 +43,14 @@ ObjectMap own_objects(Database& database) {
 }
 
 ObjectMap expected_objects(const std::string& revision) {
-    auto scratch = Database::scratch();
-    MigrateOptions options;
-    options.deadline.reset();
-    upgrade(scratch, revision, options);
-    return own_objects(scratch);
+    static PerRevision<ObjectMap> objects;
+    return objects.get(revision, [&] {
+        auto scratch = Database::scratch();
+        MigrateOptions options;
+        options.deadline.reset();
+        upgrade(scratch, revision, options);
+        return own_objects(scratch);
+    });
 }
 
 std::map<std::string, std::string> guards_of(const std::string& revision) {
