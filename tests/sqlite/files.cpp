@@ -45,6 +45,7 @@ Plain::Plain(const fs::path& file, int busy_timeout_ms) {
 }
 
 Plain::~Plain() {
+    sqlite3_finalize(insert_);
     sqlite3_close(handle_);
 }
 
@@ -59,18 +60,21 @@ void Plain::exec(std::string_view sql) {
 }
 
 int Plain::insert(std::string_view sql, const std::string& first, std::int64_t second) {
-    sqlite3_stmt* statement = nullptr;
-    int code =
-        sqlite3_prepare_v2(handle_, sql.data(), static_cast<int>(sql.size()), &statement, nullptr);
-    if (code != SQLITE_OK) {
-        return code;
+    if (insert_ == nullptr || sql != sqlite3_sql(insert_)) {
+        sqlite3_finalize(insert_);
+        const int prepared = sqlite3_prepare_v2(
+            handle_, sql.data(), static_cast<int>(sql.size()), &insert_, nullptr
+        );
+        if (prepared != SQLITE_OK) {
+            return prepared;
+        }
     }
-    sqlite3_bind_text(statement, 1, first.c_str(), -1, SQLITE_TRANSIENT);
-    if (sqlite3_bind_parameter_count(statement) > 1) {
-        sqlite3_bind_int64(statement, 2, second);
+    sqlite3_bind_text(insert_, 1, first.c_str(), -1, SQLITE_TRANSIENT);
+    if (sqlite3_bind_parameter_count(insert_) > 1) {
+        sqlite3_bind_int64(insert_, 2, second);
     }
-    code = sqlite3_step(statement);
-    sqlite3_finalize(statement);
+    const int code = sqlite3_step(insert_);
+    sqlite3_reset(insert_);
     return code == SQLITE_DONE ? SQLITE_OK : code;
 }
 

@@ -11,6 +11,7 @@
 #include "tests/support/journal_shapes.hpp"
 
 struct sqlite3;
+struct sqlite3_stmt;
 
 namespace tapline::test {
 
@@ -55,6 +56,7 @@ class Plain {
 
   private:
     sqlite3* handle_ = nullptr;
+    sqlite3_stmt* insert_ = nullptr;  ///< the last one is kept, as Python's sqlite3 does
 };
 
 [[nodiscard]] std::string id_of(int number);
