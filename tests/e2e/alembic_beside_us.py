@@ -8,6 +8,7 @@ import subprocess
 import unittest
 
 from lab import Cluster, must, run_command, work_directory
+from lab.alembic_server import quick_alembic
 from lab.programs import ROOT, clean_environment
 
 ENV_PY = """\
@@ -48,7 +49,7 @@ class AlembicBesideUs(unittest.TestCase):
 
     def run_alembic(self, *arguments):
         return subprocess.run(
-            ["/usr/bin/alembic", "-c", f"{self.directory}/alembic.ini", *arguments],
+            [quick_alembic(), "-c", f"{self.directory}/alembic.ini", *arguments],
             env=clean_environment({"DATABASE_URL": self.url}),
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

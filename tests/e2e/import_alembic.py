@@ -8,10 +8,10 @@ import subprocess
 import unittest
 
 from lab import Cluster, run_command, work_directory
+from lab.alembic_server import INSTALLED, quick_alembic
 from lab.long_run import LONG, only_long
 from lab.programs import clean_environment
 
-ALEMBIC = "/usr/bin/alembic"
 INI = "[alembic]\nscript_location = %(here)s/alembic\nsqlalchemy.url = postgresql://nobody@nowhere.invalid/nothing\n"
 ENV_PY = """\
 import os, sqlalchemy
@@ -181,7 +181,7 @@ class Project:
 
     def alembic(self, url, *arguments):
         done = subprocess.run(
-            [ALEMBIC, *arguments],
+            [quick_alembic(), *arguments],
             cwd=self.directory,
             env=clean_environment({"DATABASE_URL": url}),
             stdout=subprocess.PIPE,
@@ -204,7 +204,7 @@ class ImportAlembic(unittest.TestCase):
     def run_import(self, *arguments, code=0, env=None, to=None):
         command = ["import-alembic", self.project, "--json", *arguments]
         if "--alembic" not in arguments:
-            command += ["--alembic", ALEMBIC]
+            command += ["--alembic", quick_alembic()]
         if "--check" not in arguments:
             command += ["--to", to or self.files]
         # A database that must never be touched: its `%40` would even end env.py.
@@ -373,7 +373,7 @@ class ImportAlembic(unittest.TestCase):
             self.assertEqual(self.run_import(code=3)["error"]["kind"], "alembic_elsewhere")
             self.assertIsNone(cluster.one("SELECT to_regclass('guests')"))
             self.assertFalse(os.path.exists(self.files))
-            result = self.run_import("--no-verify")
+            result = self.run_import("--alembic", INSTALLED, "--no-verify")
             self.assertFalse(result["verified"])
             self.assertEqual(len(os.listdir(self.files)), 2)
         self.assertEqual(self.leftovers(), [])
@@ -412,7 +412,8 @@ class ImportAlembic(unittest.TestCase):
         self.assertEqual(self.run_import(code=2)["error"]["kind"], "bad_revision_id")
         self.project += "/slow"
         Project(self.project, [("0001", None, "x", None, None, "    import time; time.sleep(60)", "    pass")])
-        self.assertEqual(self.run_import("--timeout", "4", code=3)["error"]["kind"], "child_limit")
+        stopped = self.run_import("--alembic", INSTALLED, "--timeout", "4", code=3)
+        self.assertEqual(stopped["error"]["kind"], "child_limit")
 
 
 if __name__ == "__main__":
