@@ -77,7 +77,7 @@ class BlockedTap(unittest.TestCase):
 
     def told(self, agent, words):
         """Waits until `status` has these words, and gives what it says then."""
-        wait_until(lambda: words in self.status(agent)[0]["trouble"], 20, f"status says: {words}")
+        wait_until(lambda: words in self.status(agent)[0]["trouble"], 20, f"status says: {words}", 0.25)
         line, code = self.status(agent)
         self.assertEqual(code, 5)
         self.assertNotEqual(line["what_to_do"], "")
@@ -90,12 +90,12 @@ class BlockedTap(unittest.TestCase):
 
     def test_doctor_repeats_the_advice_of_an_agent_that_is_stuck(self):
         agent = self.stage.add_agent(self.journal).start()
-        wait_until(lambda: self.doctor(agent)["agent_state"]["verdict"] == "ok", 30, "the agent is well")
+        wait_until(lambda: self.doctor(agent)["agent_state"]["verdict"] == "ok", 30, "the agent is well", 0.25)
         self.assertTrue(self.pour())
         wait_until(lambda: self.stage.settled() == 1, 20, "it arrives")
         agent.stop()
         agent = self.stage.add_agent(self.journal, name="stranger").start()
-        wait_until(lambda: self.doctor(agent)["agent_state"]["verdict"] == "fail", 30, "the doctor names it")
+        wait_until(lambda: self.doctor(agent)["agent_state"]["verdict"] == "fail", 30, "the doctor names it", 0.25)
         self.assertIn("controllers move", self.doctor(agent)["agent_state"]["what_to_do"])
 
     def test_a_program_that_reads_before_it_writes_pours_beside_the_agent(self):
@@ -127,7 +127,7 @@ class BlockedTap(unittest.TestCase):
         self.assertEqual(check["verdict"], "fail")
         self.assertIn(f"process {writer.pid} ", check["measured"])
         self.end(writer)
-        wait_until(lambda: self.status(agent)[1] == 0, 20, "status is content again")
+        wait_until(lambda: self.status(agent)[1] == 0, 20, "status is content again", 0.25)
         self.assertEqual(self.doctor(agent)["tap_can_pour"]["verdict"], "ok")
 
     def test_a_busy_tap_is_not_taken_for_a_forgotten_transaction(self):
@@ -158,7 +158,7 @@ class BlockedTap(unittest.TestCase):
         self.assertIn("PRAGMA journal_mode", self.told(agent, "wasn't in WAL mode")["what_to_do"])
         self.assertEqual(self.doctor(agent)["tap_can_pour"]["verdict"], "fail")
         self.assertTrue(self.pour())
-        wait_until(lambda: self.status(agent)[1] == 0, 20, "status is content again")
+        wait_until(lambda: self.status(agent)[1] == 0, 20, "status is content again", 0.25)
 
     def test_a_copy_that_was_put_back_while_the_agent_was_stopped_is_not_blamed_on_the_tap(self):
         if subprocess.check_output(["stat", "-c", "%W", self.journal]).strip() == b"0":
@@ -243,7 +243,7 @@ class BlockedTap(unittest.TestCase):
         self.removed_with_pours(agent)
         wait_until(lambda: "(Check that its card" in agent.log_text(), 30, "the agent misses the journal")
         command = self.put_back_command(agent)
-        wait_until(lambda: "no such journal" in self.status(agent)[0]["last_error"], 20, "its status says so")
+        wait_until(lambda: "no such journal" in self.status(agent)[0]["last_error"], 20, "its status says so", 0.25)
         self.assertIn(command, agent.log_text().replace("sudo ", ""))
         os.kill(agent.pid, signal.SIGSTOP)  # so its advice stays that for a missing file
         try:
