@@ -161,16 +161,34 @@ class Compat(unittest.TestCase):
         except FileNotFoundError:
             return False
 
+    def kill_at_each_later_arrival(self, device, phase):
+        """Migrations in memory and the rehearsal reach this phase before the journal's own transaction does."""
+        def raised():
+            return sql(device.journals[0], "SELECT 1 FROM tapline_revision WHERE current_after = 'j0002'")
+
+        for arrival in range(2, 20):
+            device.start(TAPLINE_TEST_STOP_AT=f"{phase}:{arrival}")
+            wait_until(lambda: not device.running or raised(), 30, f"killed at {phase}:{arrival}, or raised")
+            if raised():
+                print(f"{arrival - 1} SIGKILLs landed in {phase}")
+                device.stop()
+                return
+        self.fail(f"the journal is still not raised after {arrival} kills at {phase}")
+
     def test_a_raise_that_is_killed_at_any_line_is_done_by_the_next_start_beside_a_tap_that_pours(self):
         stage = self.stage_with(taps=len(RAISE_PHASES))
         for number, phase in enumerate(RAISE_PHASES, 1):
             with self.subTest(phase):
                 device = self.agent(f"bar-{number}", "tapline-agent-next")
-                stage.add_tap(device.journals[0], number, count=100, rate=50).start()
+                tap = stage.add_tap(device.journals[0], number, seconds=600, rate=50).start()
+                wait_until(tap.lines, 30, "the tap pours")
                 device.start(TAPLINE_TEST_STOP_AT=f"{phase}:1")
                 wait_until(lambda: not device.running, 30, f"killed at {phase}")
+                if phase in ("adopt.rebuild", "adopt.commit"):
+                    self.kill_at_each_later_arrival(device, phase)
                 device.start()
                 self.wait_revision(f"bar-{number}", "j0002")
+                tap.stop()
         stage.finish_taps()
         stage.wait_quiet()
         verdict = stage.compare()
