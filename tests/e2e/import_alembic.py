@@ -373,6 +373,7 @@ class ImportAlembic(unittest.TestCase):
             self.assertEqual(self.run_import(code=3)["error"]["kind"], "alembic_elsewhere")
             self.assertIsNone(cluster.one("SELECT to_regclass('guests')"))
             self.assertFalse(os.path.exists(self.files))
+            # One import of the default run has to succeed with the installed program.
             result = self.run_import("--alembic", INSTALLED, "--no-verify")
             self.assertFalse(result["verified"])
             self.assertEqual(len(os.listdir(self.files)), 2)

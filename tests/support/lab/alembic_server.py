@@ -15,6 +15,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import traceback
 
 from .long_run import LONG
@@ -27,13 +28,15 @@ import marshal, os, socket, sys
 server = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
 server.connect({address!r})
 socket.send_fds(server, [marshal.dumps((sys.argv, os.getcwd(), dict(os.environ)))], [0, 1, 2])
-os._exit(server.recv(1)[0])
+code = server.recv(1)
+sys.exit(code[0] if code else "the fork that ran Alembic has crashed")
 """
 
 
 @functools.cache
 def quick_alembic() -> str:
-    """The path of a program that is called like `alembic`. Signals don't reach the fork: use INSTALLED to test them."""
+    """The path of a program that is called like `alembic`. Use INSTALLED to test signals, timeouts, or variables that
+    Python reads when it starts."""
     if LONG:
         return INSTALLED
     directory = work_directory(on_disk=True)  # containers mount /dev/shm with noexec
@@ -49,11 +52,18 @@ def quick_alembic() -> str:
     client = pathlib.Path(directory, "alembic")
     client.write_text(CLIENT.format(python=sys.executable, address=f"{directory}/socket"))
     client.chmod(0o700)
-    return str(client)
+    return str(client) if os.access(client, os.X_OK) else INSTALLED
+
+
+def end_with(client: socket.socket) -> None:
+    client.recv(1)
+    os._exit(1)
 
 
 def run_request(client: socket.socket) -> int:
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     request, streams, _, _ = socket.recv_fds(client, MOST_REQUEST_BYTES, 3)
+    threading.Thread(target=end_with, args=(client,), daemon=True).start()
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
     sys.argv, directory, environment = marshal.loads(request)
@@ -64,7 +74,10 @@ def run_request(client: socket.socket) -> int:
     try:
         sys.modules["alembic.config"].main()
     except SystemExit as end:
-        return int(end.code or 0) % 256
+        if isinstance(end.code, str):
+            print(end.code, file=sys.stderr)
+            return 1
+        return (end.code or 0) % 256
     except Exception:
         traceback.print_exc()
         return 1
