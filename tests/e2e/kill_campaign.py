@@ -7,6 +7,7 @@ import unittest
 
 from lab import Stage, report, sql, wait_until
 from lab.long_run import LONG
+from lab.oracle import RECOGNISED_KINDS
 
 ROUNDS = 28 if LONG else 1  # of 37 kills of agents and taps: 1,036
 DIES_S = 150  # it dies at its next batch; a machine with ten other things to do gets there late
@@ -49,8 +50,7 @@ class KillCampaign(unittest.TestCase):
 
     def start_tap(self, journal, number):
         # Bad rows among the good: quarantine has to be exactly-once too.
-        bad = ["negative", "unknown-card", "null-id", "text-volume", "huge-price"]
-        return self.stage.add_tap(journal, number, seconds=3600, rate=40, bad=bad).start()
+        return self.stage.add_tap(journal, number, seconds=3600, rate=40, bad=RECOGNISED_KINDS).start()
 
     def die(self, program, phase, arrival):
         """Starts it with the hook and waits for its death."""

@@ -3,6 +3,8 @@
 import unittest
 
 from lab import Stage
+from lab.oracle import RECOGNISED_KINDS
+from lab.waiting import TimedOut, wait_until
 
 
 class Oracle(unittest.TestCase):
@@ -79,6 +81,29 @@ class Oracle(unittest.TestCase):
             "DELETE FROM pours WHERE client_tx_id = 'nobody'",
             lost=0,
         )
+
+
+class Counting(unittest.TestCase):
+    def test_a_bad_row_that_its_tap_committed_but_never_printed_is_expected_in_quarantine(self):
+        with Stage(taps=1) as stage:
+            journal = stage.new_journal()
+            stage.add_agent(journal).start()
+            stage.oracle.add_lines(stage.add_tap(journal, count=5, bad=RECOGNISED_KINDS).run().lines())
+            silent = stage.add_tap(journal, count=1, bad=RECOGNISED_KINDS).run().lines()
+            wait_until(lambda: stage.settled() == stage.highest_seqs()[journal], 60, "every row is settled")
+            self.assertEqual(stage.oracle.add_unprinted(journal, most=len(silent)), len(silent))
+            self.assertEqual(stage.oracle.add_unprinted(journal, most=0), 0)
+            self.assertEqual(stage.oracle.written, stage.settled())
+            self.assertTrue(stage.compare()["ok"], stage.compare())
+
+    def test_a_wait_that_ends_with_a_row_too_many_names_that_row(self):
+        with Stage(taps=1) as stage:
+            journal = stage.new_journal()
+            stage.add_agent(journal).start()
+            (line,) = stage.add_tap(journal, count=1).run().lines()
+            wait_until(stage.settled, 60, "the pour is settled")
+            with self.assertRaisesRegex(TimedOut, f"pour {line['id']} was never printed"):
+                stage.wait_quiet(0)
 
 
 if __name__ == "__main__":

@@ -32,6 +32,9 @@ CODE_OF_KIND = {
     "huge-tail": "tail_out_of_range",
     "negative-duration": "duration_invalid",
 }
+# The planted rows that the oracle recognises in a journal. A tap that gets killed may plant only these.
+RECOGNISED_KINDS = ["negative", "unknown-card", "null-id", "text-volume", "huge-price"]
+MOST_PRICE_CENTS = 1_000_000
 LEGACY_CODE = {"confirmed": "legacy_confirmed_missing"}
 
 SELECT_POURS = (
@@ -59,7 +62,7 @@ class Oracle:
         """legacy: id -> status that the row had at adoption; only 'new' is charged without an operator."""
         for line in lines:
             self.written += 1
-            self.printed.add(line["id"])
+            self.printed.add(key_of(line))
             status = (legacy or {}).get(line["id"], "new")
             if status != "new":
                 self.quarantine[LEGACY_CODE.get(status, "legacy_unpaid")] += 1
@@ -77,20 +80,22 @@ class Oracle:
 
     def add_unprinted(self, journal, most):
         """A writer killed between COMMIT and its print leaves at most one such row per kill."""
-        rows = read_rows(journal)
-        missing = [row for row in rows if row[0] is not None and self._unknown_good(row)]
+        missing = [row for row in read_rows(journal) if key_of(row) not in self.printed]
         if len(missing) > most:
             raise RuntimeError(f"{journal} holds {len(missing)} rows that nobody printed, at most {most} can be")
-        for pour_id, card, tap, volume_ml in missing:
-            self.written += 1
-            self.printed.add(pour_id)  # known now; it stays in the journal
-            self.expect_pour(pour_id, card, tap, volume_ml)
+        self.add_lines({**row, "kind": self._kind_of(row)} for row in missing)
         return len(missing)
 
-    def _unknown_good(self, row):
-        pour_id, card, tap, volume_ml = row
-        sound = isinstance(card, str) and normalise_card(card) in self.bar.cards and tap in self.bar.taps
-        return sound and pour_id not in self.printed and isinstance(volume_ml, int) and 0 <= volume_ml <= 10_000
+    def _kind_of(self, row):
+        if row["id"] is None:
+            return "null-id"
+        if isinstance(row["volume_ml"], str):
+            return "text-volume"
+        if row["volume_ml"] < 0:
+            return "negative"
+        if row["price_cents"] > MOST_PRICE_CENTS:
+            return "huge-price"
+        return "good" if normalise_card(row["card"]) in self.bar.cards else "unknown-card"
 
     def expect_quarantine(self, code, count=1):
         self.written += count
@@ -191,10 +196,17 @@ def fetch(cursor, sql):
     return cursor.fetchall()
 
 
+def key_of(line):
+    return line["id"] or (line["tap"], line["rowid"])
+
+
 def read_rows(journal):
+    """Each row has the keys of the line that its writer prints."""
     connection = sqlite3.connect(f"file:{journal}?mode=ro", uri=True, timeout=5)
     connection.text_factory = lambda raw: raw.decode(errors="replace")
+    connection.row_factory = sqlite3.Row
     try:
-        return connection.execute("SELECT client_tx_id, card_uid, tap_id, volume_ml FROM pours").fetchall()
+        return connection.execute("SELECT client_tx_id AS id, card_uid AS card, tap_id AS tap, volume_ml, price_cents, "
+                                  "rowid AS rowid FROM pours").fetchall()
     finally:
         connection.close()

@@ -221,9 +221,15 @@ class Stage:
         wait_until(
             lambda: self.settled() == self.oracle.written and self.unmarked() == 0,
             timeout_s,
-            lambda: f"{self.settled()} of {self.oracle.written} settled, {self.unmarked()} rows unmarked",
+            self.unsettled_text,
             0.1,
         )
+
+    def unsettled_text(self):
+        """The database is removed when the test ends, so this has to say which rows differ."""
+        settled = self.settled()
+        text = f"{settled} of {self.oracle.written} settled, {self.unmarked()} rows unmarked"
+        return text if settled is None else f"{text}: {json.dumps(self.compare())}"
 
     def compare(self):
         connection = self.cluster.connect()
