@@ -131,6 +131,24 @@ quietly() {
     rm -f "$log"
 }
 
+# lock_build --shared|--exclusive [seconds to wait]: until unlock_build or the end of this shell. After a SIGKILL, the
+# lock lasts until the shell's children have ended, because they may still be building.
+# ./package resets build/ and links the programs there again, which would break a ./test or a ./demo that is running.
+lock_build() {
+    local limit_s=${2:-10800} others=./package
+    [ "$1" = --shared ] || others="./test, ./demo or ./package"
+    mkdir -p "$root/build"
+    [ -n "${build_lock:-}" ] || exec {build_lock}<"$root/build"
+    trap unlock_build EXIT
+    ! flock "$1" --nonblock "$build_lock" || return 0
+    say "waiting until $others has ended in this clone. To see who has build/ open: find /proc/*/fd -lname ${root@Q}/build"
+    ! flock "$1" --wait "$limit_s" "$build_lock" || return 0
+    say "build/ is still in use after $limit_s s. End those processes, or use another clone."
+    return 1
+}
+
+unlock_build() { flock --unlock "$build_lock"; }
+
 # configure_preset <preset> [-D...]
 configure_preset() { with_progress cmake "configuring preset $1" cmake --preset "$@"; }
 

@@ -2,6 +2,8 @@ add_test(NAME tidy.house_rules COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_D
 set_tests_properties(tidy.house_rules PROPERTIES LABELS tidy TIMEOUT 60)
 add_test(NAME tidy.progress COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/progress_test.py)
 set_tests_properties(tidy.progress PROPERTIES LABELS tidy TIMEOUT 120)
+add_test(NAME tidy.build_lock COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/build_lock_test.py)
+set_tests_properties(tidy.build_lock PROPERTIES LABELS tidy TIMEOUT 120)
 add_test(NAME tidy.lint COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint.py)
 add_test(NAME tidy.lint_test COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
 set_tests_properties(tidy.lint tidy.lint_test PROPERTIES LABELS tidy TIMEOUT 600 RESOURCE_GROUPS halves:2)
