@@ -1,10 +1,12 @@
 """The oracle must see what goes wrong: a judge that can't convict proves nothing."""
 
+import subprocess
+import sys
 import unittest
 
 from lab import Stage
 from lab.oracle import RECOGNISED_KINDS
-from lab.waiting import TimedOut, wait_until
+from lab.waiting import TimedOut, free_port, wait_until
 
 
 class Oracle(unittest.TestCase):
@@ -104,6 +106,18 @@ class Counting(unittest.TestCase):
             wait_until(stage.settled, 60, "the pour is settled")
             with self.assertRaisesRegex(TimedOut, f"pour {line['id']} was never printed"):
                 stage.wait_quiet(0)
+
+
+class Ports(unittest.TestCase):
+    def test_a_port_without_a_listener_is_not_given_to_a_second_test_until_the_first_has_ended(self):
+        # No other test asks for these.
+        script = "from lab import free_port; print(free_port(range(14000, 15000)), flush=True); input()"
+        with subprocess.Popen([sys.executable, "-Bc", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as first:
+            port = int(first.stdout.readline())
+            with self.assertRaises(TimedOut):
+                free_port([port])
+            first.kill()
+        self.assertEqual(free_port([port]), port)
 
 
 if __name__ == "__main__":

@@ -45,24 +45,21 @@ def wait_until(condition, timeout_s, what, pause_s=0.05):
         kept_open.connections = outer
 
 
-ports_given = set()
-
-
-def free_port():
-    """A loopback port outside the ephemeral range, so that no outgoing connection takes it before
-    the server that it is meant for, also while that server is dead between two kills."""
-    for _ in range(200):
-        port = random.SystemRandom().randint(15000, 31999)
-        if port in ports_given:
-            continue
-        with socket.socket() as probe:
-            try:
+def free_port(ports=range(15000, 32000)):
+    """A loopback port that stays free for its server, also while that server is dead between two kills. Outgoing
+    connections don't use this range, and no other test gets the port until this process has ended."""
+    for port in random.SystemRandom().sample(ports, min(len(ports), 200)):
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0tapline-test-port-{port}")  # an abstract name, which ends with its process
+            with socket.socket() as probe:
                 probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            ports_given.add(port)
-            return port
-    raise TimedOut("no free port between 15000 and 31999")
+        except OSError:
+            claim.close()
+            continue
+        claim.detach()  # it stays open
+        return port
+    raise TimedOut(f"no free port between {ports[0]} and {ports[-1]}")
 
 
 def work_directory(prefix="tapline-lab-", on_disk=False):
