@@ -22,7 +22,6 @@ namespace tapline::sync {
 
 namespace {
 
-constexpr std::chrono::milliseconds tick_period = 250ms;
 /// After a hint: an fsync takes from a fraction of a millisecond to what the tick covers anyway.
 constexpr std::array<std::chrono::milliseconds, 8> again_after{
     1ms, 1ms, 2ms, 4ms, 8ms, 16ms, 32ms, 64ms};
@@ -50,8 +49,12 @@ std::chrono::milliseconds clock_offset() {
 
 }  // namespace
 
-Watch::Watch(asio::any_io_executor storage)
-    : tick_(storage), again_(storage), inotify_(storage), clock_offset_(clock_offset()) {
+Watch::Watch(asio::any_io_executor storage, std::chrono::milliseconds tick_period)
+    : tick_period_(tick_period),
+      tick_(storage),
+      again_(storage),
+      inotify_(storage),
+      clock_offset_(clock_offset()) {
     const int descriptor = open_inotify();
     if (descriptor >= 0) {
         inotify_.assign(descriptor);
@@ -102,7 +105,7 @@ void Watch::arm_tick() {
             return;
         }
         tick();
-        tick_.expires_after(tick_period);
+        tick_.expires_after(tick_period_);
         arm_tick();
     });
 }

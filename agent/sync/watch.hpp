@@ -34,7 +34,13 @@ class Watch {
         std::function<void(const std::string& who)> locked;
     };
 
-    explicit Watch(boost::asio::any_io_executor storage);
+    static constexpr std::chrono::milliseconds usual_tick_period{250};
+
+    /// Only tests choose another tick_period, to see what the hints do without the poll.
+    explicit Watch(
+        boost::asio::any_io_executor storage,
+        std::chrono::milliseconds tick_period = usual_tick_period
+    );
     ~Watch();
     Watch(const Watch&) = delete;
     Watch& operator=(const Watch&) = delete;
@@ -49,6 +55,7 @@ class Watch {
     );
     /// On the storage executor. What was told before is still on its way to `home`.
     void remove(const Store& store);
+    /// Polls at once, also when it is called again.
     void start();
     /// On the storage executor; nothing is called afterwards.
     void stop();
@@ -83,6 +90,7 @@ class Watch {
     void forget_wal(Entry& entry);
     void tell(const Entry& entry, const std::function<void()>& handler) const;
 
+    std::chrono::milliseconds tick_period_;
     boost::asio::steady_timer tick_;
     boost::asio::steady_timer again_;
     boost::asio::posix::stream_descriptor inotify_;

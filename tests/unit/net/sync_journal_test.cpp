@@ -68,7 +68,7 @@ class Tap {
   public:
     explicit Tap(const std::filesystem::path& file) {
         REQUIRE(sqlite3_open(file.c_str(), &handle_) == SQLITE_OK);
-        sqlite3_busy_timeout(handle_, 100);
+        sqlite3_busy_timeout(handle_, 5'000);  // as a real tap
     }
 
     ~Tap() { sqlite3_close(handle_); }
@@ -128,7 +128,10 @@ tapline::sync::SyncOptions options() {
 
 /// Agent and gateway, each I/O thread and the storage thread for real.
 struct Machine {
-    explicit Machine(const std::filesystem::path& file)
+    explicit Machine(
+        const std::filesystem::path& file,
+        std::chrono::milliseconds tick_period = tapline::sync::Watch::usual_tick_period
+    )
         : server(
               io.get_executor(),
               {},
@@ -139,7 +142,7 @@ struct Machine {
           ),
           store(storage.get_executor(), [file] { return tapline::journal::Journal::open(file); }),
           syncer(options(), tapline::sync::Syncer::Seams{clock, transport, store}),
-          watch(storage.get_executor()),
+          watch(storage.get_executor(), tick_period),
           storage_work(boost::asio::make_work_guard(storage)) {
         tapline::sync::Watch::Handlers handlers;
         handlers.changed = [this] { syncer.wake(); };
@@ -194,24 +197,23 @@ struct Machine {
 
 }  // namespace
 
-TEST_CASE("Agent: what the tap writes reaches central once, and soon, because of the hint") {
+TEST_CASE("Agent: what the tap writes reaches central once, by the hint and without a poll") {
     const Directory directory;
     Tap tap(directory.path / "journal.db");
+    tap.pour();
     {
-        const Machine machine(directory.path / "journal.db");
-        tap.pour();
-        REQUIRE(machine.wait_for(1, 10s));
-        std::vector<std::chrono::steady_clock::duration> took;
-        for (int i = 0; i < 20; ++i) {
-            std::this_thread::sleep_for(30ms);
-            const auto began = std::chrono::steady_clock::now();
+        Machine machine(directory.path / "journal.db", 24h);
+        REQUIRE(machine.wait_for(1, 30s));
+        machine.watch.start();  // its only tick may have come before the journal was open
+        // A stalled commit can end too long after its hint. The next pour's hint then finds it.
+        int missed = 0;
+        for (int round = 0; round < 20 || machine.backend.stored < tap.written; ++round) {
+            std::this_thread::sleep_for(30ms);  // a syncer that is still sending needs no hint
             tap.pour();
-            REQUIRE(machine.wait_for(tap.written, 10s));
-            took.push_back(std::chrono::steady_clock::now() - began);
+            missed += machine.wait_for(tap.written, 2s) ? 0 : 1;
+            REQUIRE(missed <= 5);
         }
-        std::sort(took.begin(), took.end());
-        // Polling alone would take 125 ms in the middle; the figure itself is the bench's matter.
-        CHECK(took[took.size() / 2] < 100ms);
+        CHECK(machine.backend.stored == tap.written);
     }
     CHECK(tap.count("confirmed") == tap.written);
 }
