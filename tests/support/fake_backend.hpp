@@ -1,6 +1,7 @@
 // A Backend that remembers what it was asked and answers as it is told.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <optional>
@@ -29,16 +30,18 @@ class FakeBackend : public gateway::Backend {
     std::int64_t return_s = 0;
     std::int64_t journals_per_s = -1;  ///< as hello was asked
     std::optional<settle::Outcome> outcome;
-    std::chrono::milliseconds delay{};
+    std::atomic<bool> stalls{false};  ///< pours() doesn't answer while this is set
+    std::atomic<int> stalled{0};      ///< how many calls it has stalled
 
     [[nodiscard]] boost::asio::awaitable<settle::Outcome> pours(std::string who, wire::Batch what)
         override {
         ++calls;
         controller = std::move(who);
         batch = std::move(what);
-        if (delay.count() > 0) {
+        stalled += stalls ? 1 : 0;
+        while (stalls) {
             auto executor = co_await boost::asio::this_coro::executor;
-            boost::asio::steady_timer timer(executor, delay);
+            boost::asio::steady_timer timer(executor, std::chrono::milliseconds(5));
             co_await timer.async_wait(boost::asio::use_awaitable);
         }
         if (outcome) {

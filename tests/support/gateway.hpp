@@ -12,6 +12,7 @@
 #include "central/gateway/routes.hpp"
 #include "central/gateway/server.hpp"
 #include "tests/support/fake_backend.hpp"
+#include "tests/support/within.hpp"
 
 namespace tapline::test {
 
@@ -28,6 +29,7 @@ struct Gateway {
     }
 
     ~Gateway() {
+        backend.stalls = false;
         stop();
         thread.join();
     }
@@ -39,6 +41,11 @@ struct Gateway {
             }
             stopped = true;
         });
+    }
+
+    /// Waits until so many batches have reached a backend that stalls.
+    [[nodiscard]] bool has_stalled(int batches) const {
+        return within(std::chrono::seconds(30), [&] { return backend.stalled == batches; });
     }
 
     /// Asked of the I/O thread.

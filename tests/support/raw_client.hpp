@@ -1,6 +1,7 @@
 // A blocking socket that says exactly what the test wants, right or wrong.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <string>
 
@@ -16,10 +17,13 @@ namespace tapline::test {
 
 class RawClient {
   public:
-    explicit RawClient(std::uint16_t port) : socket_(io_) {
+    /// A client with this patience gives up before any of the gateway's default deadlines.
+    static constexpr int short_patience_s = 8;
+
+    explicit RawClient(std::uint16_t port, int patience_s = 15) : socket_(io_) {
         socket_.connect({boost::asio::ip::address_v4::loopback(), port});
         timeval patience{};
-        patience.tv_sec = 15;
+        patience.tv_sec = patience_s;
         ::setsockopt(socket_.native_handle(), SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
     }
 
@@ -39,6 +43,7 @@ class RawClient {
         while (heard.size() < enough) {
             const auto bytes = ::recv(socket_.native_handle(), chunk.data(), chunk.size(), 0);
             reset_ = bytes < 0;
+            gave_up_ = bytes < 0 && errno == EAGAIN;
             if (bytes <= 0) {
                 break;
             }
@@ -73,12 +78,16 @@ class RawClient {
     /// True when hear ended with an error or a time-out and not with an orderly end.
     [[nodiscard]] bool was_reset() const noexcept { return reset_; }
 
+    /// True when hear ended because the other side neither spoke nor closed.
+    [[nodiscard]] bool gave_up() const noexcept { return gave_up_; }
+
     [[nodiscard]] boost::asio::ip::tcp::socket& socket() noexcept { return socket_; }
 
   private:
     boost::asio::io_context io_;
     boost::asio::ip::tcp::socket socket_;
     bool reset_ = false;
+    bool gave_up_ = false;
 };
 
 }  // namespace tapline::test

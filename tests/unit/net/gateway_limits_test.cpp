@@ -15,6 +15,7 @@
 #include "tests/support/fleet_keys.hpp"
 #include "tests/support/gateway.hpp"
 #include "tests/support/raw_client.hpp"
+#include "tests/support/within.hpp"
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
@@ -25,6 +26,7 @@ using tapline::gateway::ServerOptions;
 using tapline::test::Fleet;
 using tapline::test::Gateway;
 using tapline::test::RawClient;
+using tapline::test::within;
 
 namespace {
 
@@ -49,18 +51,6 @@ std::string batch_text() {
     row.seq = 1;
     batch_text.rows.push_back(row);
     return tapline::wire::encode(batch_text);
-}
-
-template <typename Check>
-bool within(std::chrono::milliseconds patience, Check check) {
-    const auto until = std::chrono::steady_clock::now() + patience;
-    while (!check()) {
-        if (std::chrono::steady_clock::now() > until) {
-            return false;
-        }
-        std::this_thread::sleep_for(5ms);
-    }
-    return true;
 }
 
 std::uint64_t of(const tapline::gateway::Tally& tally, Refusal why) {
@@ -237,16 +227,18 @@ TEST_CASE("Limits: who waits for a handshake is gone when its time is over") {
     const std::string begun("\x16\x03\x01\x02\x00\x01", 6);
     RawClient stuck(gateway.server.port());
     stuck.say(begun);
-    REQUIRE(within(2s, [&] { return gateway.load().handshakes == 1; }));
+    // The place may pass on in the moment in which their times end, too.
+    const auto gone = [&] {
+        const auto tally = gateway.tally();
+        return of(tally, Refusal::handshakes) + of(tally, HandshakeFault::too_slow);
+    };
+    REQUIRE(within(8s, [&] { return gateway.load().handshakes == 1 || gone() == 1; }));
     std::list<RawClient> late;
     for (int i = 0; i < 5; ++i) {
         late.emplace_back(gateway.server.port()).say(begun);
     }
-    CHECK(within(5s, [&] { return gateway.connections() == 0; }));
-    const auto tally = gateway.tally();
-    // The place may pass on in the moment in which their times end, too.
-    CHECK(of(tally, Refusal::handshakes) + of(tally, HandshakeFault::too_slow) == 6);
-    CHECK(tally.handshakes == 0);
+    CHECK(within(8s, [&] { return gone() == 6 && gateway.connections() == 0; }));
+    CHECK(gateway.tally().handshakes == 0);
 }
 
 TEST_CASE("Limits: plain HTTP at the TLS port costs no handshake") {
@@ -282,13 +274,14 @@ TEST_CASE("Limits: a device whose connections are all at work is told to come ba
     auto options = with_tls(fleet);
     options.max_connections_per_device = 1;
     Gateway gateway(options);
-    gateway.backend.delay = 500ms;
+    gateway.backend.stalls = true;
     const auto device = fleet.device("bar-1");
     TlsClient busy(gateway.server.port(), device);
     busy.say(post_text(journal_1, batch_text()));
-    REQUIRE(within(2s, [&] { return gateway.load().requests == 1; }));
+    REQUIRE(gateway.has_stalled(1));
     TlsClient late(gateway.server.port(), device);
     CHECK(late.hear().find("too_many_connections") != std::string::npos);
+    gateway.backend.stalls = false;
     CHECK(busy.hear(10).starts_with("HTTP/1.1 2"));
 }
 
@@ -315,10 +308,10 @@ TEST_CASE("Limits: a stranger's body is small, a device's may have the full size
 
 TEST_CASE("Limits: one batch of a journal is settled at a time") {
     Gateway gateway;
-    gateway.backend.delay = 400ms;
+    gateway.backend.stalls = true;
     RawClient first(gateway.server.port());
     first.say(post_text(journal_1, batch_text()));
-    REQUIRE(within(2s, [&] { return gateway.load().requests == 1; }));
+    REQUIRE(gateway.has_stalled(1));
     RawClient second(gateway.server.port());
     second.say(post_text(journal_1, batch_text()));
     const std::string refused = second.hear_answer();
@@ -327,6 +320,8 @@ TEST_CASE("Limits: one batch of a journal is settled at a time") {
     CHECK(refused.find("Retry-After: 1") != std::string::npos);
     RawClient other(gateway.server.port());
     other.say(post_text(journal_2, batch_text()));
+    CHECK(gateway.has_stalled(2));
+    gateway.backend.stalls = false;
     CHECK(other.hear_answer().starts_with("HTTP/1.1 200"));
     CHECK(first.hear_answer().starts_with("HTTP/1.1 200"));
     second.say(post_text(journal_1, batch_text()));
@@ -339,10 +334,10 @@ TEST_CASE("Limits: an overloaded central reads the body away, keeps the connecti
     options.max_requests = 1;
     options.retry_spread = 15s;
     Gateway gateway(options);
-    gateway.backend.delay = 2s;
+    gateway.backend.stalls = true;
     RawClient first(gateway.server.port());
     first.say(post_text(journal_1, batch_text()));
-    REQUIRE(within(2s, [&] { return gateway.load().requests == 1; }));
+    REQUIRE(gateway.has_stalled(1));
     RawClient second(gateway.server.port());
     std::set<int> waits;
     for (int i = 0; i < 40; ++i) {
@@ -362,6 +357,7 @@ TEST_CASE("Limits: an overloaded central reads the body away, keeps the connecti
     asks.say(whole.substr(0, whole.find("\r\n\r\n") + 4));
     CHECK(asks.hear().starts_with("HTTP/1.1 503"));
     CHECK(gateway.tally().requests_refused.at("overloaded") == 41);
+    gateway.backend.stalls = false;
     CHECK(first.hear_answer().starts_with("HTTP/1.1 200"));
     CHECK(gateway.backend.calls == 1);
 }

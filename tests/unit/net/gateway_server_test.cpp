@@ -126,35 +126,36 @@ TEST_CASE("Server: a slow request ends at the read deadline, whatever it is slow
     options.read_deadline = 400ms;
     Gateway gateway(options);
     const auto start = GENERATE_COPY(
-        std::string(), std::string("GET /hea"), post(std::string(100, ' ')).substr(0, 240)
+        std::string(), std::string("GET /hea"), post(std::string(2'000, ' ')).substr(0, 500)
     );
-    RawClient client(gateway.server.port());
-    const auto began = std::chrono::steady_clock::now();
+    RawClient client(gateway.server.port(), RawClient::short_patience_s);
     client.say(start);
+    std::atomic<bool> over{false};
     std::thread drip([&] {
-        for (int i = 0; i < 60 && client.say(start.empty() ? "" : " "); ++i) {
+        while (!over && client.say(start.empty() ? "" : "x")) {
             std::this_thread::sleep_for(50ms);
         }
     });
-    client.hear();
-    const auto took = std::chrono::steady_clock::now() - began;
+    const std::string heard = client.hear();
+    over = true;
     drip.join();
-    CHECK(took < 2'500ms);
+    CHECK(heard.empty());
+    CHECK_FALSE(client.gave_up());
     CHECK(gateway.backend.calls == 0);
 }
 
 TEST_CASE("Server: an idle connection is closed after its time, not sooner") {
     tapline::gateway::ServerOptions options;
-    options.read_deadline = 200ms;
-    options.idle_timeout = 600ms;
+    options.read_deadline = 2s;
+    options.idle_timeout = 3s;
     Gateway gateway(options);
     RawClient client(gateway.server.port());
-    client.say(health);
-    client.hear_answer();
-    std::this_thread::sleep_for(400ms);
+    const auto asked = std::chrono::steady_clock::now();
     client.say(health);
     CHECK(client.hear_answer().ends_with("ok\n"));
     CHECK(client.hear().empty());
+    // A busy machine can only make this longer.
+    CHECK(std::chrono::steady_clock::now() - asked >= options.idle_timeout);
     CHECK_FALSE(client.was_reset());
 }
 
@@ -223,20 +224,19 @@ TEST_CASE("Server: 500 connections are served, the one over the limit is told 50
 
 TEST_CASE("Server: stop answers what is in flight, closes the idle and refuses the new") {
     Gateway gateway;
-    gateway.backend.delay = 300ms;
+    gateway.backend.stalls = true;
     RawClient idle(gateway.server.port());
     idle.say(health);
     idle.hear_answer();
     RawClient busy(gateway.server.port());
     busy.say(post(batch()));
-    while (gateway.load().requests == 0) {
-        std::this_thread::sleep_for(5ms);
-    }
+    REQUIRE(gateway.has_stalled(1));
     gateway.stop();
+    CHECK(idle.hear().empty());
+    gateway.backend.stalls = false;
     const std::string heard = busy.hear();
     CHECK(heard.starts_with("HTTP/1.1 200"));
     CHECK(heard.find("Connection: close") != std::string::npos);
-    CHECK(idle.hear().empty());
     auto done = gateway.drained.get_future();
     REQUIRE(done.wait_for(5s) == std::future_status::ready);
     CHECK(done.get());
@@ -247,13 +247,13 @@ TEST_CASE("Server: the drain has an end even when a request doesn't") {
     tapline::gateway::ServerOptions options;
     options.drain_deadline = 200ms;
     Gateway gateway(options);
-    gateway.backend.delay = 2s;
+    gateway.backend.stalls = true;
     RawClient busy(gateway.server.port());
     busy.say(post(batch()));
-    std::this_thread::sleep_for(100ms);
+    REQUIRE(gateway.has_stalled(1));
     gateway.stop();
     auto done = gateway.drained.get_future();
-    CHECK(done.wait_for(1s) == std::future_status::ready);
+    CHECK(done.wait_for(8s) == std::future_status::ready);  // the default deadline is 10 s
 }
 
 TEST_CASE("Server: without TLS only the loopback is listened at") {

@@ -3,6 +3,8 @@
 #include <optional>
 #include <thread>
 
+#include <poll.h>
+
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -12,6 +14,7 @@
 
 #include "agent/sync/https_transport.hpp"
 #include "common/error.hpp"
+#include "tests/support/within.hpp"
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
@@ -81,9 +84,11 @@ bool read_request(tcp::socket& socket) {
     return !failure;
 }
 
-void say(tcp::socket& socket, const std::string& bytes) {
-    boost::system::error_code ignored;
-    asio::write(socket, asio::buffer(bytes), ignored);
+/// False when the client has closed.
+bool say(tcp::socket& socket, const std::string& bytes) {
+    boost::system::error_code failure;
+    asio::write(socket, asio::buffer(bytes), failure);
+    return !failure;
 }
 
 const std::string answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nX-Test: yes\r\n\r\nok";
@@ -139,14 +144,17 @@ TEST_CASE("Transport: one connection serves all requests") {
 }
 
 TEST_CASE("Transport: a connection that central closed while idle is replaced before writing") {
-    Scripted server([](tcp::socket& socket, int) {
+    std::atomic<bool> closed{false};
+    Scripted server([&](tcp::socket& socket, int) {
         if (read_request(socket)) {
             say(socket, answer);
         }
+        socket.close();
+        closed = true;
     });
     Agent agent(server.address());
     CHECK(agent.ask() == "200 ok");
-    std::this_thread::sleep_for(50ms);
+    REQUIRE(tapline::test::within(30s, [&] { return closed.load(); }));
     CHECK(agent.ask() == "200 ok");
     CHECK(server.connections == 2);
 }
@@ -181,32 +189,28 @@ TEST_CASE("Transport: silence ends at the deadline") {
     Scripted server([](tcp::socket& socket, int connection) {
         read_request(socket);
         if (connection == 0) {
-            char byte = 0;
-            boost::system::error_code closed;
-            asio::read(socket, asio::buffer(&byte, 1), closed);
+            // An agent that doesn't hang up gets its answer in the end.
+            pollfd hung_up{socket.native_handle(), POLLIN, 0};
+            ::poll(&hung_up, 1, 4'000);
         }
         say(socket, answer);
     });
     Agent agent(server.address());
-    const auto began = std::chrono::steady_clock::now();
     CHECK(agent.ask(300ms) == "central_unreachable");
-    CHECK(std::chrono::steady_clock::now() - began < 3s);
     CHECK(agent.ask() == "200 ok");
 }
 
 TEST_CASE("Transport: an answer that drips ends at the deadline too") {
+    // An agent whose deadline began again with each byte would get the whole answer.
     Scripted server([](tcp::socket& socket, int) {
         read_request(socket);
-        say(socket, "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n");
-        for (int i = 0; i < 40; ++i) {
+        say(socket, "HTTP/1.1 200 OK\r\nContent-Length: 80\r\n\r\n");
+        for (int i = 0; i < 80 && say(socket, "x"); ++i) {
             std::this_thread::sleep_for(50ms);
-            say(socket, "x");
         }
     });
     Agent agent(server.address());
-    const auto began = std::chrono::steady_clock::now();
     CHECK(agent.ask(300ms) == "central_unreachable");
-    CHECK(std::chrono::steady_clock::now() - began < 1'500ms);
 }
 
 TEST_CASE("Transport: an answer over the limit isn't read to its end") {

@@ -264,14 +264,15 @@ TEST_CASE("TLS: new server certificates serve new connections, bad ones change n
 
 TEST_CASE("TLS: who speaks something else, or nothing, is gone after the deadline") {
     const Fleet fleet;
-    TlsGateway gateway(fleet.tls(), 300ms);
+    TlsGateway gateway(fleet.tls(), 3s);  // the agent below has to meet it too
     tapline::test::RawClient plain(gateway.server.port());
     plain.say("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n");
     CHECK(plain.hear().find("200") == std::string::npos);
-    tapline::test::RawClient silent(gateway.server.port());
-    const auto began = std::chrono::steady_clock::now();
+    tapline::test::RawClient silent(
+        gateway.server.port(), tapline::test::RawClient::short_patience_s
+    );
     CHECK(silent.hear().empty());
-    CHECK(std::chrono::steady_clock::now() - began < 5s);
+    CHECK_FALSE(silent.gave_up());
     CHECK(Agent(gateway.server.port(), fleet.device("bar-3")).hello() == "200");
 }
 
