@@ -9,6 +9,7 @@
 #include <stdexcept>
 
 #include <poll.h>
+#include <sys/eventfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -212,7 +213,9 @@ int wait_for(pid_t child) {
 }
 
 /// Until the other end of the pipe is closed.
-Tap::Result pour_until_closed(const fs::path& file, const Tap::Habit& habit, int stop_pipe) {
+Tap::Result pour_until_closed(
+    const fs::path& file, const Tap::Habit& habit, int stop_pipe, int tries
+) {
     Tap::Result result;
     std::unique_ptr<Plain> connection;
     pollfd closed{stop_pipe, POLLIN, 0};
@@ -228,6 +231,7 @@ Tap::Result pour_until_closed(const fs::path& file, const Tap::Habit& habit, int
             code = connection->run("COMMIT");
         }
         ++(code == SQLITE_OK ? result.written : result.failed);
+        ::eventfd_write(tries, 1);
         if (code != SQLITE_OK) {
             fmt::print(stderr, "tap: {}\n", connection->error());
         }
@@ -237,15 +241,16 @@ Tap::Result pour_until_closed(const fs::path& file, const Tap::Habit& habit, int
 
 }  // namespace
 
-Tap::Tap(const fs::path& file, const Habit& habit) {
+Tap::Tap(const fs::path& file, const Habit& habit)
+    : tries_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
     std::array<int, 2> stop_ends{};
     std::array<int, 2> result_ends{};
-    if (::pipe(stop_ends.data()) != 0 || ::pipe(result_ends.data()) != 0) {
+    if (tries_ < 0 || ::pipe(stop_ends.data()) != 0 || ::pipe(result_ends.data()) != 0) {
         throw std::runtime_error("pipe");
     }
     child_ = start([&] {
         ::close(stop_ends[1]);
-        const auto result = pour_until_closed(file, habit, stop_ends[0]);
+        const auto result = pour_until_closed(file, habit, stop_ends[0], tries_);
         if (::write(result_ends[1], &result, sizeof result) != sizeof result) {
             throw std::runtime_error("write");
         }
@@ -256,6 +261,17 @@ Tap::Tap(const fs::path& file, const Habit& habit) {
     result_pipe_ = result_ends[0];
 }
 
+void Tap::wait_for_pours(int more) const {
+    eventfd_t tried = 0;
+    ::eventfd_read(tries_, &tried);  // earlier ones don't count
+    pollfd counted{tries_, POLLIN, 0};
+    for (; more > 0; more -= static_cast<int>(tried)) {
+        if (::poll(&counted, 1, 60'000) != 1 || ::eventfd_read(tries_, &tried) != 0) {
+            throw std::runtime_error("the tap has tried no pour for a minute");
+        }
+    }
+}
+
 Tap::Result Tap::stop() {
     ::close(stop_pipe_);
     Result result{-1, -1};
@@ -263,6 +279,7 @@ Tap::Result Tap::stop() {
         result = {-1, -1};
     }
     ::close(result_pipe_);
+    ::close(tries_);
     wait_for(child_);
     child_ = -1;
     return result;

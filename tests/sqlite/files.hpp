@@ -108,12 +108,15 @@ class Tap {
     ~Tap();
     Tap(const Tap&) = delete;
     Tap& operator=(const Tap&) = delete;
+    /// Until it has tried so many more pours. Throws if it tries none for a minute.
+    void wait_for_pours(int more) const;
     [[nodiscard]] Result stop();
 
   private:
     int child_ = -1;
     int stop_pipe_ = -1;
     int result_pipe_ = -1;
+    int tries_ = -1;  ///< an eventfd, which the child counts up
 };
 
 /// As in_child, but the child gets SIGKILL after that time unless it is done. -9 when it was

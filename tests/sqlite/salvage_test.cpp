@@ -396,7 +396,7 @@ TEST_CASE("pours that the tap commits meanwhile are never lost") {
     options.deadline = 60s;
     Tap tap(file, habit);
     CHECK(salvage::salvage(file, options).changed);
-    ::usleep(900'000);
+    tap.wait_for_pours(2);
     const auto poured = tap.stop();
     CHECK(poured.failed == 0);
     CHECK(poured.written > 0);

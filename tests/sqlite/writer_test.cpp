@@ -1,6 +1,3 @@
-#include <chrono>
-#include <thread>
-
 #include <catch2/catch.hpp>
 
 #include "agent/journal/file/stable_copy.hpp"
@@ -23,9 +20,9 @@ TEST_CASE(
         habit.insert = release("gen4").insert;
     }
     Tap tap(file, habit);
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    tap.wait_for_pours(3);
     const auto report = journal::adopt(file);
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    tap.wait_for_pours(3);
     const auto result = tap.stop();
     CHECK(result.failed == 0);
     CHECK(result.written >= 3);
@@ -44,7 +41,7 @@ TEST_CASE("a tap that pours as fast as it can doesn't keep its journal from bein
     habit.pause_ms = 0;
     habit.persistent = persistent;
     Tap tap(file, habit);
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    tap.wait_for_pours(3);
     const auto report = journal::adopt(file);
     const auto result = tap.stop();
     CHECK(result.failed == 0);
@@ -62,6 +59,7 @@ TEST_CASE("a tap that holds its lock nearly all the time can still be copied") {
     habit.pause_ms = 0;
     habit.hold_ms = 3;
     Tap tap(file, habit);
+    tap.wait_for_pours(1);
     for (int round = 0; round < 3; ++round) {
         const journal::StableCopy copy(file);
         CHECK(Plain(copy.main()).one("PRAGMA integrity_check") == "ok");
