@@ -286,9 +286,7 @@ TEST_CASE("Revision.ABlockedRevisionTriesAgainAndNamesWhoBlocks") {
     );
     const revision::LineageSet set = files.load();
     pg::Session holder = database.connect();
-    std::string said;
     revision::RunOptions options = options_for(database);
-    options.say = [&said](const std::string& line) { said += line + "\n"; };
     {
         pg::Transaction holding(holder);
         holder.run("SELECT count(*) FROM a");
@@ -304,15 +302,14 @@ TEST_CASE("Revision.ABlockedRevisionTriesAgainAndNamesWhoBlocks") {
     }
     pg::Transaction holding(holder);
     holder.run("SELECT count(*) FROM a");
-    std::thread release([&holding] {
-        std::this_thread::sleep_for(milliseconds(1'000));
-        holding.rollback();
-    });
+    options.say = [&](const std::string& line) {
+        if (holder.in_transaction() && line.find("next try in") != std::string::npos) {
+            holding.rollback();
+        }
+    };
     options.table_lock_wait = milliseconds(20'000);
     revision::Runner(set, options).upgrade("heads");
-    release.join();
     CHECK(heads_of(database, set).front() == std::vector<std::string>{"bbbb"});
-    CHECK(said.find("next try in") != std::string::npos);
 }
 
 TEST_CASE("Revision.ADatabaseThatAlembicMadeIsAcceptedAsItStands") {
