@@ -75,7 +75,7 @@ tapline_e2e(hold)
 tapline_e2e(hold_load ${serial_if_long})
 tapline_e2e(kill_adoption)
 tapline_e2e(kill_steps)
-tapline_e2e(large_adoption SERIAL)
+tapline_e2e(large_adoption SERIAL) # the agent itself gives the swap only 2 s
 tapline_e2e(large_backup BUSY)
 tapline_e2e(kill_campaign)
 set_tests_properties(e2e.kill_campaign PROPERTIES COST 50) # the longest one of --long begins first

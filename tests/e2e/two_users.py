@@ -36,7 +36,7 @@ class TwoUsers(unittest.TestCase):
             self.everything_is_the_writers(home, writer)
 
             stage.add_agent(journal).start()
-            running = stage.add_tap(journal, count=300, rate=60, user=WRITER, busy_timeout_ms=100).start()
+            running = stage.add_tap(journal, count=300, rate=60, user=WRITER, busy_timeout_ms=5_000).start()
             for _ in range(5):
                 self.refused(["journal", "check", journal])
                 self.refused(["journal", "adopt", journal, "--json"])
