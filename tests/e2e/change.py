@@ -24,12 +24,12 @@ END $$;""", "SELECT 1;")
 
 
 class Change(ChangeCase):
-    def pour(self, count=300, rate=200):
+    def pour(self, count=300, rate=200, **options):
         """Without a count until the end."""
         journals = [self.stage.new_journal(), self.stage.new_journal()]
         for number, journal in enumerate(journals, 1):
             self.stage.add_agent(journal).start()
-            self.stage.add_tap(journal, number, count=count, rate=rate).start()
+            self.stage.add_tap(journal, number, count=count, rate=rate, **options).start()
 
     def settle_all(self):
         self.stage.finish_taps()
@@ -41,7 +41,7 @@ class Change(ChangeCase):
     def test_from_plan_to_closed_while_taps_pour(self):
         self.commit(aaaa=MORE, bbbb=COLUMN)
         if os.environ.get("TAPLINE_LONG"):
-            self.pour(POPULATED // 2, 20_000)
+            self.pour(POPULATED // 2, 20_000, connection="persistent")
             wait_until(lambda: self.stage.settled() == POPULATED, 600, lambda: f"{self.stage.settled()} settled")
             self.stage.finish_taps()
             for number, journal in enumerate(self.stage.journals, 1):

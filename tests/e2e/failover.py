@@ -90,7 +90,7 @@ class Failover(unittest.TestCase):
         for tap in range(1, AGENTS + 1):
             journal = stage.new_journal()
             stage.add_agent(journal).start()
-            stage.add_tap(journal, tap, count=1_000_000, rate=POURS_PER_S // AGENTS).start()
+            stage.add_tap(journal, tap, count=1_000_000, rate=POURS_PER_S // AGENTS, connection="persistent").start()
         for number in range(ROUNDS):
             before = stage.settled()
             wait_until(lambda: (stage.settled() or 0) > before + 200, 60, "taps pour")
