@@ -93,11 +93,14 @@ class Replaced(unittest.TestCase):
     def test_a_tap_that_keeps_its_connection_loses_no_pour_with_the_companions(self):
         for suffixes in (["-shm"], ["-wal", "-shm"], ["", "-wal", "-shm"]):
             with self.subTest(suffixes=suffixes):
-                before = self.stage.settled()
-                self.stage.add_tap(self.journal, seconds=6, rate=50, connection="persistent").start()
-                wait_until(lambda: self.stage.settled() > before + 20, 20, "it pours")
+                tap = self.keep_pouring()
                 for suffix in suffixes:
                     os.remove(self.journal + suffix)
+                poured = self.stage.oracle.written + len(tap.lines())
+                wait_until(lambda: self.stage.settled() > poured + 20, 30, "its later pours arrive")
+                if "" in suffixes:
+                    # If the tap ended before that, its last pours would be saved in a copy instead of being sent.
+                    wait_until(lambda: "still pours into the old file" in self.agent.log_text(), 30, "the agent notices")
                 self.stage.finish_taps()
                 wait_until(lambda: self.stage.settled() == self.stage.oracle.written, 30,
                            lambda: f"{self.stage.settled()} of {self.stage.oracle.written} arrive")
