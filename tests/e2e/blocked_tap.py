@@ -14,7 +14,7 @@ import uuid
 
 from lab import Stage, sql
 from lab.programs import run_command
-from lab.waiting import wait_until
+from lab.waiting import freeze, wait_until
 
 INSERT = ("INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml)"
           " VALUES (?, ?, ?, 1, 6000, 400)")
@@ -245,7 +245,7 @@ class BlockedTap(unittest.TestCase):
         command = self.put_back_command(agent)
         wait_until(lambda: "no such journal" in self.status(agent)[0]["last_error"], 20, "its status says so", 0.25)
         self.assertIn(command, agent.log_text().replace("sudo ", ""))
-        os.kill(agent.pid, signal.SIGSTOP)  # so its advice stays that for a missing file
+        freeze(agent.pid)  # so its advice stays that for a missing file
         try:
             new = sqlite3.connect(self.journal)
             new.executescript("CREATE TABLE cards (uid TEXT); INSERT INTO cards VALUES ('new')")

@@ -7,7 +7,7 @@ import socket
 import time
 import unittest
 
-from lab import Program, Stage, Systemd, free_port, program, wait_until
+from lab import Program, Stage, Systemd, free_port, freeze, program, wait_until
 
 PATIENCE_S = 30  # of waits for what never comes
 
@@ -39,7 +39,7 @@ class CentralService(unittest.TestCase):
             systemd, service = self.serve(stage, credentials)
             self.assertNotIn("with TLS", service.log_text())
             wait_until(lambda: len(systemd.all("WATCHDOG=1")) >= 3, PATIENCE_S, "no three beats")
-            service.process.send_signal(signal.SIGSTOP)
+            freeze(service.process.pid)
             time.sleep(1)  # what was on its way
             stopped = time.monotonic()
             time.sleep(2)

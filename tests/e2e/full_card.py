@@ -4,13 +4,12 @@ whose COMMIT the tap saw is lost or charged twice, and the agent comes round by 
 import contextlib
 import json
 import os
-import signal
 import sqlite3
 import subprocess
 import time
 import unittest
 
-from lab import Stage, must, report, run_command, wait_until
+from lab import Stage, freeze, must, report, run_command, wait_until
 
 LONG = bool(os.environ.get("TAPLINE_LONG"))
 CYCLES = 1000 if LONG else 20
@@ -172,7 +171,7 @@ class NoByteFree(CardTest):
     def test_a_card_that_the_journals_own_wal_has_filled_takes_pours_again(self):
         with self.card_of():
             self.pour_on(20)
-            os.kill(self.agent.process.pid, signal.SIGSTOP)  # nobody copies the WAL back
+            freeze(self.agent.process.pid)  # nobody copies the WAL back
             self.assertTrue(self.ends_full(seconds=50))
             self.assertEqual(self.card.free(), 0)
             self.agent.sigkill()

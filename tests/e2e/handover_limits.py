@@ -6,7 +6,7 @@ import signal
 import subprocess
 import unittest
 
-from lab import free_port, sql, wait_until
+from lab import free_port, freeze, sql, wait_until
 from lab.handover_case import SECRET, TESTS, YEAR, HandoverCase
 from lab.programs import TapSim, clean_environment, program
 from planting.trees import write
@@ -22,7 +22,7 @@ class HandoverLimits(HandoverCase):
 
         handover = self.start_watching()
         children = self.text(f"/proc/{handover.pid}/task/{handover.pid}/children").split()
-        handover.send_signal(signal.SIGSTOP)  # or it would clean up after the child
+        freeze(handover.pid)  # or it would clean up after the child
         for child in children:
             os.kill(int(child), signal.SIGKILL)
         handover.kill()

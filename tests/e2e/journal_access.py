@@ -11,7 +11,7 @@ import unittest
 from lab import Stage, program, run_command, sql
 from lab.doctor_case import IS_ROOT, may_mount
 from lab.programs import TapSim, adopt, clean_environment
-from lab.waiting import wait_until, work_directory
+from lab.waiting import freeze, wait_until, work_directory
 
 OWNER = "nobody" if IS_ROOT else None
 
@@ -188,7 +188,7 @@ class StoppedAgent(unittest.TestCase):
                 return done.returncode, json.loads(done.stdout)["journals"][0]
 
             wait_until(lambda: line()[1]["state"] == "idle", 10, "all is sent")
-            os.kill(agent.pid, signal.SIGSTOP)
+            freeze(agent.pid)
             try:
                 sql(journal, "INSERT INTO pours (client_tx_id, recorded_at) VALUES ('old', '2026-01-01T00:00:00.000Z')")
                 with open(agent.status_file, "r+", encoding="utf-8") as file:

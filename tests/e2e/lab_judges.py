@@ -1,12 +1,14 @@
 """The oracle must see what goes wrong: a judge that can't convict proves nothing."""
 
+import pathlib
+import signal
 import subprocess
 import sys
 import unittest
 
 from lab import Stage
 from lab.oracle import RECOGNISED_KINDS
-from lab.waiting import TimedOut, free_port, wait_until
+from lab.waiting import TimedOut, free_port, freeze, wait_until
 
 
 class Oracle(unittest.TestCase):
@@ -118,6 +120,21 @@ class Ports(unittest.TestCase):
                 free_port([port])
             first.kill()
         self.assertEqual(free_port([port]), port)
+
+
+class Freezing(unittest.TestCase):
+    def test_no_thread_of_a_frozen_program_runs(self):
+        script = ("import threading, time\n"
+                  "for _ in range(8): threading.Thread(target=time.sleep, args=(600,)).start()\n"
+                  "print(flush=True)")
+        child = self.enterContext(subprocess.Popen([sys.executable, "-c", script], stdout=subprocess.PIPE))
+        self.addCleanup(child.kill)
+        child.stdout.readline()
+        threads = list(pathlib.Path(f"/proc/{child.pid}/task").glob("*/stat"))
+        for _ in range(50):
+            freeze(child.pid)
+            self.assertEqual({thread.read_text().split()[2] for thread in threads}, {"T"})
+            child.send_signal(signal.SIGCONT)
 
 
 if __name__ == "__main__":

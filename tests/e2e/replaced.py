@@ -14,7 +14,7 @@ import unittest
 
 from lab import Stage, sql
 from lab.programs import TapSim, must, run_command
-from lab.waiting import wait_until
+from lab.waiting import freeze, wait_until
 
 
 class Replaced(unittest.TestCase):
@@ -228,7 +228,7 @@ class Replaced(unittest.TestCase):
         self.agent = self.stage.add_agent(self.journal, state_dir=state).start()
         self.pour(5)
         wait_until(lambda: self.new_rows() == 0, 30, "the agent has them")
-        os.kill(self.agent.pid, signal.SIGSTOP)
+        freeze(self.agent.pid)
         shutil.rmtree(self.stage.path("app"))
         os.kill(self.agent.pid, signal.SIGCONT)
         kept, = wait_until(lambda: glob.glob(f"{state}/pours.db.tapline-backup-*Z"), 30, "it keeps them")
@@ -243,7 +243,7 @@ class Replaced(unittest.TestCase):
         self.assertRegex(self.trouble(), f"{tap.pid}.*still pours into the old file")
         before = self.stage.settled()
         wait_until(lambda: self.stage.settled() > before + 200, 30, "its pours go on arriving")
-        os.kill(self.stage.central.pid, signal.SIGSTOP)  # so that the tap ends with unsent pours
+        freeze(self.stage.central.pid)  # so that the tap ends with unsent pours
         try:
             poured = len(tap.lines())
             wait_until(lambda: len(tap.lines()) > poured + 5, 20, "it pours on")
@@ -263,7 +263,7 @@ class Replaced(unittest.TestCase):
         wait_until(lambda: self.stage.settled() > before + 300, 30, "its pours go on arriving")
         stats = run_command("tapline-agent", ["journal", "stats", self.journal, "--json"])
         self.assertIn('"companion_removed"', stats.stdout + stats.stderr)
-        os.kill(tap.pid, signal.SIGSTOP)
+        freeze(tap.pid)
         wait_until(lambda: self.stage.settled() >= 30 + len(tap.lines()), 30, "all that it has committed arrive")
         tap.sigkill()
 
@@ -294,7 +294,7 @@ class Replaced(unittest.TestCase):
         self.agent = self.stage.add_agent(self.journal, state_dir=self.stage.path("none")).start()
         self.keep_pouring()
         self.stage.central.sigkill()
-        os.kill(self.agent.pid, signal.SIGSTOP)  # or it puts a copy into the directory before that is gone
+        freeze(self.agent.pid)  # or it puts a copy into the directory before that is gone
         shutil.rmtree(self.stage.path("app"), ignore_errors=True)
         os.kill(self.agent.pid, signal.SIGCONT)
         wait_until(lambda: "can't be copied" in self.agent.log_text(), 60, "the copy fails")
@@ -378,7 +378,7 @@ class Replaced(unittest.TestCase):
         self.all_arrives()
 
     def test_a_removed_file_is_saved_while_a_request_to_central_still_hangs(self):
-        os.kill(self.stage.central.pid, signal.SIGSTOP)
+        freeze(self.stage.central.pid)
         try:
             self.pour(10)
             wait_until(lambda: self.new_rows() == 0, 30, "the agent asks central, and keeps them meanwhile")
@@ -400,7 +400,7 @@ class Replaced(unittest.TestCase):
         os.rename(self.stage.path("back.db"), self.journal)
 
     def test_a_copy_that_was_put_back_is_opened_while_central_hangs_and_survives_another_removal(self):
-        os.kill(self.stage.central.pid, signal.SIGSTOP)
+        freeze(self.stage.central.pid)
         try:
             for openings in (2, 3):
                 self.pour(5)
@@ -413,7 +413,7 @@ class Replaced(unittest.TestCase):
         self.all_arrives()
 
     def test_an_agent_that_stops_while_central_hangs_keeps_the_pours_of_a_removed_file(self):
-        os.kill(self.stage.central.pid, signal.SIGSTOP)
+        freeze(self.stage.central.pid)
         try:
             self.pour(10)
             wait_until(lambda: self.new_rows() == 0, 30, "the agent asks central, and keeps them meanwhile")

@@ -14,7 +14,7 @@ import unittest
 
 from lab import Stage, sql
 from lab.programs import run_command
-from lab.waiting import wait_until
+from lab.waiting import freeze, wait_until
 
 # In a process of its own, because SQLite shares a -shm between the connections of one process.
 SHELL = """import sqlite3, sys
@@ -170,7 +170,7 @@ class Rivals(unittest.TestCase):
     def recreate(self, keep_connection):
         self.leave_unsent(5)
         self.checkpoint()
-        os.kill(self.agent.pid, signal.SIGSTOP)
+        freeze(self.agent.pid)
         os.remove(self.journal)
         tap = self.enterContext(contextlib.closing(sqlite3.connect(self.journal)))
         tap.executescript("PRAGMA journal_mode=WAL; CREATE TABLE pours (client_tx_id TEXT);"

@@ -20,4 +20,4 @@ from .programs import Agent, Central, Finished, Program, TapSim, adopt, must, pr
 from .proxy import CommitCutter
 from .stage import Stage
 from .systemd import Systemd
-from .waiting import TimedOut, free_port, report, wait_until, work_directory
+from .waiting import TimedOut, free_port, freeze, report, wait_until, work_directory

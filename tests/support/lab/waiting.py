@@ -3,6 +3,7 @@
 import os
 import random
 import shutil
+import signal
 import socket
 import tempfile
 import threading
@@ -43,6 +44,13 @@ def wait_until(condition, timeout_s, what, pause_s=0.05):
         for connection in kept_open.connections.values():
             connection.close()
         kept_open.connections = outer
+
+
+def freeze(pid: int) -> None:
+    """Stops a child of this process until SIGCONT. Its threads run on after SIGSTOP until one of them has had the CPU
+    to take the signal, so this waits until all have stopped."""
+    os.kill(pid, signal.SIGSTOP)
+    wait_until(lambda: os.waitid(os.P_PID, pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT), 60, f"process {pid} stops", 0.001)
 
 
 def free_port(ports=range(15000, 32000)):
