@@ -66,7 +66,7 @@ tapline_e2e(cut_requests)
 tapline_e2e(gateway_role)
 tapline_e2e(handover)
 tapline_e2e(handover_limits)
-tapline_e2e(failover)
+tapline_e2e(failover ${serial_if_long}) # its 50 taps pour by the clock, so a slower run makes more work
 tapline_e2e(apt_waves)
 tapline_e2e(fleet_silence)
 tapline_e2e(forks)
