@@ -88,7 +88,7 @@ class OpenApi(WireCase):
             self.judge("any", "GET", answer.status, answer.headers, answer.read().decode())
         with socket.create_connection(("127.0.0.1", self.plain.port)) as raw:
             raw.sendall(b"POST /v1/hello HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n")
-            self.assertIn(b" 100 ", raw.recv(100))  # this request now has the only place
+            self.assertIn(b" 100 ", raw.recv(100))  # this request now uses up max_requests
             self.ask(HELLO, "503 overloaded", {}, central=self.plain)
 
     def hellos(self):

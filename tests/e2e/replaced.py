@@ -99,7 +99,7 @@ class Replaced(unittest.TestCase):
                 poured = self.stage.oracle.written + len(tap.lines())
                 wait_until(lambda: self.stage.settled() > poured + 20, 30, "its later pours arrive")
                 if "" in suffixes:
-                    # If the tap ended before that, its last pours would be saved in a copy instead of being sent.
+                    # If the tap ended before the agent noticed, its last pours would only be saved in a copy.
                     wait_until(lambda: "still pours into the old file" in self.agent.log_text(), 30, "the agent notices")
                 self.stage.finish_taps()
                 wait_until(lambda: self.stage.settled() == self.stage.oracle.written, 30,

@@ -108,7 +108,7 @@ class Tap {
     ~Tap();
     Tap(const Tap&) = delete;
     Tap& operator=(const Tap&) = delete;
-    /// Until it has tried so many more pours. Throws if it tries none for a minute.
+    /// Waits until the tap has tried so many more pours. Throws if it tries none for a minute.
     void wait_for_pours(int more) const;
     [[nodiscard]] Result stop();
 
