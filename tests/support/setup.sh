@@ -131,23 +131,59 @@ quietly() {
     rm -f "$log"
 }
 
-# lock_build --shared|--exclusive [seconds to wait]: until unlock_build or the end of this shell. After a SIGKILL, the
-# lock lasts until the shell's children have ended, because they may still be building.
-# ./package resets build/ and links the programs there again, which would break a ./test or a ./demo that is running.
-lock_build() {
-    local limit_s=${2:-10800} others=./package
-    [ "$1" = --shared ] || others="./test, ./demo or ./package"
-    mkdir -p "$root/build"
-    [ -n "${build_lock:-}" ] || exec {build_lock}<"$root/build"
-    trap unlock_build EXIT
-    ! flock "$1" --nonblock "$build_lock" || return 0
-    say "waiting until $others has ended in this clone. To see who has build/ open: find /proc/*/fd -lname ${root@Q}/build"
-    ! flock "$1" --wait "$limit_s" "$build_lock" || return 0
-    say "build/ is still in use after $limit_s s. End those processes, or use another clone."
+lock_wait_s=10800
+declare -A lock_descriptors=()
+
+# take_lock <directory in the clone> --shared|--exclusive <seconds to wait> <who else takes it>
+# The lock lasts until this shell ends. If the shell is killed, it lasts until the shell's children have ended, because
+# they may still be building or testing.
+take_lock() {
+    local path=$root/$1 mode=$2 limit_s=$3 others=$4 descriptor=${lock_descriptors[$1]:-}
+    mkdir -p "$path"
+    [ -n "$descriptor" ] || exec {descriptor}<"$path"
+    lock_descriptors[$1]=$descriptor
+    trap release_locks EXIT
+    ! flock "$mode" --nonblock "$descriptor" || return 0
+    say "waiting until $others has ended in this clone. To see who has $1/ open: find /proc/*/fd -lname ${path@Q}"
+    ! flock "$mode" --wait "$limit_s" "$descriptor" || return 0
+    say "$1/ is still in use after $limit_s s. End those processes, or use another clone."
     return 1
 }
 
-unlock_build() { flock --unlock "$build_lock"; }
+release_lock() { flock --unlock "${lock_descriptors[$1]}"; }
+
+# A daemon that a test has left behind would hold the locks for ever, because it inherited their descriptors.
+release_locks() {
+    local directory children=
+    read -r children <"/proc/$$/task/$$/children" || true
+    [ -z "$children" ] || return 0
+    for directory in "${!lock_descriptors[@]}"; do
+        release_lock "$directory"
+    done
+}
+
+# lock_build --shared|--exclusive [seconds to wait]
+# ./package resets build/ and links the programs there again, which would break a ./test or a ./demo that is running.
+lock_build() {
+    local others=./package
+    [ "$1" = --shared ] || others="./test, ./demo or ./package"
+    take_lock build "$1" "${2:-$lock_wait_s}" "$others"
+}
+
+unlock_build() { release_lock build; }
+
+# ./test and ./demo may run beside each other, but two ninjas must never work in one directory.
+lock_compiling() { take_lock build/locks/compiling --exclusive "$lock_wait_s" "the build of another ./test or ./demo"; }
+
+unlock_compiling() { release_lock build/locks/compiling; }
+
+# lock_for_tests <seconds to wait>
+# A second ./test would change the first one's CMake settings and remove its clusters. It must not hold the lock of build/
+# while it waits, because the first one may still call ./package.
+lock_for_tests() {
+    take_lock build/locks/tests --exclusive "$1" "the other ./test"
+    lock_build --shared "$1"
+}
 
 # configure_preset <preset> [-D...]
 configure_preset() { with_progress cmake "configuring preset $1" cmake --preset "$@"; }
