@@ -1,8 +1,8 @@
 find_program(TAPLINE_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 
 # Each script is one test that runs the programs of TAPLINE_E2E_BIN. Most of them wait for programs most of the time;
-# BUSY ones keep half a core busy or more, and a whole one with the long run's data. SERIAL ones measure a delay and get
-# the machine for themselves.
+# BUSY ones keep half a core busy or more, and a whole one with the long run's data. SERIAL ones get the machine for
+# themselves, most of them because they measure a delay.
 set(timeout 1200)
 set(busy_halves 1)
 set(long_environment "")
