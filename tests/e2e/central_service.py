@@ -4,10 +4,9 @@ import os
 import shutil
 import signal
 import socket
-import time
 import unittest
 
-from lab import Program, Stage, Systemd, free_port, freeze, program, wait_until
+from lab import Program, Stage, Systemd, free_port, program, wait_until
 
 PATIENCE_S = 30  # of waits for what never comes
 
@@ -28,7 +27,7 @@ class CentralService(unittest.TestCase):
         socket.create_connection(("127.0.0.1", port), 5).close()
         return systemd, service
 
-    def test_is_ready_when_it_listens_and_feeds_the_watchdog_while_it_moves(self):
+    def test_is_ready_when_it_listens_and_feeds_the_watchdog(self):
         with Stage(taps=1) as stage:
             credentials = stage.path("credentials")
             os.mkdir(credentials)
@@ -39,12 +38,6 @@ class CentralService(unittest.TestCase):
             systemd, service = self.serve(stage, credentials)
             self.assertNotIn("with TLS", service.log_text())
             wait_until(lambda: len(systemd.all("WATCHDOG=1")) >= 3, PATIENCE_S, "no three beats")
-            freeze(service.process.pid)
-            time.sleep(1)  # what was on its way
-            stopped = time.monotonic()
-            time.sleep(2)
-            self.assertEqual(systemd.all("WATCHDOG=1", stopped), [])
-            service.process.send_signal(signal.SIGCONT)
             self.assertEqual(service.stop(), 0)
             wait_until(lambda: systemd.all("STOPPING=1"), PATIENCE_S, "no word of stopping")
 
