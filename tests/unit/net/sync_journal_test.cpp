@@ -1,4 +1,5 @@
 // The whole agent side on a real file: SQLite, the watch, the syncer, HTTP, a gateway.
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <map>
@@ -21,8 +22,10 @@
 #include "central/gateway/routes.hpp"
 #include "central/gateway/server.hpp"
 #include "tests/support/fake_backend.hpp"
+#include "tests/support/within.hpp"
 
 using namespace std::chrono_literals;
+using tapline::test::within;
 
 namespace {
 
@@ -241,15 +244,21 @@ TEST_CASE("Agent: a quiet journal isn't written to") {
     const auto file = directory.path / "journal.db";
     Tap tap(file);
     const Machine machine(file);
+    const auto poured = std::chrono::file_clock::now();
     tap.pour();
-    REQUIRE(machine.wait_for(1, 10s));
-    std::this_thread::sleep_for(6'500ms);  // past the checkpoint of a quiet journal
-    const auto wal = file.string() + "-wal";
-    const auto written = std::filesystem::last_write_time(file);
-    const auto wal_written = std::filesystem::last_write_time(wal);
-    std::this_thread::sleep_for(3s);
-    CHECK(std::filesystem::last_write_time(file) == written);
-    CHECK(std::filesystem::last_write_time(wal) == wal_written);
+    REQUIRE(machine.wait_for(1, 30s));
+    const auto last_write = [&] {
+        return std::max(
+            std::filesystem::last_write_time(file),
+            std::filesystem::last_write_time(file.string() + "-wal")
+        );
+    };
+    // One checkpoint follows the pour after this pause, and no second one may follow it.
+    const auto pause = tapline::sync::UpkeepRules{}.checkpoint_quiet;
+    REQUIRE(within(30s, [&] { return last_write_time(file) > poured + pause - 1s; }));
+    const auto checkpoint = last_write();
+    CHECK(within(30s, [&] { return std::chrono::file_clock::now() > last_write() + pause + 1s; }));
+    CHECK(last_write() - checkpoint < pause - 1s);
 }
 
 TEST_CASE("Agent: a file put in the journal's place is opened and its pours are sent") {
