@@ -155,7 +155,7 @@ TEST_CASE("Limits: one address gets its share of connections, and it back when t
     }
     CHECK(of(gateway.tally(), Refusal::address) == 1);
     clients.pop_front();
-    REQUIRE(within(5s, [&] { return gateway.connections() == 2; }));
+    REQUIRE(within(20s, [&] { return gateway.connections() == 2; }));
     RawClient next(gateway.server.port());
     next.say(health_request);
     CHECK(next.hear_answer().ends_with("ok\n"));
@@ -192,7 +192,8 @@ TEST_CASE("Limits: handshakes wait their turn, and the silent take nobody's") {
     const Fleet fleet;
     auto options = with_tls(fleet);
     options.max_handshakes = 1;
-    options.handshake_deadline = 3s;
+    options.handshake_deadline = 60s;
+    options.read_deadline = 60s;
     Gateway gateway(options);
     std::list<RawClient> silent;
     for (int i = 0; i < 20; ++i) {
@@ -200,14 +201,15 @@ TEST_CASE("Limits: handshakes wait their turn, and the silent take nobody's") {
     }
     // Silent ones hold no place: a device gets in past them.
     TlsClient device(gateway.server.port(), fleet.device("bar-1"));
-    CHECK(within(2s, [&] { return gateway.load().handshakes == 0; }));
+    CHECK(within(20s, [&] { return gateway.load().handshakes == 0; }));
+    CHECK(gateway.connections() == 21);  // it didn't get in because their time ran out
     // One that began and stopped holds the only place.
     RawClient stuck(gateway.server.port());
     stuck.say(std::string("\x16\x03\x01\x02\x00\x01", 6));
-    REQUIRE(within(2s, [&] { return gateway.load().handshakes == 1; }));
+    REQUIRE(within(20s, [&] { return gateway.load().handshakes == 1; }));
     std::optional<TlsClient> waiting;
     std::thread waits([&] { waiting.emplace(gateway.server.port(), fleet.device("bar-2")); });
-    CHECK(within(2s, [&] { return gateway.load().handshakes_waiting == 1; }));
+    CHECK(within(20s, [&] { return gateway.load().handshakes_waiting == 1; }));
     CHECK(gateway.load().handshakes == 1);
     stuck.socket().close();
     waits.join();
@@ -366,14 +368,16 @@ TEST_CASE("Limits: stop ends handshakes that wait or were begun") {
     const Fleet fleet;
     auto options = with_tls(fleet);
     options.max_handshakes = 1;
-    options.drain_deadline = 8s;
+    // Both deadlines lie beyond the waits below, so only the stop can end the handshakes.
+    options.handshake_deadline = 60s;
+    options.drain_deadline = 60s;
     Gateway gateway(options);
     const std::string begun("\x16\x03\x01\x02\x00\x01", 6);
     std::list<RawClient> clients;
     for (int i = 0; i < 4; ++i) {
         clients.emplace_back(gateway.server.port()).say(begun);
     }
-    REQUIRE(within(2s, [&] { return gateway.load().handshakes_waiting == 3; }));
+    REQUIRE(within(20s, [&] { return gateway.load().handshakes_waiting == 3; }));
     gateway.stop();
-    CHECK(gateway.drained.get_future().wait_for(2s) == std::future_status::ready);
+    CHECK(gateway.drained.get_future().wait_for(20s) == std::future_status::ready);
 }
