@@ -5,7 +5,7 @@ import os
 import shutil
 import unittest
 
-from lab import TapSim, report, run_command, sql, work_directory
+from lab import TapSim, report, run_command, sql, wait_until, work_directory
 
 MINE = "INSERT INTO pours (client_tx_id, volume_ml) VALUES (?, ?)"
 POSITIONAL = f"INSERT INTO pours VALUES ({', '.join('?' * 13)})"
@@ -35,8 +35,10 @@ class Rehearsal(unittest.TestCase):
         self.register(MINE, POSITIONAL)
         code, told = self.verb("check")
         self.assertEqual((code, told["problem"]), (1, "breaks_writer"), told)
-        tap = TapSim(self.directory, self.journal, "busy", release="gen8", rate=100, seconds=60, seed=3)
+        tap = TapSim(self.directory, self.journal, "busy", release="gen8", rate=100, seconds=600, seed=3)
         tap.start()
+        self.addCleanup(tap.stop)
+        wait_until(tap.lines, 30, "the tap pours")
         code, told = self.verb("adopt")
         self.assertEqual(code, 3, told)
         self.assertEqual(told["error"]["kind"], "breaks_writer")
@@ -51,6 +53,8 @@ class Rehearsal(unittest.TestCase):
         code, told = self.verb("adopt")
         self.assertEqual(code, 0, told)
         self.assertNotIn("findings", told)
+        so_far = len(tap.lines())
+        wait_until(lambda: len(tap.lines()) > so_far + 1, 30, "the tap pours into the adopted journal")
         tap.stop()
         written = [line["id"] for line in tap.lines()]
         rows = {row[0] for row in sql(self.journal, "SELECT client_tx_id FROM pours")}
