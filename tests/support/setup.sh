@@ -134,19 +134,19 @@ quietly() {
 lock_wait_s=10800
 declare -A lock_descriptors=()
 
-# take_lock <directory in the clone> --shared|--exclusive <seconds to wait> <who else takes it>
+# take_lock <directory in the clone> --shared|--exclusive <who else takes it>
 # The lock lasts until this shell ends. If the shell is killed, it lasts until the shell's children have ended, because
 # they may still be building or testing.
 take_lock() {
-    local path=$root/$1 mode=$2 limit_s=$3 others=$4 descriptor=${lock_descriptors[$1]:-}
+    local path=$root/$1 mode=$2 others=$3 descriptor=${lock_descriptors[$1]:-}
     mkdir -p "$path"
     [ -n "$descriptor" ] || exec {descriptor}<"$path"
     lock_descriptors[$1]=$descriptor
     trap release_locks EXIT
     ! flock "$mode" --nonblock "$descriptor" || return 0
     say "waiting until $others has ended in this clone. To see who has $1/ open: find /proc/*/fd -lname ${path@Q}"
-    ! flock "$mode" --wait "$limit_s" "$descriptor" || return 0
-    say "$1/ is still in use after $limit_s s. End those processes, or use another clone."
+    ! flock "$mode" --wait "$lock_wait_s" "$descriptor" || return 0
+    say "$1/ is still in use after $lock_wait_s s. End those processes, or use another clone."
     return 1
 }
 
@@ -162,27 +162,26 @@ release_locks() {
     done
 }
 
-# lock_build --shared|--exclusive [seconds to wait]
+# lock_build --shared|--exclusive
 # ./package resets build/ and links the programs there again, which would break a ./test or a ./demo that is running.
 lock_build() {
     local others=./package
     [ "$1" = --shared ] || others="./test, ./demo or ./package"
-    take_lock build "$1" "${2:-$lock_wait_s}" "$others"
+    take_lock build "$1" "$others"
 }
 
 unlock_build() { release_lock build; }
 
 # ./test and ./demo may run beside each other, but two ninjas must never work in one directory.
-lock_compiling() { take_lock build/locks/compiling --exclusive "$lock_wait_s" "the build of another ./test or ./demo"; }
+lock_compiling() { take_lock build/locks/compiling --exclusive "the build of another ./test or ./demo"; }
 
 unlock_compiling() { release_lock build/locks/compiling; }
 
-# lock_for_tests <seconds to wait>
 # A second ./test would change the first one's CMake settings and remove its clusters. It must not hold the lock of build/
 # while it waits, because the first one may still call ./package.
 lock_for_tests() {
-    take_lock build/locks/tests --exclusive "$1" "the other ./test"
-    lock_build --shared "$1"
+    take_lock build/locks/tests --exclusive "the other ./test"
+    lock_build --shared
 }
 
 # configure_preset <preset> [-D...]

@@ -16,7 +16,7 @@ while read -r command; do eval "$command"; done
 """
 DEMO = "lock_build --shared"
 PACKAGE = "lock_build --exclusive"
-TESTS = 'lock_for_tests "$lock_wait_s"'
+TESTS = "lock_for_tests"
 
 
 class BuildLock(unittest.TestCase):
