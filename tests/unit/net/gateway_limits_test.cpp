@@ -202,7 +202,7 @@ TEST_CASE("Limits: handshakes wait their turn, and the silent take nobody's") {
     // Silent ones hold no place: a device gets in past them.
     TlsClient device(gateway.server.port(), fleet.device("bar-1"));
     CHECK(within(20s, [&] { return gateway.load().handshakes == 0; }));
-    CHECK(gateway.connections() == 21);  // it didn't get in because their time ran out
+    CHECK(gateway.connections() == 21);  // none of the silent ones has timed out
     // One that began and stopped holds the only place.
     RawClient stuck(gateway.server.port());
     stuck.say(std::string("\x16\x03\x01\x02\x00\x01", 6));
