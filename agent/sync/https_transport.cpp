@@ -45,15 +45,6 @@ std::string without_user(const std::string& url) {
     );
 }
 
-bool is_loopback(const std::string& host) {
-    if (host == "localhost") {
-        return true;
-    }
-    boost::system::error_code not_an_address;
-    const auto address = asio::ip::make_address(host, not_an_address);
-    return !not_an_address && address.is_loopback();
-}
-
 Error unreachable(const CentralAddress& address, const std::string& what) {
     return Error(
         ErrorKind::unreachable,
@@ -90,25 +81,34 @@ Error no_handshake(
 
 }  // namespace
 
-CentralAddress parse_central_url(const std::string& url) {
+bool is_loopback(const std::string& host) {
+    if (host == "localhost") {
+        return true;
+    }
+    boost::system::error_code not_an_address;
+    const auto address = asio::ip::make_address(host, not_an_address);
+    return !not_an_address && address.is_loopback();
+}
+
+std::variant<CentralAddress, std::string> parse_origin(const std::string& url) {
     CentralAddress address;
     std::string rest = url;
     address.tls = rest.starts_with("https://");
     if (!address.tls && !rest.starts_with("http://")) {
-        refuse_url(url, "it must start with https://");
+        return "it must start with https://";
     }
     rest.erase(0, rest.find("//") + 2);
     if (rest.ends_with('/')) {
         rest.pop_back();
     }
     if (rest.find_first_of("/?#@ ") != std::string::npos) {
-        refuse_url(url, "only a host and a port are expected");
+        return "only a host and a port are expected";
     }
     std::size_t colon = rest.rfind(':');
     if (rest.starts_with('[')) {
         const std::size_t bracket = rest.find(']');
         if (bracket == std::string::npos) {
-            refuse_url(url, "the address has no closing ']'");
+            return "the address has no closing ']'";
         }
         address.host = rest.substr(1, bracket - 1);
         colon = rest.find(':', bracket);
@@ -120,11 +120,20 @@ CentralAddress parse_central_url(const std::string& url) {
     const bool digits = !address.port.empty() && address.port.size() <= 5 &&
                         address.port.find_first_not_of("0123456789") == std::string::npos;
     if (!digits || std::stoi(address.port) < 1 || std::stoi(address.port) > 65'535) {
-        refuse_url(url, "the port must be a number from 1 to 65535");
+        return "the port must be a number from 1 to 65535";
     }
     if (address.host.empty()) {
-        refuse_url(url, "the host is missing");
+        return "the host is missing";
     }
+    return address;
+}
+
+CentralAddress parse_central_url(const std::string& url) {
+    const auto parsed = parse_origin(url);
+    if (const auto* why = std::get_if<std::string>(&parsed)) {
+        refuse_url(url, *why);
+    }
+    const auto& address = std::get<CentralAddress>(parsed);
     if (!address.tls && !is_loopback(address.host)) {
         refuse_url(url, "without TLS, only a loopback address such as 127.0.0.1 may be used");
     }
@@ -136,11 +145,12 @@ class HttpsTransport::Connection {
     Connection(
         const asio::any_io_executor& executor,
         std::shared_ptr<const Credentials> credentials,
-        ServerCheck check
+        ServerCheck check,
+        const TlsContext& context
     )
         : credentials_(std::move(credentials)),
           check_(std::move(check)),
-          stream_(executor, credentials_ ? make_client_context(*credentials_, check_) : nullptr) {}
+          stream_(executor, credentials_ ? make_client_context(*credentials_, check_) : context) {}
 
     [[nodiscard]] HttpStream& stream() noexcept { return stream_; }
 
@@ -188,7 +198,7 @@ asio::awaitable<void> HttpsTransport::connect(std::chrono::milliseconds deadline
     const auto shown = credentials();
     ServerCheck check;
     check.host = address_.host;
-    if (address_.tls && !shown) {
+    if (address_.tls && !shown && !trust_.context) {
         throw Error(
             ErrorKind::unreachable,
             "not_enrolled",
@@ -201,7 +211,8 @@ asio::awaitable<void> HttpsTransport::connect(std::chrono::milliseconds deadline
         check.pin = shown->pin;
         check.dates_count = !trust_.dates_count || trust_.dates_count();
     }
-    auto connection = std::make_shared<Connection>(executor, shown, std::move(check));
+    auto connection =
+        std::make_shared<Connection>(executor, shown, std::move(check), trust_.context);
     latest_ = connection;
     boost::system::error_code failure;
     auto token = asio::redirect_error(asio::use_awaitable, failure);
@@ -261,9 +272,11 @@ asio::awaitable<http::Response> HttpsTransport::send(
     message.method_string(request.method);
     message.target(request.target);
     message.version(11);
-    message.set(beast::http::field::host, fmt::format("{}:{}", address_.host, address_.port));
+    if (http::find(request.headers, "Host").empty()) {
+        message.set(beast::http::field::host, fmt::format("{}:{}", address_.host, address_.port));
+    }
     for (const auto& header : request.headers) {
-        message.set(header.name, header.value);
+        message.insert(header.name, header.value);
     }
     message.body() = std::move(request.body);
     message.prepare_payload();
@@ -272,6 +285,7 @@ asio::awaitable<http::Response> HttpsTransport::send(
     // A refusal (413) may be on its way although not all of the request was read: read it anyway.
     const boost::system::error_code write_failure = co_await std::move(writing);
     beast::http::response_parser<beast::http::string_body> parser;
+    parser.skip(request.method == "HEAD");
     parser.body_limit(limits_.max_answer_bytes);
     parser.header_limit(static_cast<std::uint32_t>(limits_.max_header_bytes));
     const boost::system::error_code failure = co_await stream.read(connection->buffer(), parser);

@@ -1,9 +1,10 @@
-// The agent's transport to central over HTTP/1.1: one connection, kept open between requests.
+// The agent's HTTP/1.1 client: one connection, kept open between requests.
 #pragma once
 
 #include <chrono>
 #include <memory>
 #include <string>
+#include <variant>
 
 #include "agent/sync/credentials.hpp"
 #include "agent/sync/transport.hpp"
@@ -16,6 +17,11 @@ struct CentralAddress {
     std::string host;  ///< without brackets
     std::string port;
 };
+
+/// Splits "http[s]://HOST[:PORT]" of any server, or returns the reason why it can't be used.
+[[nodiscard]] std::variant<CentralAddress, std::string> parse_origin(const std::string& url);
+
+[[nodiscard]] bool is_loopback(const std::string& host);
 
 /// "https://central.example:8443", "http://127.0.0.1:8080". Error{usage, "central_url"} for
 /// anything else: another scheme, a path, a user, http to another host than the loopback.
@@ -32,6 +38,8 @@ struct TransportLimits {
 struct TransportTrust {
     CredentialSource credentials;
     std::function<bool()> dates_count;
+    /// Takes the place of credentials for a server outside the fleet, and verifies it by itself.
+    TlsContext context{};
 };
 
 /// Retries nothing. A kept connection that central has closed meanwhile is replaced before the
