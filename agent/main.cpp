@@ -11,6 +11,7 @@
 
 #include "agent/cli/bundle_verb.hpp"
 #include "agent/cli/doctor_verb.hpp"
+#include "agent/cli/endpoint_command.hpp"
 #include "agent/cli/enroll_verb.hpp"
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/journal_verbs.hpp"
@@ -36,6 +37,7 @@ int main(int argc, char** argv) {
     );
     tapline::Verb& app = line.program();
     tapline::cli::add_run_verb(app, exit_code);
+    tapline::cli::add_endpoint_command(app, exit_code);
     tapline::cli::add_status_verb(app, exit_code);
     tapline::cli::add_doctor_verb(app, exit_code);
     tapline::cli::add_report_verb(app, exit_code);

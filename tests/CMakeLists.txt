@@ -113,7 +113,7 @@ function(tapline_pg_tests name)
     endforeach()
 endfunction()
 
-foreach(folder IN ITEMS unit unit/doctor unit/handover unit/revision unit/net sqlite journal_next faults)
+foreach(folder IN ITEMS unit unit/doctor unit/endpoint unit/handover unit/revision unit/net sqlite journal_next faults)
     add_subdirectory(${folder})
 endforeach()
 if(TAPLINE_CENTRAL)

@@ -18,12 +18,13 @@ ALLOWED = {
     "agent/journal": {"common", "common/revision", *JOURNAL},
     "agent/salvage": {"common", *JOURNAL},
     "agent/sync": {"common", *JOURNAL},
+    "agent/endpoint": {"common", *JOURNAL, "agent/sync"},
     "agent/service": {"common", "common/revision", *JOURNAL, "agent/salvage", "agent/sync", "agent/identity"},
     "agent/identity": {"common", "agent/sync"},
-    "agent/doctor": {"common", *JOURNAL, "agent/sync", "agent/identity", "agent/service"},
-    "agent/handover": {"common", *JOURNAL, "agent/sync", "agent/service", "agent/doctor"},
+    "agent/doctor": {"common", *JOURNAL, "agent/sync", "agent/endpoint", "agent/identity", "agent/service"},
+    "agent/handover": {"common", *JOURNAL, "agent/sync", "agent/endpoint", "agent/service", "agent/doctor"},
     "agent/cli": {"common", "common/revision", *JOURNAL, "agent/salvage", "agent/sync", "agent/identity", "agent/service", "agent/doctor",
-                  "agent/handover"},
+                  "agent/endpoint", "agent/handover"},
     "agent": {"common", "agent/cli", "agent/service"},
     "central/pg": {"common"},
     "central/compat": {"common", "central/pg"},
@@ -56,7 +57,7 @@ ALLOWED = {
 }
 # Which folders may include a library's headers.
 FENCES = {
-    r"<boost/beast": ("agent/sync/https_transport", "central/gateway/server", "common/http_stream", "common/net_impl"),
+    r"<boost/beast": ("agent/sync/https_transport", "agent/endpoint/server", "central/gateway/server", "common/http_stream", "common/net_impl"),
     r"<libpq-fe.h": ("central/pg/", "bench/"),
     r"<pqxx/": ("central/metrics/",),
     r"<SQLiteCpp": ("agent/journal/", "bench/"),
@@ -66,7 +67,7 @@ FENCES = {
     r"<spdlog/spdlog.h": ("common/spdlog",),
     r"<zlib.h": ("agent/cli/whole_file", "central/offline/export_reader"),
     r"<CLI/": ("common/command_line.cpp", "bench/"),
-    r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/service/", "agent/journal/", "agent/salvage/", "central/backup/", "central/catalog/", "central/change/",
+    r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/endpoint/", "agent/service/", "agent/journal/", "agent/salvage/", "central/backup/", "central/catalog/", "central/change/",
                             "central/cli/", "central/gateway/", "central/preflight/", "central/settle/", "central/revision/alone", "central/revision/cluster_wide",
                             "central/lint/node", "bench/"),
 }

@@ -1,0 +1,3 @@
+tapline_library(tapline_endpoint
+    SOURCES backend_api.cpp backend_client.cpp credit.cpp disk_worker.cpp routes.cpp run.cpp server.cpp settings.cpp
+    LINK tapline_common tapline_journal tapline_sync)

@@ -1,0 +1,39 @@
+// Forwards requests to the bar's backend. Each request in flight has its own connection, so the
+// emergency-stop poll never queues behind another call.
+#pragma once
+
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "agent/endpoint/settings.hpp"
+#include "agent/sync/https_transport.hpp"
+#include "common/clock.hpp"
+
+namespace tapline::endpoint {
+
+void remove_header(http::Headers& headers, std::string_view name);
+
+class BackendClient {
+  public:
+    /// An https backend is verified against the system's certificate authorities.
+    BackendClient(BackendUrl url, const Clock& clock);
+
+    /// Changes only Host and the headers that describe one connection. Throws Error{unreachable}.
+    [[nodiscard]] boost::asio::awaitable<http::Response> forward(http::Request request);
+
+  private:
+    struct IdleConnection {
+        std::unique_ptr<sync::HttpsTransport> transport;
+        MonoTime since;
+    };
+
+    [[nodiscard]] std::unique_ptr<sync::HttpsTransport> acquire();
+
+    BackendUrl url_;
+    const Clock& clock_;
+    TlsContext tls_;
+    std::vector<IdleConnection> idle_;  ///< at most as many as were in flight at once
+};
+
+}  // namespace tapline::endpoint

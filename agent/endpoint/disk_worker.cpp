@@ -1,0 +1,146 @@
+#include "agent/endpoint/disk_worker.hpp"
+
+#include <memory>
+
+#include <boost/asio/post.hpp>
+#include <boost/asio/this_coro.hpp>
+
+#include "agent/journal/file/owner.hpp"
+#include "agent/journal/pours/test_pour.hpp"
+#include "agent/sync/signal.hpp"
+#include "common/spdlog.hpp"
+#include "common/test_hook.hpp"
+
+namespace asio = boost::asio;
+
+namespace tapline::endpoint {
+
+namespace {
+
+using Pours = std::vector<journal::UnchargedPour>;
+
+// The tap waits 5 s for an authorisation, and the backend needs some of them.
+constexpr std::chrono::milliseconds read_limit{2'500};
+constexpr std::chrono::milliseconds refusal_wait{1'000};
+constexpr int max_queued_jobs = 16;
+
+journal::Database open_journal(const std::filesystem::path& path) {
+    test_slow_at("endpoint.journal");
+    const auto file = journal::real_journal_path(path);
+    journal::become_owner(file);
+    journal::Database database(file);
+    // Each page is read once, so a larger cache would only cost memory.
+    database.exec("PRAGMA cache_size=10");
+    return database;
+}
+
+/// Central relies on the order of a tap's rows, so its refusals belong in the same journal.
+journal::Database open_journal_of_tap(
+    const std::vector<std::filesystem::path>& journals, std::int64_t tap_id
+) {
+    for (std::size_t i = 0; i + 1 < journals.size(); ++i) {
+        auto database = open_journal(journals[i]);
+        if (journal::TestPours(database).usual_tap() == tap_id) {
+            return database;
+        }
+    }
+    return open_journal(journals.back());
+}
+
+bool run_logging_errors(const std::function<void()>& job) {
+    try {
+        job();
+        return true;
+    } catch (const Error& error) {
+        spdlog::error("{} ({}). {}", error.what(), error.code(), error.hint());
+    } catch (const std::exception& error) {
+        spdlog::error("the journal can't be used: {}", error.what());
+    }
+    return false;
+}
+
+struct Completion {
+    explicit Completion(Clock& clock) : signal(clock) {}
+
+    sync::Signal signal;
+    bool succeeded = false;
+};
+
+}  // namespace
+
+DiskWorker::DiskWorker(std::vector<std::filesystem::path> journals, Clock& clock)
+    : journals_(std::move(journals)), clock_(clock) {
+    // This gives up root, and reports a wrong path before the first guest comes.
+    enqueue([this] {
+        for (const auto& path : journals_) {
+            run_logging_errors([&] { open_journal(path); });
+        }
+    });
+}
+
+bool DiskWorker::enqueue(std::function<void()> job) {
+    if (queued_ >= max_queued_jobs) {
+        return false;
+    }
+    ++queued_;
+    asio::post(thread_, [this, job = std::move(job)] {
+        job();
+        --queued_;
+    });
+    return true;
+}
+
+void DiskWorker::warn(std::string line) {
+    enqueue([line = std::move(line)] { spdlog::warn("{}", line); });
+}
+
+asio::awaitable<bool> DiskWorker::run_within(
+    std::chrono::milliseconds limit, std::function<void()> job
+) {
+    auto home = co_await asio::this_coro::executor;
+    auto completion = std::make_shared<Completion>(clock_);
+    const bool queued = enqueue([home, completion, job = std::move(job)]() mutable {
+        const bool succeeded = run_logging_errors(job);
+        asio::post(home, [completion = std::move(completion), succeeded] {
+            completion->succeeded = succeeded;
+            completion->signal.notify();
+        });
+    });
+    if (!queued) {
+        co_return false;
+    }
+    const bool finished = co_await completion->signal.wait(limit);
+    if (!finished) {
+        warn("the journal is locked or its disk is slow; run `tapline-agent doctor`");
+    }
+    co_return completion->succeeded;
+}
+
+asio::awaitable<std::optional<Pours>> DiskWorker::read_uncharged() {
+    auto pours = std::make_shared<Pours>();
+    std::function<void()> job = [this, pours] {
+        for (const auto& path : journals_) {
+            auto database = open_journal(path);
+            Pours more = journal::read_uncharged(database);
+            std::move(pours->begin(), pours->end(), std::back_inserter(more));
+            *pours = std::move(more);
+        }
+    };
+    const bool succeeded = co_await run_within(read_limit, std::move(job));
+    if (!succeeded) {
+        co_return std::nullopt;
+    }
+    co_return std::move(*pours);
+}
+
+asio::awaitable<void> DiskWorker::record_refusal(AuthorisationRequest request) {
+    std::function<void()> job = [this, request] {
+        auto database = open_journal_of_tap(journals_, request.tap_id);
+        test_stop_at("endpoint.refusal");
+        journal::append_refusal(database, request.card_uid, request.tap_id);
+    };
+    // Without the row, central ends the authorisation at the tap's next pour or when it is idle.
+    co_await run_within(refusal_wait, std::move(job));
+}
+
+}  // namespace tapline::endpoint

@@ -1,0 +1,161 @@
+#include "agent/endpoint/routes.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <unistd.h>
+
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/this_coro.hpp>
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "agent/endpoint/backend_api.hpp"
+#include "common/json_text.hpp"
+
+namespace asio = boost::asio;
+
+namespace tapline::endpoint {
+
+namespace {
+
+constexpr std::size_t max_intercepted_ids = 20;
+/// The pause doubles, so the last of the checks comes 6.3 s after the pour.
+constexpr std::chrono::milliseconds first_refresh_pause{100};
+constexpr int max_refresh_checks = 6;
+
+}  // namespace
+
+Routes::Routes(const Settings& settings, DiskWorker& disk, Clock& clock)
+    : settings_(settings), disk_(disk), clock_(clock), backend_(settings.backend, clock) {}
+
+asio::awaitable<Reply> Routes::handle(http::Request request) {
+    switch (classify(request)) {
+        case Call::sync_pours:
+            return intercept_sync(std::move(request));
+        case Call::authorise:
+            return authorise(std::move(request));
+        case Call::endpoint_status:
+            return status();
+        case Call::other:
+            break;
+    }
+    return forward(std::move(request));
+}
+
+asio::awaitable<Reply> Routes::forward(http::Request request) {
+    try {
+        http::Response response = co_await backend_.forward(std::move(request));
+        if (!std::exchange(backend_reachable_, true)) {
+            disk_.warn("the backend answers again");
+        }
+        co_return response;
+    } catch (const Error& error) {
+        if (std::exchange(backend_reachable_, false)) {
+            disk_.warn(fmt::format("the backend at {}", error.what()));
+        }
+    }
+    co_return std::nullopt;
+}
+
+asio::awaitable<Reply> Routes::authorise(http::Request request) {
+    const auto wanted = parse_authorisation(request.body);
+    if (!wanted) {
+        co_return error_response(
+            422, "invalid_request", "Send JSON with card_uid (text) and tap_id (a number from 1)."
+        );
+    }
+    ++authorisations_;
+    // The journal is read before the balance. A pour that is charged in between then counts twice;
+    // in the other order it would not count at all.
+    const auto pours = co_await disk_.read_uncharged();
+    if (!pours) {
+        ++refusals_;
+        co_return error_response(
+            503, "journal_unavailable", "The journal can't be read. Run tapline-agent doctor."
+        );
+    }
+    debts_.observe(*pours);
+    // A compressed answer could not be checked.
+    remove_header(request.headers, "Accept-Encoding");
+    request.headers.push_back({"Accept-Encoding", "identity"});
+    Reply reply = co_await forward(std::move(request));
+    const auto grant = reply ? parse_grant(*reply) : std::nullopt;
+    if (!grant) {
+        co_return reply;
+    }
+    debts_.record_grant(*wanted, grant->payer);
+    const std::chrono::microseconds now = clock_.now_utc().time_since_epoch();
+    const std::int64_t debt_cents = debts_.debt_cents(*pours, *wanted, *grant, now.count());
+    if (debt_cents == 0) {
+        co_return reply;
+    }
+    const Credit credit = subtract_debt(grant->credit, debt_cents);
+    if (allows_pour(credit)) {
+        co_return with_credit(std::move(*reply), credit);
+    }
+    ++refusals_;
+    // The row comes before the answer: if this process dies in between, the tap asks again.
+    AuthorisationRequest refused = *wanted;
+    co_await disk_.record_refusal(std::move(refused));
+    disk_.warn(fmt::format(
+        "refused a guest at tap {}: the balance is {} cents, and pours of {} cents are not charged",
+        wanted->tap_id,
+        grant->credit.balance_cents,
+        debt_cents
+    ));
+    co_return insufficient_funds(credit);
+}
+
+asio::awaitable<Reply> Routes::intercept_sync(http::Request request) {
+    const auto ids = parse_sync_ids(request.body);
+    if (!ids) {
+        co_return error_response(422, "invalid_request", "Send JSON with a list named pours.");
+    }
+    ++sync_calls_;
+    for (const auto& id : *ids) {
+        std::erase(intercepted_ids_, id);
+        intercepted_ids_.push_back(id);
+        if (intercepted_ids_.size() > max_intercepted_ids) {
+            intercepted_ids_.erase(intercepted_ids_.begin());
+        }
+    }
+    if (settings_.refresh_screens && !std::exchange(refresh_pending_, true)) {
+        auto executor = co_await asio::this_coro::executor;
+        asio::co_spawn(executor, refresh_screens(std::move(request)), rethrow_failure);
+    }
+    co_return json_response(200, std::string(empty_sync_results));
+}
+
+/// Passes the tap's sync request on without its pours, once central has acknowledged them.
+asio::awaitable<void> Routes::refresh_screens(http::Request sync_request) {
+    sync_request.body = empty_sync_batch;
+    bool acknowledged = false;
+    for (int check = 0; check < max_refresh_checks && !acknowledged; ++check) {
+        co_await clock_.sleep(first_refresh_pause * (1 << check));
+        const auto pours = co_await disk_.read_uncharged();
+        acknowledged = pours && std::all_of(pours->begin(), pours->end(), [](const auto& pour) {
+                           return pour.quarantined;
+                       });
+    }
+    if (acknowledged) {
+        co_await forward(std::move(sync_request));
+    }
+    refresh_pending_ = false;
+}
+
+asio::awaitable<Reply> Routes::status() const {
+    nlohmann::json body;
+    body["backend"] = settings_.backend.text;
+    for (const auto& path : settings_.journals) {
+        body["journals"].push_back(path.string());
+    }
+    body["pid"] = ::getpid();
+    body["sync_calls"] = sync_calls_;
+    body["intercepted_ids"] = intercepted_ids_;
+    body["authorisations"] = authorisations_;
+    body["refusals"] = refusals_;
+    co_return json_response(200, json_text(body));
+}
+
+}  // namespace tapline::endpoint

@@ -1,0 +1,53 @@
+// What the endpoint does with each call of the tap's program.
+#pragma once
+
+#include <cstdint>
+#include <exception>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "agent/endpoint/backend_client.hpp"
+#include "agent/endpoint/credit.hpp"
+#include "agent/endpoint/disk_worker.hpp"
+#include "agent/endpoint/settings.hpp"
+
+namespace tapline::endpoint {
+
+/// nullopt closes the connection without an answer, which is how a tap sees an unreachable backend.
+using Reply = std::optional<http::Response>;
+
+/// Completes a coroutine that throws only because of a bug. The process ends and is restarted.
+inline void rethrow_failure(const std::exception_ptr& failure) {
+    if (failure) {
+        std::rethrow_exception(failure);
+    }
+}
+
+class Routes {
+  public:
+    Routes(const Settings& settings, DiskWorker& disk, Clock& clock);
+
+    [[nodiscard]] boost::asio::awaitable<Reply> handle(http::Request request);
+
+  private:
+    [[nodiscard]] boost::asio::awaitable<Reply> forward(http::Request request);
+    [[nodiscard]] boost::asio::awaitable<Reply> authorise(http::Request request);
+    [[nodiscard]] boost::asio::awaitable<Reply> intercept_sync(http::Request request);
+    [[nodiscard]] boost::asio::awaitable<void> refresh_screens(http::Request sync_request);
+    [[nodiscard]] boost::asio::awaitable<Reply> status() const;
+
+    const Settings& settings_;
+    DiskWorker& disk_;
+    Clock& clock_;
+    BackendClient backend_;
+    DebtTracker debts_;
+    bool backend_reachable_ = true;
+    bool refresh_pending_ = false;
+    std::int64_t sync_calls_ = 0;
+    std::int64_t authorisations_ = 0;
+    std::int64_t refusals_ = 0;
+    std::vector<std::string> intercepted_ids_;
+};
+
+}  // namespace tapline::endpoint
