@@ -63,8 +63,9 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
         if (!run.result.current.starts_with('j')) {
             fmt::print(
                 "The agent no longer sends pours from this journal, not even waiting ones. To run "
-                "the tap without the agent, switch the old sync loop on again and restart the "
-                "tap's program (docs/handover.md).\n"
+                "the tap without the agent, switch the old sync loop on again: tapline-agent "
+                "journal "
+                "handover --undo (docs/handover.md).\n"
             );
         }
     }

@@ -17,8 +17,8 @@ std::string refuse_empty(const std::string& name) {
 
 }  // namespace
 
-void add_journal_file(Verb& verb, std::string& file, const std::string& about) {
-    verb.add_option("file", file, about)->required()->check(refuse_empty);
+Option* add_journal_file(Verb& verb, std::string& file, const std::string& about) {
+    return verb.add_option("file", file, about)->required()->check(refuse_empty);
 }
 
 void add_config_flag(Verb& verb, service::Flags& flags) {

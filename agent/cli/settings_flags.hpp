@@ -10,7 +10,7 @@
 namespace tapline::cli {
 
 /// The verb's positional journal; an empty name is a mistake of a script, not a file.
-void add_journal_file(Verb& verb, std::string& file, const std::string& about = "The journal");
+Option* add_journal_file(Verb& verb, std::string& file, const std::string& about = "The journal");
 
 /// --config. `flags` outlives the verb.
 void add_config_flag(Verb& verb, service::Flags& flags);

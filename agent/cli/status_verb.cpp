@@ -18,6 +18,7 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/doctor/look.hpp"
 #include "agent/doctor/removed.hpp"
+#include "agent/doctor/second_sender.hpp"
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/kept_frames.hpp"
 #include "agent/journal/file/lock_holder.hpp"
@@ -331,6 +332,30 @@ void take_facts(Line& line) {
     take_removed(line);
 }
 
+/// Adds to the other findings. A mere suspicion doesn't change the exit code.
+void check_sender(Line& line) {
+    if (!line.facts) {
+        return;
+    }
+    doctor::Check check;
+    try {
+        const auto facts = doctor::inspect_sender(doctor::Look(), line.file);
+        check = doctor::evaluate_endpoint(facts);
+        if (check.verdict != doctor::Verdict::fail && line.running) {
+            check = doctor::evaluate_second_sender(facts);
+        }
+    } catch (const Error& failure) {
+        check = {"", doctor::Verdict::warn, failure.what(), failure.hint(), ""};
+    }
+    if (check.verdict >= doctor::Verdict::warn) {
+        line.trouble += (line.trouble.empty() ? "" : "; ") + check.measured;
+        line.what_to_do += (line.what_to_do.empty() ? "" : ". ") + check.what_to_do;
+    }
+    if (check.verdict == doctor::Verdict::fail) {
+        line.exit_code = attention;
+    }
+}
+
 Line look_at_journal(
     const std::string& file,
     const service::Settings& settings,
@@ -342,6 +367,7 @@ Line look_at_journal(
     take_running(line, agents);
     take_facts(line);
     take_spare_copy(line, settings.state_dir);
+    check_sender(line);
     return line;
 }
 
@@ -530,9 +556,8 @@ int status(const StatusArguments& arguments) {
             ErrorKind::usage,
             "no_journal",
             "no journal is named, and no running agent was found",
-            "Give --journal FILE. A new machine takes three steps: `sudo tapline-agent enroll "
-            "https://CENTRAL:PORT`, `sudo tapline-agent journal adopt FILE`, `sudo tapline-agent "
-            "journal handover FILE`."
+            "Give --journal FILE. On a new machine, run `sudo tapline-agent setup "
+            "https://CENTRAL:PORT`."
         );
     }
     int worst = 0;

@@ -108,8 +108,8 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
             "another program marked {} that central hasn't confirmed", counted(foreign, "pour")
         ),
         fmt::format(
-            "The tap's old sync loop is running, or has run: see `tapline-agent journal "
-            "handover {} --check`. (If central was restored from a backup, the agent made "
+            "The tap's old sync loop is running, or has run: stop it with `tapline-agent journal "
+            "handover {}`. (If central was restored from a backup, the agent made "
             "these marks itself, and the warning ends once the pours are sent again.)",
             in_shell_quotes(file)
         )

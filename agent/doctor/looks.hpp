@@ -67,6 +67,10 @@ namespace tapline::doctor {
 [[nodiscard]] Group old_loop_group(
     const Look& look, const service::Settings& settings, const std::string& journal
 );
+/// Whether the tap's program calls the local endpoint or still sends pours to the backend.
+[[nodiscard]] Group sender_group(
+    const Look& look, const service::Settings& settings, const std::string& journal
+);
 /// Without a certificate a journal belongs to the name that central hears of it from first.
 enum class NewJournal {
     not_asked,   ///< the settings may not be those of `run`

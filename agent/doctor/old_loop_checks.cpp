@@ -2,6 +2,7 @@
 // program's own settings. The try is `journal handover --check`.
 #include <fmt/format.h>
 
+#include "agent/doctor/local_endpoint.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/tap_program.hpp"
 #include "agent/journal/file/owner.hpp"
@@ -28,14 +29,14 @@ Check settings_check(
             describe(program.settings)
         );
         const auto interval = interval_of(program.settings);
-        const bool off = interval && *interval >= long_interval;
-        if (served && !off && check.verdict == Verdict::ok) {
+        const bool timer_off = interval && *interval >= long_interval;
+        const auto& server = program.settings.server;
+        if (served && !timer_off && check.verdict == Verdict::ok &&
+            !(server && query_endpoint(server->value, std::chrono::seconds(1)))) {
             check.verdict = Verdict::warn;
             check.what_to_do = fmt::format(
-                "The tap's old sync loop may be running beside the agent. Set {} for process {}, "
-                "then restart that process. To verify: stop the agent, run tapline-agent journal "
-                "handover {} --check, then start the agent.",
-                switched_off,
+                "The old sync loop of process {} may be running beside the agent. Point it at the "
+                "local endpoint: sudo tapline-agent journal handover {}",
                 program.pid,
                 in_shell_quotes(journal)
             );

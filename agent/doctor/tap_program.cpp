@@ -23,7 +23,9 @@ namespace {
 constexpr const char* interval_name = "SYNC_INTERVAL_SECONDS";
 constexpr const char* server_name = "SERVER_URL";
 constexpr const char* file_name_name = "DEVICE_ENV_PATH";
-constexpr std::array<std::string_view, 3> wanted{interval_name, server_name, file_name_name};
+constexpr const char* phase_file_name = "DISPLAY_RUNTIME_PATH";
+constexpr std::array<std::string_view, 4> wanted{
+    interval_name, server_name, file_name_name, phase_file_name};
 constexpr std::array<std::string_view, 4> shells{
     "sqlite3", "sqlitebrowser", "litecli", "sqlitestudio"};
 constexpr std::size_t max_programs = 8;
@@ -163,6 +165,9 @@ SyncSettings combine(
     if (settings.server) {
         settings.server->value = shown_url(settings.server->value);
     }
+    if (const auto phase_file = one_of(phase_file_name, process, file, file_name)) {
+        settings.phase_file = phase_file->value;
+    }
     return settings;
 }
 
@@ -238,8 +243,9 @@ std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& jour
         one.unit = unit_of(look, pid);
         one.shell = has_item(shells, program);
         one.opened = there && look.has_open(pid, file);
-        const bool python_there =
-            program.starts_with("python") && directory == journal.parent_path();
+        one.directory = directory;
+        one.python = program.starts_with("python");
+        const bool python_there = one.python && directory == journal.parent_path();
         // Like the real program, it has the journal open only while it pours.
         const bool simulates =
             program == "tapline-tap-sim" && has_argument(look, pid, directory, journal);
@@ -255,6 +261,22 @@ std::vector<TapProgram> find_tap_programs(const Look& look, const fs::path& jour
         }
     }
     return found;
+}
+
+std::vector<std::string> find_tap_journals(const Look& look) {
+    std::vector<std::string> journals;
+    for (const auto pid : look.processes()) {
+        if (!program_name(look, pid).starts_with("python") && unit_of(look, pid) != tap_unit) {
+            continue;
+        }
+        std::error_code error;
+        const auto file =
+            fs::read_symlink(look.at(fmt::format("/proc/{}/cwd", pid)), error) / "local_journal.db";
+        if (!error && fs::is_regular_file(file, error) && !has_item(journals, file.string())) {
+            journals.push_back(file.string());
+        }
+    }
+    return journals;
 }
 
 std::string describe(const TapProgram& program) {

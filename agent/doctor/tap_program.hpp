@@ -15,8 +15,6 @@ namespace tapline::doctor {
 
 inline constexpr const char* tap_unit = "beer-tap-controller.service";
 inline constexpr const char* usual_device_env = "/etc/beer-tap/device.env";
-/// A year: no round but the one at the program's start.
-inline constexpr const char* switched_off = "SYNC_INTERVAL_SECONDS=31536000";
 /// From here on a setting was meant to switch the loop off.
 inline constexpr std::chrono::hours long_interval{24};
 
@@ -30,6 +28,7 @@ struct SyncSettings {
     std::optional<Variable> server;    ///< SERVER_URL: scheme, host and port only
     std::string file;                  ///< what it reads besides its environment
     bool file_read = false;            ///< it is there
+    std::string phase_file = "/run/beer-tap/display-runtime.json";  ///< DISPLAY_RUNTIME_PATH
 };
 
 struct TapProgram {
@@ -37,12 +36,15 @@ struct TapProgram {
     std::string name;  ///< as Look::process
     std::string unit;  ///< of systemd; empty: started by hand
     std::string user;
+    std::filesystem::path directory;  ///< its working directory
+    bool python = false;
     bool shell = false;   ///< a person's tool, not a tap's program
     bool opened = false;  ///< it had the journal open when it was looked at
     SyncSettings settings;
 };
 
-/// Of the names that matter only: SYNC_INTERVAL_SECONDS, SERVER_URL, DEVICE_ENV_PATH.
+/// Of the names that matter only: SYNC_INTERVAL_SECONDS, SERVER_URL, DEVICE_ENV_PATH,
+/// DISPLAY_RUNTIME_PATH.
 using Variables = std::map<std::string, std::string>;
 /// /proc/PID/environ.
 [[nodiscard]] Variables variables_of_process(const std::string& environ);
@@ -73,6 +75,15 @@ struct ServerAddress {
 [[nodiscard]] std::vector<TapProgram> find_tap_programs(
     const Look& look, const std::filesystem::path& journal
 );
+
+/// Returns each local_journal.db in the working directory of a running Python program or of the
+/// tap's unit.
+[[nodiscard]] std::vector<std::string> find_tap_journals(const Look& look);
+
+/// Whether the program's SERVER_URL is `url`, given in the form of shown_url().
+[[nodiscard]] inline bool calls(const TapProgram& program, const std::string& url) {
+    return program.settings.server && program.settings.server->value == url;
+}
 
 /// "process 812 (/usr/bin/python3 /opt/tap/main.py), beer-tap-controller.service, user cybeer"
 [[nodiscard]] std::string describe(const TapProgram& program);

@@ -10,9 +10,11 @@
 #include "agent/handover/old_server.hpp"
 #include "agent/handover/verdict.hpp"
 #include "agent/journal/file/file_lock.hpp"
+#include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/pours/test_pour.hpp"
 #include "common/clock.hpp"
+#include "common/test_pour.hpp"
 
 namespace tapline::handover {
 
@@ -27,6 +29,10 @@ constexpr std::chrono::milliseconds connect_limit = 3s;
 /// Looks at /proc, asks the old server twice, waits for the tap's locks.
 constexpr std::chrono::seconds rest_limit = 60s;
 constexpr std::chrono::seconds clean_up_limit = 15s;
+
+constexpr std::string_view sql_next_guest_pour =
+    "SELECT coalesce(min(seq), 0) FROM pours WHERE seq > ?1 AND card_uid IS NOT ?2";
+constexpr const char* lock_is_free = "free: no agent is using the journal";
 
 OldServer ask_server(const std::vector<doctor::TapProgram>& programs) {
     for (const auto& program : programs) {
@@ -50,8 +56,10 @@ std::string iso_now() {
 }
 
 /// Until somebody marks a pour, the time is over, or whoever asked is gone.
-void watch(journal::MarkWatch& marks, Evidence& evidence, std::chrono::seconds wait, pid_t asker) {
-    const auto begin = std::chrono::steady_clock::now();
+void watch(
+    journal::MarkWatch& marks, Evidence& evidence, std::chrono::milliseconds wait, pid_t asker
+) {
+    const auto begin = std::chrono::steady_clock::now() - evidence.watched;
     while (true) {
         evidence.mark = marks.changed();
         evidence.watched = std::chrono::duration_cast<std::chrono::milliseconds>(
@@ -61,6 +69,28 @@ void watch(journal::MarkWatch& marks, Evidence& evidence, std::chrono::seconds w
             return;
         }
         std::this_thread::sleep_for(between_looks_at_bait);
+    }
+}
+
+/// Newer releases wake their sender only for a pour that they wrote themselves.
+void watch_own_pour(
+    journal::Database& database, Evidence& evidence, std::chrono::seconds wait, pid_t asker
+) {
+    journal::MarkWatch marks(database);
+    auto next_pour = database.prepare(sql_next_guest_pour);
+    while (!evidence.mark && ::getppid() == asker) {
+        const Seq seq =
+            journal::first_integer(next_pour.bind(1, evidence.bait).bind(2, test_card_uid));
+        if (seq != 0) {
+            marks.add(seq);
+            watch(marks, evidence, evidence.watched + post_time_out, asker);
+            evidence.unsent_pour = evidence.mark ? std::nullopt : std::optional(seq);
+            return;
+        }
+        if (evidence.watched >= wait) {
+            return;
+        }
+        watch(marks, evidence, evidence.watched + between_looks_at_bait, asker);
     }
 }
 
@@ -81,17 +111,18 @@ void lay_bait(
 ) {
     journal::FileLock lock(file);
     leave_mark(lock);
-    tell({"lock", Verdict::ok, "free: no agent is using the journal", "", ""});
+    tell({"lock", Verdict::ok, lock_is_free, "", ""});
     journal::Database database(file);
     journal::TestPours pours(database);
     pours.hold_leftovers();
-    evidence.release = journal::writer_release(database);
     journal::MarkWatch marks(database);
     const auto tap = pours.usual_tap();
     evidence.bait = pours.write_for_every_release(tap, iso_now()).seq;
     marks.add(evidence.bait);
-    watch(marks, evidence, wait, asker);
+    const auto round = enough(evidence.programs);
+    watch(marks, evidence, std::min<std::chrono::milliseconds>(wait, round), asker);
     pours.hold(evidence.bait);
+    watch_own_pour(database, evidence, wait, asker);
 }
 
 void try_it(const Trial& trial, pid_t asker, const Tell& tell) {
@@ -130,6 +161,17 @@ doctor::Group trial_group(const Trial& trial) {
     group.limit = trial.wait + rest_limit;
     group.needs = {"journal_file", "journal_adopted"};
     group.look = [trial, asker = ::getpid()](const Tell& tell) { try_it(trial, asker, tell); };
+    return group;
+}
+
+doctor::Group lock_group(const std::string& journal) {
+    auto group = clean_up_group(journal);
+    group.ids = {"lock"};
+    group.needs = {"journal_file", "journal_adopted"};
+    group.look = [journal](const Tell& tell) {
+        clean_up(journal);
+        tell({"lock", Verdict::ok, lock_is_free, "", ""});
+    };
     return group;
 }
 

@@ -11,6 +11,7 @@
 
 #include "agent/doctor/looks.hpp"
 #include "agent/handover/bait.hpp"
+#include "agent/handover/redirect.hpp"
 #include "agent/handover/switch_on.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
@@ -76,7 +77,18 @@ class Handover {
             service::living_agents(settings_.status_file, environment_), order_.journal
         );
         if (served) {
-            tell_served(served->pid);
+            const auto holder = fmt::format("process {} already serves the journal", served->pid);
+            add({"lock", Verdict::ok, holder, "", order_.journal});
+        }
+        inspect_sender();
+        if (is("journal_adopted", Verdict::ok)) {
+            plan_endpoint();
+        }
+        if (uses_endpoint()) {
+            return run_with_endpoint(served.has_value());
+        }
+        if (served) {
+            tell_served();
         } else if (!is("settings", Verdict::ok)) {
             // Guests would be refused for the length of the watch, and nothing could follow.
             add({"old_loop", Verdict::skip, "not tried: see settings", "", order_.journal});
@@ -95,6 +107,93 @@ class Handover {
     }
 
   private:
+    Outcome run_with_endpoint(bool served) {
+        if (!served) {
+            take(lock_group(order_.journal), looks_limit);
+        }
+        if (!blocked(served) && !order_.check_only) {
+            outcome_ = switch_over();
+            inspect_sender();
+        }
+        add(old_loop_check());
+        if (!outcome_.code.empty()) {
+            return std::move(outcome_);
+        }
+        if (!served || is("old_loop", Verdict::ok)) {
+            return end("checked", 0);
+        }
+        return end(is("old_loop", Verdict::fail) ? "old_loop_runs" : "old_loop_unknown", 1);
+    }
+
+    void inspect_sender() {
+        const auto checks = doctor::look_at(
+            doctor::sender_group(order_.look, settings_, order_.journal),
+            all_,
+            std::chrono::steady_clock::now() + looks_limit
+        );
+        endpoint_ = checks.front();
+        second_sender_ = checks.back();
+    }
+
+    /// Without a plan, somebody may still have started an endpoint by hand.
+    [[nodiscard]] bool uses_endpoint() const { return plan_ || endpoint_.verdict == Verdict::ok; }
+
+    [[nodiscard]] Check old_loop_check() const {
+        auto check = second_sender_;
+        check.id = "old_loop";
+        if (check.verdict == Verdict::skip) {
+            check.measured = "no running tap program calls the local endpoint yet";
+        }
+        if (check.verdict == Verdict::skip || check.verdict == Verdict::warn) {
+            check.verdict = Verdict::unknown;
+        }
+        return check;
+    }
+
+    void plan_endpoint() {
+        auto plan = plan_redirect(order_);
+        Check check{"endpoint", Verdict::ok, "", "", order_.journal};
+        if (plan.obstacle.empty()) {
+            check.measured =
+                fmt::format("{} will forward to {}", plan.config.url(), plan.config.backend);
+            plan_ = std::move(plan);
+        } else if (uses_endpoint()) {
+            check = endpoint_;
+        } else {
+            check.verdict = Verdict::warn;
+            check.measured = fmt::format(
+                "not used, because {}. {}",
+                plan.obstacle,
+                settings_.custody ? "Overdraft risk: while central is away, the backend authorises "
+                                    "against a stale balance, so a guest can pour without limit"
+                                  : "tap_gate = \"ack\" prevents overdrafts by stopping the tap "
+                                    "while central is away"
+            );
+            check.what_to_do = has_systemd(order_.look)
+                                   ? "To use it, run the handover with --backend URL."
+                                   : "To use it, run `tapline-agent endpoint` and point the tap's "
+                                     "SERVER_URL at it.";
+            if (settings_.custody) {
+                check.what_to_do +=
+                    " Otherwise set tap_gate = \"ack\" in agent.toml, which stops the tap while "
+                    "central is away.";
+            }
+        }
+        add(std::move(check));
+    }
+
+    /// Ends the outcome if a step fails.
+    [[nodiscard]] bool completes(const std::vector<Step>& steps) {
+        const auto failure = run_steps(steps, [this](Check check) {
+            check.subject = order_.journal;
+            add(std::move(check));
+        });
+        if (!failure.empty()) {
+            end_as(outcome_code(failure, "not_switched_on").c_str(), 1);
+        }
+        return failure.empty();
+    }
+
     void add(Check check) {
         tell_(check);
         all_.push_back(check);
@@ -171,15 +270,12 @@ class Handover {
         }
     }
 
-    void tell_served(std::int64_t pid) {
+    void tell_served() {
+        if (second_sender_.verdict == Verdict::fail) {
+            add(old_loop_check());
+            return;
+        }
         const auto& journal = order_.journal;
-        add(
-            {"lock",
-             Verdict::ok,
-             fmt::format("process {} already serves the journal", pid),
-             "",
-             journal}
-        );
         add(
             {"old_loop",
              Verdict::unknown,
@@ -211,8 +307,8 @@ class Handover {
     [[nodiscard]] bool blocked(bool served) {
         const auto bad = [this](std::string_view id) { return !is(id, Verdict::ok); };
         const auto failed = [this](std::string_view id) { return is(id, Verdict::fail); };
-        const bool marked = served && is("foreign_status", Verdict::warn);
-        const bool unknown = !served && bad("old_loop") && !order_.unproven;
+        const bool marked = !uses_endpoint() && served && is("foreign_status", Verdict::warn);
+        const bool unknown = !uses_endpoint() && !served && bad("old_loop") && !order_.unproven;
         if (failed("journal_integrity")) {
             end_as("damaged", 5);
         } else if (failed("lock")) {
@@ -241,7 +337,10 @@ class Handover {
             outcome_.commands = commands_for(steps);
             return end("no_systemd", 1);
         }
-        const bool already = is_on(steps);
+        const bool already = is_on(steps) && (!plan_ || is_redirected(*plan_));
+        if (plan_ && !completes(preparation_steps(*plan_, order_))) {
+            return std::move(outcome_);
+        }
         for (auto& check : switch_on(steps, tell_)) {
             outcome_.checks.push_back(std::move(check));
         }
@@ -251,6 +350,9 @@ class Handover {
             });
         if (!done) {
             return end("not_switched_on", 1);
+        }
+        if (plan_ && !completes(redirect_steps(*plan_, order_))) {
+            return std::move(outcome_);
         }
         return end(already ? "already_handed_over" : "handed_over", 0);
     }
@@ -262,21 +364,28 @@ class Handover {
     service::Settings settings_;
     std::string config_;
     Report all_;  ///< also what isn't shown
+    std::optional<RedirectPlan> plan_;
+    Check endpoint_;
+    Check second_sender_;
     Outcome outcome_;
 };
 
 }  // namespace
 
-Outcome hand_over(const Order& order, const Tell& tell, const std::function<void()>& waits) {
-    if (order.look.real() && ::geteuid() != 0) {
+void require_root(const doctor::Look& look) {
+    if (look.real() && ::geteuid() != 0) {
         throw Error(
             ErrorKind::refused,
             "not_root",
             "a handover needs root, because it inspects other users' processes and writes "
             "systemd's settings",
-            fmt::format("sudo tapline-agent journal handover {}", in_shell_quotes(order.journal))
+            "Run the command with sudo."
         );
     }
+}
+
+Outcome hand_over(const Order& order, const Tell& tell, const std::function<void()>& waits) {
+    require_root(order.look);
     return Handover(order, tell, waits).run();
 }
 

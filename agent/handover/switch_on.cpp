@@ -7,15 +7,14 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/group.hpp"
+#include "agent/handover/systemctl.hpp"
 #include "agent/handover/texts.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
-#include "common/child.hpp"
 #include "common/log.hpp"
 #include "common/secret_file.hpp"
 #include "common/shell.hpp"
-#include "common/strings.hpp"
 
 namespace fs = std::filesystem;
 
@@ -28,15 +27,12 @@ using doctor::Check;
 using doctor::Verdict;
 using service::drop_in_file;
 using service::ServedBy;
-using service::systemctl;
 using service::systemd_runs;
 using service::unit;
 
-constexpr std::chrono::milliseconds systemctl_limit = 120s;
 constexpr std::chrono::milliseconds serving_limit = 30s;
-constexpr std::chrono::milliseconds step_limit = 4 * systemctl_limit;
+constexpr std::chrono::milliseconds step_limit = 8min;
 constexpr std::chrono::milliseconds between_looks = 250ms;
-constexpr std::size_t max_answer_bytes = 16 * 1024;
 
 bool same_file(const std::string& one, const std::string& other) {
     std::error_code missing;
@@ -98,45 +94,19 @@ std::optional<ServedBy> server_of(const SwitchOn& order) {
     return service::served_by(agents, order.journal.string());
 }
 
-/// nullopt: it did it; else what it said.
-std::optional<std::string> ask_systemd(
-    const SwitchOn& order, const std::vector<std::string>& words
-) {
-    std::vector<std::string> command{order.look.at(systemctl).string()};
-    command.insert(command.end(), words.begin(), words.end());
-    const auto ran = run_tool(command, systemctl_limit, max_answer_bytes);
-    if (ran.exit_code == 0) {
-        return std::nullopt;
-    }
-    return fmt::format(
-        "systemctl {}: {}",
-        joined(words, " "),
-        ran.late ? "doesn't answer" : printable(ran.err, 300)
-    );
-}
-
 Check enable(const SwitchOn& order, bool files_changed) {
-    const bool active = !ask_systemd(order, {"is-active", "--quiet", unit});
-    const bool enabled = !ask_systemd(order, {"is-enabled", "--quiet", unit});
+    const bool active = unit_is(order.look, "active", unit);
+    const bool enabled = unit_is(order.look, "enabled", unit);
     // A service that runs already has its old settings.
     const bool restart = active && (files_changed || !server_of(order));
     if (active && enabled && !restart) {
         return {
             "service_enabled", Verdict::ok, "the service is already enabled and running", "", ""};
     }
-    std::vector<std::vector<std::string>> commands{{"daemon-reload"}, {"enable", "--now", unit}};
+    systemctl(order.look, {"daemon-reload"});
+    systemctl(order.look, {"enable", "--now", unit});
     if (restart) {
-        commands.push_back({"restart", unit});
-    }
-    for (const auto& command : commands) {
-        if (const auto failure = ask_systemd(order, command)) {
-            return {
-                "service_enabled",
-                Verdict::fail,
-                *failure,
-                fmt::format("See why: systemctl status {}; journalctl -u tapline-agent -e", unit),
-                ""};
-        }
+        systemctl(order.look, {"restart", unit});
     }
     const auto* done = restart ? "enabled and restarted" : "enabled and started";
     return {"service_enabled", Verdict::ok, done, "", ""};
@@ -257,7 +227,7 @@ bool is_on(const SwitchOn& order) {
     const auto drop_in = drop_in_of(order);
     const auto settings = settings_of(order);
     return !drop_in.changed && drop_in.refusal.empty() && !settings.changed &&
-           settings.refusal.empty() && !ask_systemd(order, {"is-enabled", "--quiet", unit});
+           settings.refusal.empty() && unit_is(order.look, "enabled", unit);
 }
 
 }  // namespace tapline::handover

@@ -25,18 +25,6 @@ std::vector<std::string> lines_of(const std::string& text) {
     return lines;
 }
 
-/// Between quotes, as TOML's basic strings and systemd both take it.
-std::string in_quotes(const std::string& text) {
-    std::string quoted = "\"";
-    for (const char c : text) {
-        if (c == '"' || c == '\\') {
-            quoted += '\\';
-        }
-        quoted += c;
-    }
-    return quoted + "\"";
-}
-
 /// Neither file can hold it in a line that a person would recognise.
 bool has_control(const std::string& text) {
     return std::any_of(text.begin(), text.end(), [](char c) {
@@ -84,6 +72,21 @@ std::vector<std::string> opening(const std::string& directory) {
 }
 
 }  // namespace
+
+std::string in_quotes(const std::string& text) {
+    std::string quoted = "\"";
+    for (const char c : text) {
+        if (c == '"' || c == '\\') {
+            quoted += '\\';
+        }
+        quoted += c;
+    }
+    return quoted + "\"";
+}
+
+bool is_generated_drop_in(const std::string& text) {
+    return text.starts_with(marker);
+}
 
 std::string systemd_path(const std::string& path) {
     std::string doubled;

@@ -31,6 +31,11 @@ struct DropIn {
 /// over ReadWritePaths= and are taken back.
 [[nodiscard]] NewText drop_in_text(const DropIn& wanted, const std::optional<std::string>& old);
 
+[[nodiscard]] bool is_generated_drop_in(const std::string& text);
+
+/// Between quotes, as TOML's basic strings and systemd both take it.
+[[nodiscard]] std::string in_quotes(const std::string& text);
+
 /// A path as ReadWritePaths= takes it: quoted where need be, '%' doubled (systemd.unit(5)).
 [[nodiscard]] std::string systemd_path(const std::string& path);
 

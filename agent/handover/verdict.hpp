@@ -1,5 +1,4 @@
-// Decides from the test pour whether the old sync loop runs, and explains how to disable it on this
-// machine. Pure.
+// Decides whether the old sync loop runs on a tap without the local endpoint. Pure.
 #pragma once
 
 #include <chrono>
@@ -26,20 +25,19 @@ enum class OldServer {
 
 struct Evidence {
     std::vector<doctor::TapProgram> programs;
-    journal::WriterRelease release = journal::WriterRelease::unknown;
     OldServer server = OldServer::not_known;
     Seq bait = 0;
     std::optional<journal::Mark> mark;  ///< by somebody else
     std::chrono::milliseconds watched{};
+    /// A pour that the tap wrote during the watch and that stayed unmarked for post_time_out.
+    std::optional<Seq> unsent_pour;
 };
 
-/// The check `old_loop`: fail when somebody marked a pour; ok when a loop that runs would have;
-/// else unknown, and why.
+/// The check `old_loop`: fail when somebody marked a pour; ok when a loop that runs would have,
+/// including a pour of the tap's own; else unknown, and why.
 [[nodiscard]] doctor::Check judge(const Evidence& evidence);
 
-/// Where to set what, and what to restart.
-[[nodiscard]] std::string how_to_switch_off(
-    const std::vector<doctor::TapProgram>& programs, journal::WriterRelease release
-);
+/// The least time after which the timer of a running loop has fired.
+[[nodiscard]] std::chrono::milliseconds enough(const std::vector<doctor::TapProgram>& programs);
 
 }  // namespace tapline::handover

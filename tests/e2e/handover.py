@@ -1,14 +1,17 @@
-"""`journal handover`: an old sync loop that runs is named and nothing is switched on; one that is off is proven off, the
-service gets the journal, and every pour settles once."""
+"""`journal handover` without the local endpoint: an old sync loop that runs is named and nothing is switched on; only the
+tap's own pour proves one off; the service gets the journal, and every pour settles once."""
 
 import json
 import os
 import shutil
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from lab import run_command, sql, wait_until
 from lab.handover_case import SECRET, TESTS, UNIT_DIR, YEAR, HandoverCase
+from lab.long_run import only_long
 from lab.programs import TapSim
 from planting.trees import write
 
@@ -19,7 +22,7 @@ KEPT_OUT = ("SELECT count(*) FROM tapline.quarantine WHERE code = 'test_pour' AN
 class Handover(HandoverCase):
     def test_a_loop_that_runs_is_named_and_nothing_is_switched_on(self):
         for release, environment, advice in (
-            ("gen8", {"SYNC_INTERVAL_SECONDS": "1"}, f"SYNC_INTERVAL_SECONDS={YEAR}"),
+            ("gen8", {"SYNC_INTERVAL_SECONDS": "1"}, "local endpoint"),
             ("gen5", {}, "410"),
         ):
             with self.subTest(release):
@@ -41,7 +44,18 @@ class Handover(HandoverCase):
                 self.assertEqual(len(sql(self.journal, TESTS)), 1)
                 tap.kill()
 
-    def test_a_loop_that_is_off_hands_over_and_every_pour_settles_once(self):
+    @only_long("handover_endpoint.a_pi_that_was_handed_over_without_the_endpoint_shows_its_second_sender")
+    def test_the_taps_own_pour_decides_whether_the_loop_is_off(self):
+        for sync, expect in ((self.endpoint.sync, ("old_loop_runs", 1)), (lambda _: (410, {}), ("checked", 0))):
+            with self.subTest(expect), mock.patch.object(self.endpoint, "sync", sync), ThreadPoolExecutor() as pool:
+                self.setUp()
+                self.tap_program(SYNC_INTERVAL_SECONDS=YEAR)
+                watch = pool.submit(self.handover, "--check", "--wait", "90", expect=expect)
+                wait_until(lambda: sql(self.journal, TESTS) == [(1, "held")], 60, "the test pour frees the tap")
+                self.pi.pour("ffffffff", 300)
+                self.assertIn("pour 2", watch.result()[0]["old_loop"]["measured"])
+
+    def test_an_unproven_handover_states_its_risk_and_every_pour_settles_once(self):
         self.tap_program(SYNC_INTERVAL_SECONDS=YEAR)  # its one round at the start finds nothing
         self.stage.add_tap(self.journal, 1, count=30, rate=200).start()
         wait_until(lambda: sql(self.journal, "SELECT count(*) FROM pours") == [(30,)], 20, "30 pours are written")
@@ -53,10 +67,11 @@ class Handover(HandoverCase):
         self.assertIn(other, checks["stray_journal"]["measured"])
         shutil.rmtree(os.path.dirname(other))
         self.nothing_changed_but_tests()
-        checks, _ = self.handover("--wait", "26", expect=("handed_over", 0))
-        self.assertEqual(checks["old_loop"]["verdict"], "ok", checks["old_loop"])
-        self.assertEqual([line for line in self.asked() if not line.startswith("is-")],
-                         ["daemon-reload", "enable --now tapline-agent.service"])
+        checks, _ = self.handover("--wait", "1", "--unproven", expect=("handed_over", 0))
+        self.assertEqual(checks["old_loop"]["verdict"], "unknown", checks["old_loop"])
+        self.assertIn("Overdraft risk", checks["endpoint"]["measured"])
+        self.assertIn('tap_gate = "ack"', checks["endpoint"]["what_to_do"])
+        self.assertEqual(self.asked(), ["daemon-reload", "enable --now tapline-agent.service"])
         drop_in = self.text(os.path.join(self.root, UNIT_DIR, "journal.conf"))
         self.assertIn("[Service]\nUser=root\nGroup=root\n", drop_in)
         self.assertIn(f"ReadWritePaths=\"-{self.home}%\"\n", drop_in, "systemd wants its % twice")

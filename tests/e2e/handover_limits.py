@@ -82,11 +82,11 @@ class HandoverLimits(HandoverCase):
             self.nothing_switched_on()
         with self.subTest("systemd has no such unit"):
             self.setUp()
-            write("/", f"{self.state}/broken", "")
+            write(self.root, "run/units/broken", "")
             checks, _ = self.handover("--unproven", "--wait", "1", expect=("not_switched_on", 1))
             self.assertIn("does not exist", checks["service_enabled"]["measured"])
             self.assertEqual([checks[i]["verdict"] for i in ("agent_settings", "drop_in", "serving")], ["ok", "ok", "skip"])
-            os.remove(f"{self.state}/broken")
+            os.remove(f"{self.root}/run/units/broken")
             checks, _ = self.handover("--unproven", "--wait", "1", expect=("handed_over", 0))
             self.assertIn("already", checks["drop_in"]["measured"])
         with self.subTest("no systemd"):

@@ -3,50 +3,32 @@ process of its own that posts to a real endpoint."""
 
 import json
 import os
-import signal
 import subprocess
 import sys
 import unittest
 
 from planting.journals import see
-from planting.trees import TREES, write
+from planting.trees import write
 
 from .journals import sql
 from .old_endpoint import OldEndpoint
-from .programs import ROOT, clean_environment, program, run_command
+from .pi import OLD_TAP, Pi
+from .programs import clean_environment, run_command
 from .stage import Stage
-from .waiting import wait_until
+from .waiting import free_port
 
-OLD_TAP = os.path.join(ROOT, "tests", "support", "lab", "old_tap.py")
 MONEY = ("SELECT (SELECT count(*) FROM pours), (SELECT count(*) FROM tapline.receipt), (SELECT sum(balance) FROM guests), "
          "(SELECT sum(current_volume_ml) FROM kegs), (SELECT count(*) FROM transactions)")
 SECRET = "Kanarienvogel9"
 YEAR = "31536000"
 UNIT_DIR = "etc/systemd/system/tapline-agent.service.d"
 TESTS = "SELECT seq, status FROM pours WHERE card_uid = 'tapline-test' ORDER BY seq"
-# What systemd would do: the agent is real, and started by nothing else.
-SYSTEMCTL = """#!/bin/sh
-state='{state}'
-echo "$*" >>"$state/asked"
-alive() {{ [ -e "$state/pid" ] && kill -0 "$(cat "$state/pid")" 2>/dev/null; }}
-start() {{ setsid '{agent}' run --config '{config}' >>"$state/agent.log" 2>&1 </dev/null & echo $! >"$state/pid"; }}
-case "$1" in
-daemon-reload) ;;
-enable) [ ! -e "$state/broken" ] || {{ echo 'Unit file tapline-agent.service does not exist.' >&2; exit 1; }}
-    touch "$state/enabled"; alive || start ;;
-restart) kill "$(cat "$state/pid")"; while alive; do sleep 0.1; done; start ;;
-is-active) alive ;;
-is-enabled) [ -e "$state/enabled" ] ;;
-show) echo LoadState=loaded; echo ActiveState=active; echo SubState=running; echo UnitFileState=enabled ;;
-*) exit 64 ;;
-esac
-"""
 
 
 class HandoverCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.stage = cls.enterClassContext(Stage(taps=2))
+        cls.stage = cls.enterClassContext(Stage(taps=2, spellings=("lower",)))
         cls.endpoint = OldEndpoint(cls.stage.cluster)
         cls.addClassCleanup(cls.endpoint.close)
         cls.number = 0
@@ -59,8 +41,6 @@ class HandoverCase(unittest.TestCase):
         self.state = self.stage.path(f"state{self.number}")
         os.makedirs(self.home)
         os.makedirs(self.state)
-        os.makedirs(self.root)
-        TREES["bare"](self.root)
         self.journal = os.path.join(self.home, "local_journal.db")
         open(self.journal, "wb").close()
         self.stage.adopted(self.journal)
@@ -69,37 +49,28 @@ class HandoverCase(unittest.TestCase):
         self.settings = (f"# by hand\ncentral = \"{self.stage.central.url}\"\nname = \"tap-{self.number}\"\n"
                          f"status_file = \"{self.state}/status\"\nfirst_retry_spread_s = 0\nretry_cap_ms = 4000\n")
         write("/", self.config, self.settings)
-        write(self.root, "usr/bin/systemctl",
-              SYSTEMCTL.format(state=self.state, agent=program("tapline-agent"), config=self.config), 0o755)
-        self.addCleanup(self.end_agent, self.state)
-
-    def end_agent(self, state):
-        """By the pid that our systemctl wrote down. A test may set up several machines: each has its own."""
-        if not os.path.exists(f"{state}/pid"):
-            return
-        with open(f"{state}/pid", encoding="utf-8") as file:
-            pid = int(file.read())
-        try:
-            os.kill(pid, signal.SIGTERM)
-            wait_until(lambda: not os.path.exists(f"/proc/{pid}"), 20, "the agent ends")
-        except ProcessLookupError:
-            pass
+        self.pi = self.enterContext(Pi(self.root, self.config))
+        self.listen = f"127.0.0.1:{free_port()}"
 
     def tap_program(self, *options, **environment):
         """The tap's program with its old loop; SERVER_URL is the old endpoint's unless another one is given."""
-        server = self.endpoint.url.removesuffix("/api/sync/pours")
+        server = self.endpoint.base_url
         process = subprocess.Popen(
             [sys.executable, OLD_TAP, *options, "local_journal.db"], cwd=self.home, stdout=subprocess.PIPE, text=True,
-            env=clean_environment({"SERVER_URL": server, "INTERNAL_TOKEN": SECRET, "DEVICE_ENV_PATH": "/nowhere", **environment}))
+            env=clean_environment({"SERVER_URL": server, "INTERNAL_TOKEN": SECRET, "DEVICE_ENV_PATH": "/nowhere",
+                                   "DISPLAY_RUNTIME_PATH": self.pi.phase_file, **environment}))
         self.addCleanup(process.wait)
         self.addCleanup(process.stdout.close)
         self.addCleanup(process.kill)
         while process.stdout.readline() != "ready\n":
             self.assertIsNone(process.poll(), "the tap's program ended")
         see(self.root, process.pid)
+        self.pi.journal = self.journal
         return process
 
     def command(self, *options):
+        if not {"--undo", "--no-endpoint", "--listen"} & set(options):
+            options += ("--listen", self.listen)
         return ["journal", "handover", self.journal, "--config", self.config, "--root", self.root, "--json", *options]
 
     def handover(self, *options, expect):
@@ -111,10 +82,7 @@ class HandoverCase(unittest.TestCase):
         return {check["id"]: check for check in said["checks"]}, said
 
     def asked(self):
-        if not os.path.exists(f"{self.state}/asked"):
-            return []
-        with open(f"{self.state}/asked", encoding="utf-8") as file:
-            return file.read().splitlines()
+        return self.pi.changes()
 
     def text(self, path):
         with open(path, encoding="utf-8") as file:

@@ -10,17 +10,33 @@ from decimal import ROUND_HALF_UP, Decimal
 
 import psycopg2
 
+AUTHORISED = {"allowed": True, "balance_cents": 10_000_000, "price_per_ml_cents": 50, "max_volume_ml": 199_998,
+              "min_start_ml": 20, "safety_ml": 2, "allowed_overdraft_cents": 0}
+
 
 class PostServer:
-    """Answers {"pours": [...]} with what self.sync(pours) returns: (status, body)."""
+    """Answers {"pours": [...]} with what self.sync(pours) returns: (status, body).
+    It also authorises every card and reports no emergency stop."""
 
     def __init__(self):
-        sync = self.sync
+        owner = self
+        self.sync_calls = 0
+        self.authorisations = 0
 
         class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.reply(*((200, {"value": "false"}) if self.path == "/api/system/status" else (404, {})))
+
             def do_POST(self):
-                size = int(self.headers.get("Content-Length", 0))
-                status, body = sync(json.loads(self.rfile.read(size))["pours"])
+                request = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))))
+                if self.path == "/api/visits/authorize-pour":
+                    owner.authorisations += 1
+                    self.reply(200, AUTHORISED)
+                else:
+                    owner.sync_calls += 1
+                    self.reply(*owner.sync(request["pours"]))
+
+            def reply(self, status, body):
                 answer = json.dumps(body).encode()
                 self.send_response(status)
                 self.send_header("Content-Type", "application/json")
@@ -32,7 +48,8 @@ class PostServer:
                 pass
 
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server.server_address[1]}/api/sync/pours"
+        self.base_url = f"http://127.0.0.1:{self.server.server_address[1]}"
+        self.url = self.base_url + "/api/sync/pours"
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
     def sync(self, pours):

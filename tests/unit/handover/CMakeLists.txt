@@ -1,3 +1,3 @@
 tapline_tests(handover_tests unit
-    SOURCES texts_test.cpp verdict_test.cpp
+    SOURCES redirect_test.cpp texts_test.cpp verdict_test.cpp
     LINK tapline_handover)

@@ -9,7 +9,6 @@ namespace tapline::test {
 using doctor::Verdict;
 using handover::Evidence;
 using handover::OldServer;
-using journal::WriterRelease;
 
 namespace {
 
@@ -28,7 +27,7 @@ doctor::TapProgram by_systemd() {
 Evidence quiet() {
     Evidence evidence;
     evidence.programs = {by_systemd()};
-    evidence.release = WriterRelease::honours_settings;
+    evidence.unsent_pour = 8;
     evidence.server = OldServer::answers;
     evidence.bait = 7;
     evidence.watched = 45s;
@@ -78,13 +77,12 @@ TEST_CASE("What proves nothing is unknown, and says why") {
     CHECK(has(judge(evidence).measured, "SERVER_URL"));
 }
 
-TEST_CASE("Nobody is told to set an interval that is set already") {
+TEST_CASE("The test pour alone never proves that the loop is off") {
     auto evidence = quiet();
-    evidence.server = GENERATE(OldServer::silent, OldServer::not_known);
-    CHECK(has(judge(evidence).what_to_do, "systemctl restart"));
+    evidence.unsent_pour.reset();
     evidence.programs.front().settings.interval = doctor::Variable{"31536000", "the environment"};
-    CHECK(!has(judge(evidence).what_to_do, "systemctl restart"));
-    CHECK(has(judge(evidence).what_to_do, "--unproven"));
+    CHECK(judge(evidence).verdict == Verdict::unknown);
+    CHECK(has(judge(evidence).what_to_do, "pour a glass"));
 }
 
 TEST_CASE("A watch shorter than a round and its time-out proves nothing") {
@@ -101,34 +99,6 @@ TEST_CASE("A watch shorter than a round and its time-out proves nothing") {
     CHECK(has(judge(evidence).what_to_do, "--wait 70"));
     evidence.programs[0].settings.interval = doctor::Variable{"31536000", "its environment"};
     CHECK(judge(evidence).verdict == Verdict::ok);
-}
-
-TEST_CASE("How to switch it off depends on the release and on where its settings are") {
-    auto program = by_systemd();
-    const auto advice = [&program](WriterRelease release) {
-        return handover::how_to_switch_off({program}, release);
-    };
-    const auto by_file = advice(WriterRelease::honours_settings);
-    CHECK(has(by_file, "write SYNC_INTERVAL_SECONDS=31536000 into /etc/beer-tap/device.env"));
-    CHECK(has(by_file, "sudo systemctl restart beer-tap-controller.service"));
-    CHECK_FALSE(has(by_file, "410"));
-
-    program.settings.interval = doctor::Variable{"15", "its environment"};
-    const auto by_unit = advice(WriterRelease::honours_settings);
-    CHECK(has(by_unit, "systemctl cat beer-tap-controller.service"));
-    CHECK_FALSE(has(by_unit, "device.env"));
-
-    program.unit.clear();
-    CHECK(has(advice(WriterRelease::honours_settings), "end process 812 and start it again with"));
-
-    const auto old = advice(WriterRelease::before_settings);
-    CHECK(has(old, "410"));
-    CHECK(has(old, "every 10 s"));
-    CHECK_FALSE(has(old, "31536000"));
-    for (const auto release : {WriterRelease::around_settings, WriterRelease::unknown}) {
-        CHECK(has(advice(release), "31536000"));
-        CHECK(has(advice(release), "410"));
-    }
 }
 
 }  // namespace tapline::test

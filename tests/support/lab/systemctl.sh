@@ -1,0 +1,56 @@
+#!/bin/bash
+# The systemctl of a planted tree (pi.py). Its units are real processes; tests/packages runs the real systemd.
+# In run/units, UNIT.start is the unit's command and UNIT.NAME is its property NAME.
+root=${0%/usr/bin/systemctl}
+unit=${*: -1}
+unit=${unit/.socket/.service}
+cd "$root/run/units" || exit 1
+
+alive() { [ -e "$unit.MainPID" ] && grep -qs '^State:.[^Z]' "/proc/$(<"$unit.MainPID")/status"; }
+
+start() {
+    alive && return
+    if [ -e broken ]; then
+        echo "Unit file $unit does not exist." >&2
+        exit 1
+    fi
+    local variables=() file name
+    for file in "$root/run/units/loaded/$unit.d"/*.conf; do
+        [ -e "$file" ] && mapfile -t variables <"$root$(sed -n 's/^EnvironmentFile=-//p' "$file")"
+    done 2>/dev/null
+    setsid env -i "${variables[@]}" /bin/sh "$unit.start" >>"$unit.log" 2>&1 </dev/null &
+    echo $! >"$unit.MainPID"
+    if [ -e "$unit.WorkingDirectory" ]; then
+        mkdir "$root/proc/$!"
+        for name in cmdline environ fd maps root status; do ln -s "/proc/$!/$name" "$root/proc/$!"; done
+        ln -s "$(<"$unit.WorkingDirectory")" "$root/proc/$!/cwd"
+        echo "0::/system.slice/$unit" >"$root/proc/$!/cgroup"
+    elif [ "$unit" = tapline-endpoint.service ]; then
+        name=$(sed -n 's/^ListenStream=127.0.0.1://p' loaded/tapline-endpoint.socket.d/*.conf)
+        while alive && ! (: <>"/dev/tcp/127.0.0.1/$name") 2>/dev/null; do sleep 0.02; done
+    fi
+}
+
+stop() {
+    alive || return 0
+    kill -TERM "$(<"$unit.MainPID")"
+    kill -CONT "$(<"$unit.MainPID")" 2>/dev/null
+    while alive; do sleep 0.02; done
+    rm "$unit.MainPID"
+}
+
+[[ $1 = is-* || $1 = show ]] || echo "$*" >>changes
+case "$1 $2" in
+daemon-reload*) rm -rf loaded && cp -r "$root/etc/systemd/system" loaded ;;
+"enable --now") start && touch "$unit.enabled" ;;
+"disable --now") stop && rm -f "$unit.enabled" ;;
+disable*) rm -f "$unit.enabled" ;;
+start*) start ;;
+stop*) stop ;;
+restart*) stop && start ;;
+is-active*) alive ;;
+is-enabled*) [ -e "$unit.enabled" ] ;;
+"show --value") [ ! -e "$unit.$4" ] || cat "$unit.$4" ;;
+show*) printf '%s\n' LoadState=loaded ActiveState=active SubState=running UnitFileState=enabled ;;
+*) exit 64 ;;
+esac
