@@ -17,6 +17,7 @@
 #include "agent/cli/journal_verbs.hpp"
 #include "agent/cli/record_verb.hpp"
 #include "agent/cli/run_verb.hpp"
+#include "agent/cli/setup_command.hpp"
 #include "agent/cli/status_verb.hpp"
 #include "common/command_line.hpp"
 #include "common/output.hpp"
@@ -36,6 +37,7 @@ int main(int argc, char** argv) {
         "tapline-agent", "Sends the pours of this machine's journals to central."
     );
     tapline::Verb& app = line.program();
+    tapline::cli::add_setup_command(app, exit_code);
     tapline::cli::add_run_verb(app, exit_code);
     tapline::cli::add_endpoint_command(app, exit_code);
     tapline::cli::add_status_verb(app, exit_code);

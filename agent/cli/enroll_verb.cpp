@@ -26,13 +26,6 @@ namespace {
 constexpr std::size_t max_token_bytes = 512;
 constexpr unsigned char ctrl_c = 3;
 
-struct EnrollArguments {
-    service::Flags flags;
-    std::string url;
-    bool again = false;
-    bool json = false;
-};
-
 /// What is typed isn't shown while this lives.
 class Silence {
   public:
@@ -98,17 +91,16 @@ void give_to_owner(const std::filesystem::path& directory, const service::Settin
     }
 }
 
-void report_identity(
+nlohmann::json report_identity(
     const EnrollArguments& arguments, const identity::Identity& identity, bool fresh
 ) {
+    nlohmann::json result{
+        {"name", identity.name},
+        {"central", identity.central},
+        {"certificate_until", format_utc(identity.not_after)},
+        {"enrolled_now", fresh}};
     if (arguments.json) {
-        print_json(
-            {{"name", identity.name},
-             {"central", identity.central},
-             {"certificate_until", format_utc(identity.not_after)},
-             {"enrolled_now", fresh}}
-        );
-        return;
+        return result;
     }
     fmt::print(
         "{} as {} at {}; the certificate is renewed automatically before {}\n",
@@ -118,7 +110,7 @@ void report_identity(
         format_utc(identity.not_after)
     );
     if (!fresh) {
-        fmt::print("To enrol it with a new token, add --again.\n");
+        fmt::print("To enrol it with a new token, run `enroll` with --again.\n");
     }
     if (fresh && arguments.again) {
         fmt::print(
@@ -126,9 +118,20 @@ void report_identity(
             "tapline-agent\n"
         );
     }
+    return result;
 }
 
 int enroll(const EnrollArguments& arguments) {
+    const auto result = run_enroll(arguments);
+    if (arguments.json) {
+        print_json(result);
+    }
+    return 0;
+}
+
+}  // namespace
+
+nlohmann::json run_enroll(const EnrollArguments& arguments) {
     const auto settings = service::load_settings(arguments.flags, process_environment(), false);
     const std::filesystem::path directory = settings.state_dir;
     if (!sync::parse_central_url(arguments.url).tls) {
@@ -142,8 +145,7 @@ int enroll(const EnrollArguments& arguments) {
     const auto known = arguments.again ? std::nullopt : identity::load(directory);
     if (known && known->central == arguments.url) {
         identity::forget_enrolling_key(directory);
-        report_identity(arguments, *known, false);
-        return 0;
+        return report_identity(arguments, *known, false);
     }
     if (known) {
         throw Error(
@@ -161,11 +163,8 @@ int enroll(const EnrollArguments& arguments) {
     options.dates_count = &clock_synchronized;
     const auto made = identity::enroll(options);
     give_to_owner(directory, settings);
-    report_identity(arguments, made, true);
-    return 0;
+    return report_identity(arguments, made, true);
 }
-
-}  // namespace
 
 void add_enroll_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<EnrollArguments>();

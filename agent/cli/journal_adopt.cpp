@@ -24,15 +24,6 @@ namespace {
 
 using nlohmann::json;
 
-struct AdoptArguments {
-    std::string file;
-    bool json = false;
-    bool writer_stopped = false;
-    bool in_steps = false;
-    bool make_new = false;
-    WriterSql writer_sql;
-};
-
 json report_json(const journal::AdoptReport& report) {
     json body{
         {"recognised", report.recognised},
@@ -117,6 +108,16 @@ void require_file(const AdoptArguments& arguments) {
 }
 
 int adopt(const AdoptArguments& arguments) {
+    const auto result = run_adopt(arguments);
+    if (arguments.json) {
+        print_json(result);
+    }
+    return 0;
+}
+
+}  // namespace
+
+json run_adopt(const AdoptArguments& arguments) {
     require_file(arguments);
     refuse_emptied(arguments);
     journal::MigrateOptions options;
@@ -126,19 +127,19 @@ int adopt(const AdoptArguments& arguments) {
     }
     options.steps->at_once = arguments.in_steps;
     options.writer_statements = writer_statements(arguments.writer_sql);
+    std::optional<journal::AsOwner> as_owner;
+    if (arguments.keep_root) {
+        as_owner.emplace(journal::real_journal_path(arguments.file));
+    }
     const auto report = journal::adopt(arguments.file, options);
-    if (arguments.json) {
-        print_json(report_json(report));
-    } else {
+    if (!arguments.json) {
         print_adoption(report, arguments.file);
     }
     if (journal::is_in_memory(arguments.file)) {
         fmt::print(stderr, "{} is in memory. {}\n", arguments.file, journal::out_of_memory_advice);
     }
-    return 0;
+    return report_json(report);
 }
-
-}  // namespace
 
 void add_journal_adopt(Verb& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<AdoptArguments>();
