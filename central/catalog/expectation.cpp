@@ -77,6 +77,11 @@ Catalog build_expected(
             revision::begin_with_own_tables(quiet(scratch.connect()), heads[i].front());
         }
     }
+    if (!own_tables && set.front().name == LineageName::tapline) {
+        // Our triggers need the bar's tables, even though those aren't compared.
+        const revision::LineageSet app = revision::load_lineages({std::nullopt, LineageName::app});
+        revision::Runner(app, quiet(scratch.connect())).upgrade("heads");
+    }
     revision::Runner runner(set, quiet(scratch.connect()));
     for (std::size_t i = 0; i < set.size(); ++i) {
         for (const std::string& id : heads[i]) {

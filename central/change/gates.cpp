@@ -173,6 +173,14 @@ class Measuring {
                     how_to_finish_rollback(half->id)};
             }
         }
+        if (!begun("plan") && has_alembic_moved(session_, plan_)) {
+            return {
+                "plan",
+                false,
+                "the bar's Alembic has migrated the database since the change was planned",
+                input_.change.state < State::running ? "abandon the change and plan it again"
+                                                     : "run `change recover` and plan again"};
+        }
         const auto left = steps_to_do(plan_, input_.set, stamped_heads());
         const bool same = digest_of(plan_) == plan_.digest && left.has_value();
         if (!same && digest_of(plan_) == plan_.digest &&

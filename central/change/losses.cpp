@@ -87,7 +87,9 @@ void Losses::look_before_step(pg::Session& session) {
         const auto known = left_.find(name);
         const bool same = known != left_.end() ? known->second == sum : sum == no_rows;
         if (!was_there(base, name)) {
-            if (!same || (change_.others_wrote.contains(name) && sum != no_rows)) {
+            const bool written = !same || (change_.others_wrote.contains(name) && sum != no_rows);
+            // Our downgrade doesn't drop what the bar's own Alembic has added.
+            if (written && !change_.planned().keeps_alembic) {
                 lost.push_back({name, {}, dropped(session, name, now)});
             }
         } else if (looked_ || is_newer(name, sum, same)) {

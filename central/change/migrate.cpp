@@ -17,6 +17,7 @@
 #include "central/change/steps.hpp"
 #include "central/change/watch.hpp"
 #include "central/pg/row_copy.hpp"
+#include "central/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -344,6 +345,13 @@ class Migration final : private revision::Company {
         );
     }
 
+    /// Also called inside the steps, because the first one may create the table of settings.
+    void record_mode(pg::Session& session) const {
+        if (change_.planned().keeps_alembic) {
+            revision::set_keeps_alembic(session, true);
+        }
+    }
+
     void run_steps(OthersWatch& others) {
         revision::RunOptions run = run_;
         run.company = this;
@@ -357,8 +365,12 @@ class Migration final : private revision::Company {
         {
             pg::Session session = scanning_session();
             others.look(session);
+            record_mode(session);
         }
         run.inside = [&](pg::Session& session, const std::string& step, bool done) {
+            if (done) {
+                record_mode(session);
+            }
             if (hold_) {  // outside the hold it is a VALIDATE, which writes no rows
                 others.inside(session, step, done);
             }

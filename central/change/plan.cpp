@@ -54,7 +54,7 @@ Json replayed_json(const std::vector<ReplayedPours>& replayed) {
 }  // namespace
 
 std::string digest_of(const Plan& plan) {
-    const Json what{
+    Json what{
         {"cluster", plan.cluster},
         {"database", plan.database},
         {"stamp", plan.stamp},
@@ -62,6 +62,10 @@ std::string digest_of(const Plan& plan) {
         {"begins_at", plan.begins_at},
         {"settings", settings_json(plan.settings)},
         {"steps", steps_json(plan.steps)}};
+    // An older release computes another digest, so it refuses to run a plan that it would misread.
+    if (plan.keeps_alembic) {
+        what["keeps_alembic"] = true;
+    }
     return to_hex(sha256(exact_json_text(what)));
 }
 
@@ -77,7 +81,8 @@ bool is_blocked_by_lint(const Plan& plan) {
 }
 
 bool brings_tapline(const Plan& plan) {
-    return plan.begins_at.size() > 1 && plan.begins_at.back().empty();
+    const std::size_t lineages = plan.keeps_alembic ? 1 : 2;
+    return plan.begins_at.size() == lineages && plan.begins_at.back().empty();
 }
 
 bool is_written(const Writes& writes, const std::string& name) {
@@ -121,6 +126,9 @@ void to_json(Json& json, const Plan& plan) {
         json["outside_hold"] = plan.outside_hold;
         json["kept_in_hold"] = plan.kept_in_hold;
     }
+    if (plan.keeps_alembic) {
+        json["keeps_alembic"] = true;
+    }
     if (!plan.conversion.empty()) {
         json["conversion"] = plan.conversion;
     }
@@ -132,6 +140,7 @@ void from_json(const Json& json, Plan& plan) {
     take(json, "target", plan.target);
     take(json, "both_lineages", plan.both_lineages);
     take(json, "own_tables", plan.own_tables);
+    take(json, "keeps_alembic", plan.keeps_alembic);
     take(json, "cluster", plan.cluster);
     take(json, "database", plan.database);
     take(json, "environment", plan.environment);

@@ -48,8 +48,9 @@ struct Plan {
     std::string files;   ///< directory of the revision files; empty: the built-in ones
     std::string target;  ///< as upgrade takes it
     bool both_lineages = false;
-    bool own_tables = false;  ///< the database's tables aren't those of the built-in lineage
-    std::string cluster;      ///< system identifier of the server
+    bool own_tables = false;     ///< the database's tables aren't those of the built-in lineage
+    bool keeps_alembic = false;  ///< the bar's own Alembic migrates the bar's tables
+    std::string cluster;         ///< system identifier of the server
     std::string database;
     std::string environment;
     Window window;

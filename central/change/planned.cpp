@@ -120,7 +120,7 @@ LineageSet planned_files(const Plan& plan) {
         options.need_files = true;
     }
     options.both = plan.both_lineages;
-    if (plan.own_tables && !options.directory) {
+    if (plan.keeps_alembic || (plan.own_tables && !options.directory)) {
         options.only = revision::LineageName::tapline;
     }
     return revision::load_lineages(options);
@@ -177,6 +177,30 @@ bool has_planned_steps(const Plan& plan, const LineageSet& set) {
     });
 }
 
+std::vector<PartStep> steps_to_target(
+    const Plan& plan, const LineageSet& set, const AppliedHeads& heads
+) {
+    revision::IdSet applied_by_alembic;
+    if (plan.keeps_alembic) {
+        const LineageSet app = revision::load_lineages({std::nullopt, revision::LineageName::app});
+        applied_by_alembic = app.front().lineage.with_ancestors(app.front().lineage.heads());
+    }
+    return revision::plan_set(
+        set, heads, revision::Direction::upgrade, plan.target, applied_by_alembic
+    );
+}
+
+bool has_alembic_moved(pg::Session& session, const Plan& plan) {
+    if (!plan.keeps_alembic) {
+        return false;
+    }
+    std::vector<std::string> planned = split_at(plan.heads_text, ' ');
+    std::erase_if(planned, [&plan](const std::string& id) {
+        return has_item(plan.rows_before.at(0), id);
+    });
+    return revision::Ledger(session).heads(revision::LineageName::app) != planned;
+}
+
 std::optional<std::vector<PartStep>> steps_to_do(
     const Plan& plan, const LineageSet& set, const AppliedHeads& heads, NewerFiles newer
 ) {
@@ -186,7 +210,7 @@ std::optional<std::vector<PartStep>> steps_to_do(
     }
     std::vector<PartStep> steps;
     try {
-        steps = revision::plan_set(set, heads, revision::Direction::upgrade, plan.target);
+        steps = steps_to_target(plan, set, heads);
     } catch (const Error&) {  // heads that these files don't know
         return std::nullopt;
     }

@@ -71,6 +71,14 @@ class DatabaseLock {
 /// Every planned step is among the files, as it was.
 [[nodiscard]] bool has_planned_steps(const Plan& plan, const revision::LineageSet& set);
 
+/// The steps from `heads` to the plan's target. Throws as revision::plan_set.
+[[nodiscard]] std::vector<revision::PartStep> steps_to_target(
+    const Plan& plan, const revision::LineageSet& set, const revision::AppliedHeads& heads
+);
+
+/// Whether the plan leaves the bar's tables to its Alembic, and that has migrated them since.
+[[nodiscard]] bool has_alembic_moved(pg::Session& session, const Plan& plan);
+
 /// Whether revisions that were written after the plan count.
 enum class NewerFiles { counted, left_out };
 

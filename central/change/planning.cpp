@@ -154,6 +154,34 @@ void check_roles(pg::Session& session, const Settings& settings) {
     check(settings.page_role, access::plan_page_grants);
 }
 
+/// Whether the bar's own Alembic migrates the bar's tables after this change.
+bool will_keep_alembic(pg::Session& session, const PlanRequest& request) {
+    if (!request.keep_alembic && !revision::keeps_alembic(session)) {
+        return false;
+    }
+    if (request.keep_alembic || request.files.empty()) {
+        if (revision::Ledger(session).heads(revision::LineageName::app).empty()) {
+            throw Error(
+                ErrorKind::refused,
+                "no_alembic",
+                "no Alembic manages this database: public.alembic_version is missing or empty",
+                "run the bar's Alembic first, or let tapline manage the tables (docs/onboarding.md)"
+            );
+        }
+        return true;
+    }
+    if (request.stamp.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "keeps_alembic",
+            "the bar's own Alembic migrates this database, so tapline runs no revision files on it",
+            "leave --dir out, or add --stamp REVISION to let tapline take over "
+            "(docs/own-alembic.md)"
+        );
+    }
+    return false;
+}
+
 /// Heads as they will be once the plan's stamp is written.
 AppliedHeads stamped(
     const LineageSet& set,
@@ -305,6 +333,7 @@ Planned make_plan(
     plan.both_lineages = true;
     pg::Session session(connect);
     plan.own_tables = revision::has_own_tables(session);
+    plan.keeps_alembic = !plan.own_tables && will_keep_alembic(session, request);
     const LineageSet set = planned_files(plan);
     const DatabaseIdentity database = identify(session);
     plan.cluster = database.cluster;
@@ -317,9 +346,9 @@ Planned make_plan(
     plan.stamp = request.stamp;
     plan.accept = request.accept;
     plan.begins_at = stamped(set, connect, request, plan.rows_before);
-    const auto steps =
-        revision::plan_set(set, plan.begins_at, revision::Direction::upgrade, request.target);
-    if (steps.empty() && request.stamp.empty()) {
+    const auto steps = steps_to_target(plan, set, plan.begins_at);
+    const bool changes_mode = plan.keeps_alembic != revision::keeps_alembic(session);
+    if (steps.empty() && request.stamp.empty() && !changes_mode) {
         throw Error(
             ErrorKind::refused,
             "nothing_to_do",

@@ -18,6 +18,7 @@ struct PlanRequest {
     std::vector<std::string> accept;  ///< "OBJECT=REASON"
     std::string from;                 ///< as PostgreSQL reads times
     std::string until;
+    bool keep_alembic = false;  ///< from now on, leave the bar's tables to its own Alembic
 };
 
 struct Planned {

@@ -212,6 +212,9 @@ std::string review_text(const Record& record, const Change& found) {
     }
     const auto times = rehearsed_ms(found);
     std::string text = stamp_text(found.planned());
+    if (found.planned().keeps_alembic) {
+        text += "the bar's tables and alembic_version are left to the bar's own Alembic\n";
+    }
     std::vector<std::string> own;
     std::int64_t own_ms = 0;
     for (const Json& step : planned.at("steps")) {

@@ -6,6 +6,7 @@
 #include "central/catalog/finding_json.hpp"
 #include "central/change/carry_page.hpp"
 #include "central/preflight/parity.hpp"
+#include "central/revision/own_tables.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -103,7 +104,8 @@ void write_stamp(
     }
     // Where the rows stand already it is for what it accepts, which only a stamp can write.
     const bool stands = plan.rows_before == plan.begins_at;
-    if (stands && plan.accept.empty()) {
+    const bool takes_over = !plan.keeps_alembic && revision::keeps_alembic(runner.session());
+    if (stands && plan.accept.empty() && !takes_over) {
         return;
     }
     preflight::Parity parity;

@@ -8,6 +8,7 @@
 #include "central/backup/take.hpp"
 #include "central/change/steps.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -49,10 +50,17 @@ void require_files(const Change& found) {
     );
 }
 
+std::vector<std::string> tapline_heads(pg::Session& session) {
+    return revision::Ledger(session).heads(revision::LineageName::tapline);
+}
+
 /// Asks the files only where a downgrade may be the way: they may be gone.
 WayBack choose(pg::Session& session, const Change& found) {
     const std::string half = half_done_step(session);
-    if (half.empty() && backup::heads_of(session) == found.planned().heads_text) {
+    const Plan& plan = found.planned();
+    const bool at_start = plan.keeps_alembic ? tapline_heads(session) == plan.rows_before.at(0)
+                                             : backup::heads_of(session) == plan.heads_text;
+    if (half.empty() && at_start) {
         return {Way::nothing, "no step is done: the schema is as it was"};
     }
     if (!half.empty() && found.planned().conversion.empty()) {
@@ -99,10 +107,23 @@ WayBack choose_way_back(pg::Session& session, const Record& record, bool by_rest
     if (is_swapped(session, record)) {
         return {Way::nothing, "the restored database is in its place already", true};
     }
-    if (by_restore) {
-        return {Way::restore, "asked for by --restore"};
+    const Change change = fold(record.id(), record.events());
+    WayBack choice =
+        by_restore ? WayBack{Way::restore, "asked for by --restore"} : choose(session, change);
+    if (choice.way == Way::restore && has_alembic_moved(session, change.planned())) {
+        throw Error(
+            ErrorKind::refused,
+            "not_the_newest",
+            fmt::format(
+                "the bar's Alembic has migrated the database since {}, and a restore would undo "
+                "that",
+                change.id
+            ),
+            "nothing was changed; return to the earlier revision with the bar's Alembic first, or "
+            "fix forward: docs/runbooks/hotfix.md"
+        );
     }
-    return choose(session, fold(record.id(), record.events()));
+    return choice;
 }
 
 void require_recoverable(
@@ -158,7 +179,10 @@ void require_own_heads(pg::Session& session, const Change& found) {
     for (const PlannedStep& step : found.planned().steps) {
         own.insert(step.id);
     }
-    std::istringstream heads(backup::heads_of(session));
+    std::istringstream heads(
+        found.planned().keeps_alembic ? joined(tapline_heads(session), " ")
+                                      : backup::heads_of(session)
+    );
     for (std::string head; heads >> head;) {
         if (!own.contains(head)) {
             throw Error(

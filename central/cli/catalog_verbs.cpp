@@ -19,6 +19,7 @@
 #include "central/cli/version_trouble.hpp"
 #include "central/draft/repair.hpp"
 #include "central/preflight/parity.hpp"
+#include "central/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -55,15 +56,26 @@ void add_lineage_options(Verb& verb, RevisionOptions& files) {
 void report_findings(
     Context& context,
     const std::vector<catalog::Finding>& findings,
-    std::optional<std::size_t> accepted = std::nullopt
+    std::optional<std::size_t> accepted = std::nullopt,
+    bool only_tapline = false
 ) {
     if (context.json) {
         auto json = parse_json<nlohmann::ordered_json>(catalog::findings_json(findings));
         if (accepted) {
             json["accepted"] = *accepted;
         }
+        if (only_tapline) {
+            json["compared"] = {"tapline"};
+            json["not_compared"] = {"app"};
+        }
         std::cout << json_text(json) << '\n';
     } else {
+        if (only_tapline) {
+            std::cout
+                << "compared: the schema tapline, and tapline's triggers on the bar's tables\n"
+                   "not compared: the bar's tables, which its own Alembic manages; `rules check` "
+                   "tests settling into them\n";
+        }
         std::cout << catalog::findings_text(findings)
                   << (findings.empty() ? std::string("no differences\n")
                                        : counted(findings.size(), "difference") + "\n");
@@ -158,6 +170,7 @@ void run_check(Context& context, const CatalogOptions& options) {
     check.stands = [&](const catalog::Finding&) { ++stand; };
     preflight::RepairSql sql;
     catalog::Owners owners;
+    bool only_tapline = false;
     if (options.sql) {
         sql.listen(check);
     } else {
@@ -169,6 +182,8 @@ void run_check(Context& context, const CatalogOptions& options) {
         {
             pg::Session session(check.connect);
             check.accepted = catalog::read_accepted(session);
+            only_tapline = !check.directory && check.only != revision::LineageName::app &&
+                           revision::keeps_alembic(session);
         }
         return catalog::check_database(load_needed(context, options.files), check);
     });
@@ -177,7 +192,7 @@ void run_check(Context& context, const CatalogOptions& options) {
         print(context, {{"reconcile", preflight::repair_json(items)}}, draft::script_of(items));
         context.exit_code = findings.empty() ? 0 : 1;
     } else {
-        report_findings(context, findings, stand);
+        report_findings(context, findings, stand, only_tapline);
     }
     if (std::ranges::all_of(findings, catalog::is_comment_only)) {
         context.exit_code = 0;

@@ -95,6 +95,12 @@ void add_change_plan(Verb& family, Context& context) {
     verb->add_option("--title", options->title, "a short description of the change")->required();
     verb->add_option("--to", options->target, "the target: an id, a branch label or heads");
     verb->add_option("--dir", options->files, "directory of the revision files")->type_name("DIR");
+    verb->add_option_function(
+            "--lineage",
+            [options](const std::string&) { options->keep_alembic = true; },
+            "manage only tapline's schema from now on; the bar keeps its own Alembic"
+    )
+        ->one_of({"tapline"});
     verb->add_option("--stamp", options->stamp, "first stamp the database with this revision");
     verb->add_option("--accept", options->accept, "a schema difference to accept, with the reason")
         ->type_name("OBJECT=REASON");

@@ -7,6 +7,7 @@
 #include "central/access/environment.hpp"
 #include "central/cli/version_trouble.hpp"
 #include "central/revision/ledger.hpp"
+#include "central/revision/own_tables.hpp"
 #include "common/shell.hpp"
 #include "common/strings.hpp"
 
@@ -100,7 +101,10 @@ std::string stamp_by_change(const revision::LineageSet& set, const RevisionOptio
 
 std::string plan_grants_words(pg::Session& session, const std::string& directory) {
     revision::Ledger ledger(session);
-    std::vector<std::string> heads = ledger.heads(revision::LineageName::app);
+    std::vector<std::string> heads;
+    if (!revision::keeps_alembic(session)) {
+        heads = ledger.heads(revision::LineageName::app);
+    }
     const revision::LineageSet built_in = RevisionOptions().load();
     const bool needs_files = std::ranges::any_of(heads, [&built_in](const std::string& id) {
         return built_in.front().lineage.find(id) == nullptr;

@@ -10,8 +10,10 @@
 #include "central/cli/revision_text.hpp"
 #include "central/cli/version_trouble.hpp"
 #include "central/revision/half_done.hpp"
+#include "central/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 #include "common/revision/range.hpp"
 #include "common/revision/resolve.hpp"
 #include "common/strings.hpp"
@@ -194,6 +196,12 @@ void add_current_verb(Verb& app, Context& context) {
                 context.exit_code = 1;
             }
             tell_half_done(context, set, json, text);
+            pg::Session session(context.connect_options());
+            if (!options->only() && !options->root() && revision::keeps_alembic(session)) {
+                const auto heads = revision::Ledger(session).heads(revision::LineageName::app);
+                json["alembic"] = heads;
+                text += fmt::format("the bar's own Alembic is at {}\n", printable(joined(heads)));
+            }
         }
         print(context, json, text);
     });

@@ -16,6 +16,7 @@
 #include "central/preflight/dry_run.hpp"
 #include "central/preflight/hazards.hpp"
 #include "central/preflight/parity.hpp"
+#include "central/revision/own_tables.hpp"
 #include "central/revision/script.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -119,6 +120,24 @@ void warn_of_alembic(
     }
 }
 
+/// Installing only our lineage beside revisions that we have no files for leaves those to Alembic.
+void keep_foreign_alembic(
+    const Context& context, const RevisionOptions& options, revision::RunOptions& run
+) {
+    if (options.only() != revision::LineageName::tapline || options.root()) {
+        return;
+    }
+    pg::Session session(context.connect_options());
+    if (revision::Ledger(session).heads(revision::LineageName::tapline).empty() &&
+        revision::is_at_foreign_revision(session)) {
+        run.inside = [](pg::Session& step_session, const std::string&, bool done) {
+            if (done) {
+                revision::set_keeps_alembic(step_session, true);
+            }
+        };
+    }
+}
+
 void migrate(Context& context, const RevisionOptions& options, Direction direction) {
     check_current(options);
     const LineageSet set = options.load_for(context);
@@ -166,6 +185,7 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
             }
         };
     }
+    keep_foreign_alembic(context, options, run);
     revision::Runner runner(set, run);
     if (options.dry_run) {
         const auto json = naming_the_mend(context, options, [&] {

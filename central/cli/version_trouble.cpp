@@ -244,7 +244,7 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
     pg::Session session(like.connect);
     revision::Ledger ledger(session);
     like.accepted = catalog::read_accepted(session);
-    const bool own_tables = revision::has_own_tables(session);
+    const bool own_tables = revision::has_own_tables(session) || revision::keeps_alembic(session);
     const catalog::Parts live = catalog::split(catalog::read_catalog(like.connect));
     std::vector<Recognition> all;
     for (std::size_t i = 0; i < set.size(); ++i) {
@@ -324,8 +324,10 @@ std::string mending_words(
     const std::string command = mending_command(all, options);
     std::string text;
     if (has_files_elsewhere(all)) {
-        text = options.directory.empty() ? "name your files with --dir DIR"
-                                         : "name the right files with --dir DIR";
+        text =
+            options.directory.empty()
+                ? "name your files with --dir DIR, or keep your own Alembic (docs/own-alembic.md)"
+                : "name the right files with --dir DIR";
         text += command.empty() ? "" : "; only if no file has that id any more, ";
     }
     if (!command.empty()) {

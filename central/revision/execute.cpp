@@ -11,6 +11,7 @@
 #include "central/revision/half_done.hpp"
 #include "central/revision/known_heads.hpp"
 #include "central/revision/lock_retry.hpp"
+#include "central/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/strings.hpp"
@@ -371,6 +372,9 @@ void Runner::stamp_one(std::size_t index, const std::vector<std::string>& after)
     ledger_.bootstrap(one.name);
     const std::vector<std::string> before_rows = ledger_.heads(one.name);
     ledger_.move_heads(one.name, before_rows, after);
+    if (one.name == LineageName::app) {
+        set_keeps_alembic(session_, false);
+    }
     const std::map<std::string, std::string> known = ledger_.digests(one.name);
     LogEntry entry;
     entry.lineage = one.name;

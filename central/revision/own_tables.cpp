@@ -5,6 +5,7 @@
 
 #include "central/revision/embedded_files.hpp"
 #include "central/revision/execute.hpp"
+#include "central/revision/known_heads.hpp"
 #include "common/error.hpp"
 
 namespace tapline::revision {
@@ -19,8 +20,11 @@ constexpr std::string_view has_settings_sql =
     "SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
     "WHERE n.nspname = 'tapline' AND c.relname = 'setting' "
     "AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))";
-constexpr std::string_view own_sql =
-    "SELECT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = 'own')";
+constexpr std::string_view keep_alembic_sql =
+    "INSERT INTO tapline.setting (key, value) VALUES ('tables', 'alembic') ON CONFLICT DO NOTHING";
+constexpr std::string_view leave_alembic_sql = "DELETE FROM tapline.setting WHERE key = 'tables'";
+constexpr std::string_view tables_are_sql =
+    "SELECT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = $1)";
 constexpr std::string_view has_settled_sql = "SELECT EXISTS (SELECT FROM tapline.receipt)";
 constexpr std::string_view has_bar_tables_sql =
     "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.pours')"
@@ -62,7 +66,7 @@ void refuse_what_is_there(pg::Session& session) {
             "nothing was changed; `tapline-central rules list` shows the rules in use"
         );
     }
-    if (session.run(has_bar_tables_sql)[0].boolean(0)) {
+    if (has_standard_tables(session)) {
         throw Error(
             ErrorKind::refused,
             "bar_tables",
@@ -76,15 +80,37 @@ void refuse_what_is_there(pg::Session& session) {
 }  // namespace
 
 bool has_own_tables(pg::Session& session) {
-    return session.run(has_settings_sql)[0].boolean(0) && session.run(own_sql)[0].boolean(0);
+    return session.run(has_settings_sql)[0].boolean(0) &&
+           session.query(tables_are_sql, "own")[0].boolean(0);
 }
 
 bool is_being_connected(pg::Session& session) {
     return has_own_tables(session) && !session.run(has_settled_sql)[0].boolean(0);
 }
 
+bool has_standard_tables(pg::Session& session) {
+    return session.run(has_bar_tables_sql)[0].boolean(0);
+}
+
+bool keeps_alembic(pg::Session& session) {
+    return session.run(has_settings_sql)[0].boolean(0) &&
+           session.query(tables_are_sql, "alembic")[0].boolean(0);
+}
+
+void set_keeps_alembic(pg::Session& session, bool keeps) {
+    if (keeps != keeps_alembic(session) && session.run(has_settings_sql)[0].boolean(0)) {
+        session.run(keeps ? keep_alembic_sql : leave_alembic_sql);
+    }
+}
+
+bool is_at_foreign_revision(pg::Session& session) {
+    const LineageSet built_in = load_lineages({std::nullopt, LineageName::app});
+    const std::vector<std::string> heads = Ledger(session).heads(LineageName::app);
+    return heads_with_files(built_in.front().lineage, heads) != heads;
+}
+
 LineageSet without_foreign_app(LineageSet set, pg::Session& session) {
-    if (has_own_tables(session)) {
+    if (has_own_tables(session) || keeps_alembic(session)) {
         std::erase_if(set, [](const DatabaseLineage& one) { return one.name == LineageName::app; });
     }
     return set;

@@ -1,5 +1,7 @@
-// The schema tapline in a database whose tables aren't those of the bar's revisions: settling goes
-// by rules of its own there (docs/settling.md), and the built-in lineage app doesn't concern it.
+// Databases in which tapline manages only its own schema, so that the built-in lineage app doesn't
+// apply. The setting `tables` tells the two kinds apart: `own` for tables that need settling rules
+// of their own (docs/settling.md), and `alembic` for the standard tables when the bar's own Alembic
+// migrates them (docs/own-alembic.md).
 #pragma once
 
 #include <string>
@@ -17,7 +19,19 @@ namespace tapline::revision {
 /// where it counts as production.
 [[nodiscard]] bool is_being_connected(pg::Session& session);
 
-/// Without the built-in lineage app where the database has its own tables. set: built-in files.
+/// Whether the database has the bar's standard tables, at any revision.
+[[nodiscard]] bool has_standard_tables(pg::Session& session);
+
+/// Whether the bar's tables are left to the bar's own Alembic.
+[[nodiscard]] bool keeps_alembic(pg::Session& session);
+
+/// Does nothing before the first revision of the lineage tapline, or beside own tables.
+void set_keeps_alembic(pg::Session& session, bool keeps);
+
+/// Whether public.alembic_version names a revision that isn't built in.
+[[nodiscard]] bool is_at_foreign_revision(pg::Session& session);
+
+/// Removes the built-in lineage app if it doesn't apply to this database. set: built-in files.
 [[nodiscard]] LineageSet without_foreign_app(LineageSet set, pg::Session& session);
 
 /// Makes the schema in one transaction, stamps it, and runs later revisions up to `target`. Touches
