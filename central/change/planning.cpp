@@ -32,9 +32,9 @@ using revision::LineageSet;
 namespace {
 
 /// One at a time on a database.
-void refuse_open_change(const std::string& directory, const Plan& plan) {
+void refuse_open_change(const std::string& directory, const Plan& plan, const std::string& except) {
     for (const Change& found : changes_of_database(directory, plan)) {
-        if (is_over(found.state)) {
+        if (is_over(found.state) || found.id == except) {
             continue;
         }
         throw Error(
@@ -338,7 +338,7 @@ Planned make_plan(
     const DatabaseIdentity database = identify(session);
     plan.cluster = database.cluster;
     plan.database = database.name;
-    refuse_open_change(directory, plan);
+    refuse_open_change(directory, plan, request.replaces);
     plan.environment = access::to_string(access::environment_of(session).environment);
     plan.window = read_window(session, request.from, request.until);
     plan.rows_before = heads_now(set, connect);

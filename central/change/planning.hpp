@@ -19,6 +19,7 @@ struct PlanRequest {
     std::string from;                 ///< as PostgreSQL reads times
     std::string until;
     bool keep_alembic = false;  ///< from now on, leave the bar's tables to its own Alembic
+    std::string replaces;       ///< an open change that the caller abandons in favour of this one
 };
 
 struct Planned {

@@ -103,6 +103,17 @@ change::Site ChangeOptions::site(const Context& context) const {
     return site;
 }
 
+change::OpenScratchServer ChangeOptions::scratch_server(const Context& context) const {
+    return [this, &context] {
+        // The function in the result keeps a private server running.
+        const std::shared_ptr<TrialServer> server = backups.trial_server(context);
+        const auto connect = [server](const catalog::ScratchDatabase& copy) {
+            return server->as_at_home(copy);
+        };
+        return change::ScratchServer{server->place(), connect};
+    };
+}
+
 void refuse_finished_change(const change::Change& found, std::string_view wanted) {
     if (change::is_over(found.state)) {
         throw Error(

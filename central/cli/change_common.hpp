@@ -6,6 +6,7 @@
 #include "central/change/change.hpp"
 #include "central/change/held_taps.hpp"
 #include "central/change/site.hpp"
+#include "central/change/stages.hpp"
 #include "central/cli/backup_work.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/revision_options.hpp"
@@ -28,6 +29,8 @@ struct ChangeOptions {
         const Context& context, change::Record::Trust trust = change::Record::Trust::whole
     ) const;
     [[nodiscard]] change::Site site(const Context& context) const;
+    /// The result refers to these options and to the context.
+    [[nodiscard]] change::OpenScratchServer scratch_server(const Context& context) const;
 };
 
 /// Throws Error{refused, "wrong_state"} for a change that is over. `wanted` is "run" or

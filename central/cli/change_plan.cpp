@@ -4,16 +4,15 @@
 #include <fmt/format.h>
 
 #include "central/change/gates.hpp"
-#include "central/change/notice.hpp"
 #include "central/change/planning.hpp"
 #include "central/change/rehearse.hpp"
 #include "central/change/review.hpp"
+#include "central/change/stages.hpp"
 #include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
-#include "common/json_text.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {
@@ -57,20 +56,9 @@ void run_plan(const Context& context, const PlanOptions& options) {
     const change::Lock lock(directory, "plan", change::change_author().who);
     const pg::ConnectOptions connect = context.connect_options();
     const change::Settings& settings = context.settings().change;
-    const auto [plan, statements, sql] = change::make_plan(connect, settings, directory, options);
-    change::Record record = change::Record::begin(directory, change::change_author());
-    record.add(
-        "planned",
-        plan,
-        {{"plan.sql", sql}, {"statements.json", exact_json_text(statements, 1) + "\n"}}
-    );
-    change::announce(connect, record);
-    change::notify(
-        settings,
-        record,
-        "planned",
-        options.from.empty() ? "No window is set." : "Its window opens at " + plan.window.from + "."
-    );
+    const change::Planned planned = change::make_plan(connect, settings, directory, options);
+    const change::Plan& plan = planned.plan;
+    const change::Record record = change::record_plan(connect, settings, directory, planned);
     Json printed = plan;
     printed["change"] = record.id();
     print(

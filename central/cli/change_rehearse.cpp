@@ -1,13 +1,10 @@
 // change rehearse: the plan on a restored copy of the newest verified backup, and the way back.
-#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
 
-#include "central/backup/restore.hpp"
-#include "central/change/rehearse.hpp"
+#include "central/change/stages.hpp"
 #include "central/change/standing.hpp"
-#include "central/change/steps.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
 #include "common/command_line.hpp"
@@ -65,46 +62,8 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     const change::Change found = change::fold(record.id(), record.events());
     refuse_finished_change(found, "rehearsed");
     const change::Plan& plan = found.planned();
-    const revision::LineageSet set = change::files_to_run(plan);
-    if (!change::steps_to_do(plan, set, plan.begins_at)) {
-        change::refuse_other_plan(found);
-    }
-    const backup::Store store = options.backups.store(context);
-    const backup::Manifest manifest = change::backup_to_rehearse(store, plan);
-    backup::Work work = backup_work(context);
-    work.say(fmt::format("restoring {}", manifest.id));
-    const auto trial = options.backups.trial_server(context);
-    const auto copy = backup::make_trial_database(trial->place(), manifest);
-    work.connect = copy->connect();
-    const auto restored = backup::restore_into(
-        store, manifest, work, options.backups.jobs(context), trial->place().purpose
-    );
-    work.connect = trial->as_at_home(*copy);
-    change::RehearsedCopy there{plan, set, run_options(context), copy->connect()};
-    there.run.connect = work.connect;
-    there.run.stop = work.stop;
-    change::Rehearsal result;
-    try {
-        result = change::rehearse(there);
-    } catch (const Error& error) {
-        if (error.kind() == ErrorKind::unreachable || error.code() == "stopped") {
-            throw;
-        }
-        // The record gets the first line only, because the others may quote rows.
-        result.error = change::without_rows(error.what());
-        if (result.error != error.what()) {
-            std::cerr << render_error(
-                program_name, Error(error.kind(), error.code(), error.what(), "")
-            );
-        }
-    }
-    for (const auto& [name, sum] : manifest.tables) {
-        result.rows[name] = sum.rows;
-    }
-    result.backup = manifest.id;
-    result.restore_ms = restored.count();
-    result.plan = plan.digest;
-    record.add("rehearsed", result);
+    const change::Rehearsal result =
+        change::rehearse_on_backup(options.site(context), record, options.scratch_server(context));
     context.exit_code = result.passed ? 0 : 1;
     Json printed = result;
     printed["change"] = record.id();
@@ -118,7 +77,7 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
         // A change that has started can't be abandoned.
         advice = fmt::format(
             "the rehearsal used the backup of {}\nnext: {}\n",
-            manifest.taken_at,
+            options.backups.store(context).read(result.backup).taken_at,
             found.state < change::State::running ? change::after_failed_rehearsal(found.id)
                                                  : "tapline-central change status " + found.id
         );

@@ -7,9 +7,8 @@
 
 #include "central/change/gates.hpp"
 #include "central/change/migrate.hpp"
-#include "central/change/notice.hpp"
+#include "central/change/stages.hpp"
 #include "central/change/standing.hpp"
-#include "central/change/way_back.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/duration.hpp"
 #include "central/cli/revision_options.hpp"
@@ -95,7 +94,7 @@ void run_change(Context& context, const RunOptions& options) {
     const change::DatabaseLock alone(site.connect);
     const change::GateInput input{
         site, found, set, std::chrono::minutes(options.hold.minutes), options.hold_all};
-    auto gates = change::measure_gates(input);
+    const auto gates = change::measure_gates(input);
     const bool open = all_open(gates);
     const Json json{{"change", found.id}, {"gates", change::gates_json(gates)}, {"open", open}};
     if (!open || options.gates_only) {
@@ -120,22 +119,7 @@ void run_change(Context& context, const RunOptions& options) {
             hold_text(plan, options, gates)
         )
     );
-    // Hours may have passed at the prompt.
-    gates = change::measure_gates(input);
-    if (!all_open(gates)) {
-        std::cerr << change::gates_text(gates);
-        throw Error(
-            ErrorKind::refused,
-            "gate_shut",
-            "a gate failed while the command waited for confirmation",
-            "nothing was changed; the output above shows how to pass the gate"
-        );
-    }
-    change::withdraw_cut_restore(site.connect, record);
-    lock.work_on(record.id());
-    record.add("started", {{"gates", change::gates_json(gates)}});
-    change::notify(site.settings, record, "started");
-    const bool good = change::migrate(site, how, record, set);
+    const auto [good, final_gates] = change::run_confirmed(site, how, record, set, lock);
     found = change::fold(record.id(), record.events());
     context.exit_code = good ? 0 : 5;
     print(
@@ -144,7 +128,7 @@ void run_change(Context& context, const RunOptions& options) {
          {"state", change::to_string(found.state)},
          {"failure", found.failure},
          {"backup", found.backup},
-         {"gates", change::gates_json(gates)}},
+         {"gates", change::gates_json(final_gates)}},
         good ? fmt::format("{} is closed: every step ran, and the checks passed\n", found.id)
              : fmt::format(
                    "{} {}: {}\n{}{}taps are served again; next: tapline-central change status "
