@@ -16,4 +16,4 @@ tapline_library(tapline_central_cli SMALL
     LINK tapline_rekey tapline_access tapline_change tapline_compat tapline_hold tapline_central_revision tapline_catalog tapline_lint
         tapline_import tapline_draft tapline_gateway_pg tapline_settle tapline_fleet tapline_command_line
         nlohmann_json::nlohmann_json tapline_backup tapline_offline tapline_reconcile tapline_trust tapline_metrics
-        tapline_page)
+        tapline_page tapline_setup)

@@ -13,6 +13,8 @@
 #include "central/cli/revision_options.hpp"
 #include "central/offline/rules_trial.hpp"
 #include "central/revision/own_tables.hpp"
+#include "central/setup/sample_rows.hpp"
+#include "central/setup/trial_schema.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/syntax.hpp"
@@ -137,20 +139,48 @@ bar::StoredRules read_file(const std::string& path) {
     return {name, std::move(body)};
 }
 
+offline::Trial run_trial(
+    pg::Session& session, const RulesOptions& options, const std::optional<bar::StoredRules>& fresh
+) {
+    try {
+        if (!options.keep) {
+            setup::create_trial_schema(session);
+        }
+    } catch (const Error& error) {
+        // SQLSTATE class 42 means that a table, column or type isn't what our revisions expect.
+        if (!error.sqlstate().starts_with("42") || error.code() == "insufficient_privilege") {
+            throw;
+        }
+        return {
+            "", {}, {fmt::format("tapline's schema doesn't fit these tables: {}", error.what())}};
+    }
+    if (fresh) {
+        session.query(keep_sql, fresh->name, fresh->body);
+    }
+    if (options.pour.tap_id != 0) {
+        return offline::try_rules(session, options.pour);
+    }
+    const bar::Situation situation = bar::look(session);
+    const auto fit = bar::fitting(situation.rules, situation.schema);
+    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+        return {"", {}, {*obstacle}};
+    }
+    return offline::try_rules(session, setup::insert_sample_rows(session, options.pour.volume_ml));
+}
+
 void check_rules(Context& context, const RulesOptions& options) {
     pg::Session session(context.connect_options());
     pg::Transaction transaction(session);
     session.set_local_timeouts(std::chrono::seconds(5), std::chrono::seconds(30));
-    std::string name;
+    std::optional<bar::StoredRules> fresh;
     if (!options.file.empty()) {
-        const bar::StoredRules fresh = read_file(options.file);
-        if (options.keep && !revision::is_being_connected(session)) {
-            access::refuse_in_production(session, "rules add");
-        }
-        session.query(keep_sql, fresh.name, fresh.body);
-        name = fresh.name;
+        fresh = read_file(options.file);
     }
-    offline::Trial trial = offline::try_rules(session, options.pour);
+    if (options.keep && !revision::is_being_connected(session)) {
+        access::refuse_in_production(session, "rules add");
+    }
+    const std::string name = fresh ? fresh->name : "";
+    offline::Trial trial = run_trial(session, options, fresh);
     if (trial.faults.empty() && !name.empty() && trial.rules != name) {
         trial.faults.push_back(fmt::format(
             "the rules {} fit these tables, but the rules {} don't: compare their `Needs` lines",
@@ -219,17 +249,19 @@ void add_trial_verb(
     )
         ->required(keep)
         ->type_name("FILE");
-    verb->add_option(
-            "--card",
-            options->pour.card_uid,
-            "the number of a card that can pay, in the form that a tap reports"
+    Option* card = verb->add_option(
+                           "--card",
+                           options->pour.card_uid,
+                           "the number of a card that can pay, in the form that a tap reports"
     )
-        ->required()
-        ->type_name("UID");
-    verb->add_option("--tap", options->pour.tap_id, "a tap with a keg")
-        ->required()
-        ->in_range(1, 2147483647)
-        ->type_name("N");
+                       ->required(keep)
+                       ->type_name("UID");
+    const Option* tap = verb->add_option("--tap", options->pour.tap_id, "a tap with a keg")
+                            ->required(keep)
+                            ->needs(card)
+                            ->in_range(1, 2147483647)
+                            ->type_name("N");
+    card->needs(tap);
     verb->add_option("--ml", options->pour.volume_ml, "the volume of each of the two test pours")
         ->in_range(std::int64_t{1}, max_volume_ml)
         ->type_name("ML");
@@ -269,8 +301,10 @@ void add_rules_verbs(Verb& app, Context& context) {
         context,
         "check",
         "settle two test pours and roll them back",
-        "Example:\n"
+        "Examples:\n"
+        "  tapline-central rules check\n"
         "  tapline-central rules check my_bar.sql --card 8C5EFC0C --tap 1\n"
+        "Without --card and --tap it uses sample rows, so it also works on an empty CI database.\n"
         "Exit code 1: the check failed; each problem is listed.",
         false
     );
