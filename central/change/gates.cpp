@@ -137,7 +137,8 @@ class Measuring {
     Gate database() {
         const DatabaseIdentity found = identify(session_);
         const bool same = found.name == plan_.database && found.cluster == plan_.cluster;
-        const bool named = input_.site.named_by == "DATABASE_URL";
+        const bool named =
+            input_.site.named_by == "DATABASE_URL" || input_.site.is_service_database;
         return {
             "database",
             same && named,
@@ -503,39 +504,11 @@ class Measuring {
 
     /// A restore takes the database's place only when nobody is in it.
     Gate sessions() {
-        const pg::Result role = session_.run(
-            "SELECT current_user, rolsuper OR pg_has_role('pg_signal_backend', 'USAGE') AND "
-            "pg_has_role('pg_read_all_stats', 'USAGE') FROM pg_roles WHERE rolname = current_user"
-        );
-        const std::string user(role[0].text(0));
-        if (!role[0].boolean(1)) {
-            return {
-                "sessions",
-                false,
-                fmt::format("{} can't end other roles' sessions, which a rollback requires", user),
-                fmt::format(
-                    "as a superuser: GRANT pg_signal_backend, pg_read_all_stats TO \"{}\"", user
-                )};
+        if (const auto obstacles = restore_obstacles(session_, input_.site.connect);
+            !obstacles.empty()) {
+            return obstacles.front();
         }
-        if (const std::string staying = who_stays(session_); !staying.empty()) {
-            return {
-                "sessions",
-                false,
-                fmt::format(
-                    "{} can't end a superuser's sessions for a rollback: {}", user, staying
-                ),
-                "close those sessions, or run the change as a superuser"};
-        }
-        if (!session_.run(may_create_sql)[0].boolean(0)) {
-            return {
-                "sessions",
-                false,
-                fmt::format("{} may not create the database that a rollback needs", user),
-                fmt::format("as a superuser: ALTER ROLE \"{}\" CREATEDB", user)};
-        }
-        if (auto shut = route_of_restore()) {
-            return *shut;
-        }
+        const std::string user(session_.run("SELECT current_user")[0].text(0));
         std::string measured = fmt::format("{} may end other roles' sessions for a rollback", user);
         // A warning only: managed servers let their administrator's role create these.
         if (const auto names = session_.run(superuser_extensions_sql)[0].optional_text(0)) {
@@ -547,25 +520,6 @@ class Measuring {
                 static_cast<void>(hold::plan_freeze(session_, plan_.settings.freeze_role));
             }
         });
-    }
-
-    /// A restore renames databases from a session in the database `postgres`.
-    std::optional<Gate> route_of_restore() const {
-        if (session_.is_pooled()) {
-            return Gate{
-                "sessions",
-                false,
-                "DATABASE_URL leads through a pooler, whose idle sessions would block a restore",
-                "connect directly to PostgreSQL for changes"};
-        }
-        if (const auto refusal = pg::why_no_other_database(input_.site.connect); !refusal.empty()) {
-            return Gate{
-                "sessions",
-                false,
-                "a restore needs a session in the database postgres: " + without_rows(refusal),
-                "GRANT CONNECT ON DATABASE postgres to this role, and allow it in pg_hba.conf"};
-        }
-        return std::nullopt;
     }
 
     Gate vacuum() {
@@ -646,6 +600,59 @@ Gate files_gate(const std::string& directory) {
         clean ? fmt::format("{} is committed", directory)
               : fmt::format("not committed in {}: {}", directory, few(found.files)),
         clean ? "" : "commit these files"};
+}
+
+std::vector<Gate> restore_obstacles(pg::Session& session, const pg::ConnectOptions& connect) {
+    std::vector<Gate> obstacles;
+    const pg::Result role = session.run(
+        "SELECT current_user, rolsuper OR pg_has_role('pg_signal_backend', 'USAGE') AND "
+        "pg_has_role('pg_read_all_stats', 'USAGE') FROM pg_roles WHERE rolname = current_user"
+    );
+    const std::string user(role[0].text(0));
+    if (!role[0].boolean(1)) {
+        obstacles.push_back(
+            {"sessions",
+             false,
+             fmt::format("{} can't end other roles' sessions, which a rollback requires", user),
+             fmt::format(
+                 "as a superuser: GRANT pg_signal_backend, pg_read_all_stats TO \"{}\"", user
+             )}
+        );
+    }
+    if (const std::string staying = who_stays(session); !staying.empty()) {
+        obstacles.push_back(
+            {"sessions",
+             false,
+             fmt::format("{} can't end a superuser's sessions for a rollback: {}", user, staying),
+             "close those sessions, or run the change as a superuser"}
+        );
+    }
+    if (!session.run(may_create_sql)[0].boolean(0)) {
+        obstacles.push_back(
+            {"sessions",
+             false,
+             fmt::format("{} may not create the database that a rollback needs", user),
+             fmt::format("as a superuser: ALTER ROLE \"{}\" CREATEDB", user)}
+        );
+    }
+    // A restore renames databases from a session in the database `postgres`.
+    if (session.is_pooled()) {
+        obstacles.push_back(
+            {"sessions",
+             false,
+             "DATABASE_URL leads through a pooler, whose idle sessions would block a restore",
+             "connect directly to PostgreSQL for changes"}
+        );
+    }
+    if (const auto refusal = pg::why_no_other_database(connect); !refusal.empty()) {
+        obstacles.push_back(
+            {"sessions",
+             false,
+             "a restore needs a session in the database postgres: " + without_rows(refusal),
+             "GRANT CONNECT ON DATABASE postgres to this role, and allow it in pg_hba.conf"}
+        );
+    }
+    return obstacles;
 }
 
 std::vector<Gate> measure_gates(const GateInput& input) {

@@ -27,6 +27,11 @@ struct GateInput {
 /// Which commit ran must be known afterwards. directory: empty for the built-in revisions.
 [[nodiscard]] Gate files_gate(const std::string& directory);
 
+/// Every reason why this role couldn't roll back by restore, as failures of the gate `sessions`.
+[[nodiscard]] std::vector<Gate> restore_obstacles(
+    pg::Session& session, const pg::ConnectOptions& connect
+);
+
 /// All of them, in order. Asks the database; changes nothing. Throws as pg::Session.
 [[nodiscard]] std::vector<Gate> measure_gates(const GateInput& input);
 

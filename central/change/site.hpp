@@ -18,6 +18,8 @@ namespace tapline::change {
 struct Site {
     pg::ConnectOptions connect;
     std::string named_by;  ///< what named the database: "DATABASE_URL", a file
+    /// `setup` has verified that central's service uses this database, whatever named it.
+    bool is_service_database = false;
     Settings settings;
     std::string metrics;            ///< HOST:PORT of central's /metrics; empty: none
     std::filesystem::path backups;  ///< directory

@@ -12,7 +12,7 @@ tapline_library(tapline_central_cli SMALL
         revision_file.cpp revision_init.cpp revision_list.cpp revision_new.cpp revision_options.cpp
         revision_text.cpp revision_verbs.cpp rules.cpp serve.cpp service.cpp start_checks.cpp
         tls.cpp trial_server.cpp verify_verb.cpp version_trouble.cpp
-        rekey_output.cpp rekey_verbs.cpp page_options.cpp page_verbs.cpp
+        rekey_output.cpp rekey_verbs.cpp page_options.cpp page_verbs.cpp setup.cpp setup_questions.cpp
     LINK tapline_rekey tapline_access tapline_change tapline_compat tapline_hold tapline_central_revision tapline_catalog tapline_lint
         tapline_import tapline_draft tapline_gateway_pg tapline_settle tapline_fleet tapline_command_line
         nlohmann_json::nlohmann_json tapline_backup tapline_offline tapline_reconcile tapline_trust tapline_metrics

@@ -9,6 +9,7 @@
 #include "central/cli/fleet_text.hpp"
 #include "central/cli/production_hints.hpp"
 #include "central/cli/rekey_verbs.hpp"
+#include "central/cli/setup.hpp"
 #include "central/compat/contract.hpp"
 #include "central/preflight/blockers.hpp"
 #include "common/command_line.hpp"
@@ -25,6 +26,7 @@ constexpr const char* about =
     "Receives the pours of all taps, settles them in PostgreSQL, and migrates its schema.";
 constexpr const char* examples =
     "Examples:\n"
+    "  tapline-central setup                          connect an existing database\n"
     "  tapline-central upgrade                        apply all revisions\n"
     "  tapline-central serve --listen 127.0.0.1:8080  receive pours\n"
     "  tapline-central serve --embedded DIR           the same with a private PostgreSQL\n"
@@ -41,7 +43,8 @@ constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours", " serve quarantine reconcile import people "},
     {"Commands to manage taps", " tls controllers fleet hold "},
     {"Commands to connect an existing database",
-     " recognise stamp accepted rules environment maintainers grants import-alembic export-alembic "
+     " setup recognise stamp accepted rules environment maintainers grants import-alembic "
+     "export-alembic "
      "ensure-version "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
@@ -128,6 +131,7 @@ int run_program(int argc, char** argv) {
     Context context;
     CommandLine line(program_name, about);
     Verb& app = line.program();
+    add_setup_command(app, context);
     add_serve_verb(app, context);
     add_revision_verbs(app, context);
     add_catalog_verbs(app, context);

@@ -104,6 +104,11 @@ void write_taps(
 
 }  // namespace
 
+void check_invitation(const std::string& name, const std::vector<std::int64_t>& taps) {
+    check_name(name);
+    static_cast<void>(array_of(taps));
+}
+
 Invitation invite(
     pg::Session& session,
     const std::string& name,

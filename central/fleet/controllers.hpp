@@ -20,6 +20,9 @@ struct Invitation {
     std::vector<std::int64_t> taps;  ///< that it may report for now; empty: every one
 };
 
+/// Throws the usage errors of invite(), without a database.
+void check_invitation(const std::string& name, const std::vector<std::int64_t>& taps);
+
 /// Makes the controller if it is new and gives it a code; codes not used yet are cancelled. Empty
 /// taps: those that it has, and every one for a new one; set_taps widens.
 /// Error{usage, "bad_controller_name" | "too_many_taps"}; Error{refused, "retired"}.

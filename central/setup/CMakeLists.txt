@@ -1,3 +1,3 @@
 tapline_library(tapline_setup SMALL
-    SOURCES sample_rows.cpp trial_schema.cpp
+    SOURCES config_edit.cpp database.cpp local_files.cpp sample_rows.cpp systemd.cpp trial_schema.cpp
     LINK tapline_change tapline_trust)

@@ -90,13 +90,16 @@ Paths paths_in(const std::filesystem::path& directory) {
         directory / "ca.key"};
 }
 
-Material init(
-    const std::filesystem::path& directory, const std::vector<std::string>& names, UtcTime now
-) {
-    // Names are checked before anything is written.
+void check_server_names(const std::vector<std::string>& names, UtcTime now) {
     static_cast<void>(
         issue_server(make_authority(pki::Key::generate(), now), pki::Key::generate(), names, now)
     );
+}
+
+Material init(
+    const std::filesystem::path& directory, const std::vector<std::string>& names, UtcTime now
+) {
+    check_server_names(names, now);
     make_secret_directory(directory);
     const Paths paths = paths_in(directory);
     const bool there = read_small_file(paths.certificate).has_value();

@@ -34,6 +34,9 @@ struct Paths {
 
 [[nodiscard]] Paths paths_in(const std::filesystem::path& directory);
 
+/// Throws what init() would throw for these names, and writes nothing.
+void check_server_names(const std::vector<std::string>& names, UtcTime now);
+
 /// Makes what is missing: a run that was cut off goes on from there. Overwrites nothing:
 /// Error{refused, "tls_exists"} when all is there already.
 [[nodiscard]] Material init(

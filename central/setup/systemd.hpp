@@ -1,0 +1,15 @@
+// Starts central's packaged service.
+#pragma once
+
+#include <filesystem>
+
+namespace tapline::setup {
+
+/// Whether systemd runs and knows central's unit. `root` is "/" except in tests.
+[[nodiscard]] bool has_service(const std::filesystem::path& root);
+
+/// Enables and restarts the service, and returns once it serves. Throws Error{unreachable,
+/// "service_failed"}.
+void start_service(const std::filesystem::path& root);
+
+}  // namespace tapline::setup
