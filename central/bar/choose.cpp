@@ -10,9 +10,9 @@
 #include <fmt/format.h>
 
 #include "central/bar/fit.hpp"
-#include "central/bar/words.hpp"
 #include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/spdlog.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::bar {
@@ -21,7 +21,9 @@ namespace {
 
 /// With the schema's name, and without it where search_path has the table.
 constexpr std::string_view columns_sql = R"sql(
-SELECT schema.prefix || c.relname || '.' || a.attname, a.attnotnull AND NOT a.atthasdef AND a.attidentity = ''
+SELECT schema.prefix || c.relname || '.' || a.attname, a.attnotnull AND NOT a.atthasdef AND a.attidentity = '',
+    has_column_privilege(c.oid, a.attnum, 'SELECT') IS TRUE, has_column_privilege(c.oid, a.attnum, 'INSERT') IS TRUE,
+    has_column_privilege(c.oid, a.attnum, 'UPDATE') IS TRUE
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
 JOIN pg_namespace n ON n.oid = c.relnamespace AND n.nspname NOT IN ('pg_catalog', 'information_schema')
 CROSS JOIN LATERAL (
@@ -74,12 +76,13 @@ class Known {
         return young ? std::optional(found->second) : std::nullopt;
     }
 
-    void keep(const std::string& database, const Rules& rules, const std::string& mark) {
+    /// Returns whether these rules are new for the database.
+    bool keep(const std::string& database, const Rules& rules, const std::string& mark) {
         const std::lock_guard lock(mutex_);
         if (entries_.size() >= max_known) {
             entries_.clear();
         }
-        entries_[database] = {&rules, mark, clock_.now_mono()};
+        return std::exchange(entries_[database], {&rules, mark, clock_.now_mono()}).rules != &rules;
     }
 
     void forget() noexcept {
@@ -127,6 +130,12 @@ Schema read_schema(pg::Session& session, const std::vector<const Rules*>& rules)
     Schema schema;
     for (const pg::Row row : session.run(columns_sql)) {
         schema.columns.emplace(row.text(0), row.boolean(1));
+        int column = 2;
+        for (const char* privilege : {"SELECT", "INSERT", "UPDATE"}) {
+            if (!row.boolean(column++)) {
+                schema.denied.insert(fmt::format("{} {}", privilege, row.text(0)));
+            }
+        }
     }
     for (const Rules* each : rules) {
         if (!each->fits.empty() && !session.run(each->fits.sql)[0].boolean(0)) {
@@ -139,12 +148,11 @@ Schema read_schema(pg::Session& session, const std::vector<const Rules*>& rules)
 /// After the bar's own Alembic has made a table, nobody has given `serve` a right on it yet.
 void refuse_missing_rights(pg::Session& session, const Rules& rules) {
     pg::ArrayBuilder tables, privileges, columns;
-    for (const auto& [table, right] : rules.rights) {
-        const auto open = std::min(right.find('('), right.size());
-        const std::string privilege(trimmed(std::string_view(right).substr(0, open)));
-        for (const auto& column : listed(std::string_view(right).substr(open))) {
-            tables.text(table);
-            privileges.text(privilege);
+    for (const Right& right : rules.rights) {
+        const ParsedRight parsed = parse_right(right);
+        for (const auto& column : parsed.columns) {
+            tables.text(right.table);
+            privileges.text(parsed.privilege);
             columns.text(column);
         }
     }
@@ -192,11 +200,59 @@ void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
     );
 }
 
+/// Sessions keep pointers into the rules that they ran, and callers compare rules by address. So
+/// each variant is stored once, for the life of the program.
+const Rules* adapt_to_database(pg::Session& session, const Rules& general, const Schema& schema) {
+    Rules rules = adapted(general, schema);
+    if (!rules.rounds_price.empty()) {
+        const pg::Result answer = session.run(rules.rounds_price.sql);
+        if (answer.rows() != 1 || answer.columns() != 1) {
+            refuse_text(rules.rounds_price, "the query must return one boolean");
+        }
+        rules.price_is_rounded = answer[0].boolean(0);
+    }
+    std::string variant = fmt::format(
+        "{};{};{}",
+        rules.price_is_rounded,
+        joined(rules.unfilled_columns),
+        joined(rules.denied_sections)
+    );
+    for (const Right& right : rules.rights) {
+        variant += fmt::format(";{} {}", right.table, right.right);
+    }
+    static std::mutex mutex;
+    static std::map<const Rules*, std::map<std::string, Rules>> variants;
+    const std::lock_guard lock(mutex);
+    return &variants[&general].try_emplace(std::move(variant), std::move(rules)).first->second;
+}
+
+void warn_of_limits(const Rules& rules) {
+    if (!rules.denied_sections.empty()) {
+        spdlog::warn(
+            "settle: this role lacks privileges for the sections {} of the settling rules, so they "
+            "are off; "
+            "as the database's owner, repeat `tapline-central grants` for this role",
+            joined(rules.denied_sections)
+        );
+    }
+    if (!rules.unfilled_columns.empty()) {
+        spdlog::warn(
+            "settle: no settling rules fill {}, so pours without a pending row go to quarantine",
+            joined(rules.unfilled_columns)
+        );
+    }
+}
+
 }  // namespace
 
 Situation look(pg::Session& session) {
     auto rules = candidates(session);
     auto schema = read_schema(session, rules);
+    if (const Rules* general = readable(rules, schema)) {
+        std::replace(
+            rules.begin(), rules.end(), general, adapt_to_database(session, *general, schema)
+        );
+    }
     return {std::move(schema), std::move(rules)};
 }
 
@@ -209,7 +265,7 @@ Chosen choose_rules(pg::Session& session) {
         }
     }
     const Situation there = look(session);
-    auto fit = fitting(there.rules, there.schema);
+    auto fit = usable(there.rules, there.schema);
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         throw Error(
             ErrorKind::refused,
@@ -222,7 +278,9 @@ Chosen choose_rules(pg::Session& session) {
     refuse_missing_rights(session, *rules);
     refuse_without_unique_id(session, *rules);
     std::string mark = mark_for(session, *rules, bars);
-    known().keep(bars, *rules, mark);
+    if (known().keep(bars, *rules, mark)) {
+        warn_of_limits(*rules);
+    }
     return {rules, std::move(mark)};
 }
 

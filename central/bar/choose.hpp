@@ -10,7 +10,8 @@
 
 namespace tapline::bar {
 
-/// The tables as they are, and the rules that may fit them, the newest first.
+/// The tables as they are, and the rules that may fit them, the newest first. The first rules whose
+/// needs are met are adapted to this database and role (fit.hpp).
 struct Situation {
     Schema schema;
     std::vector<const Rules*> rules;

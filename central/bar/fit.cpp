@@ -48,7 +48,75 @@ std::vector<std::string> unfilled(const Rules& rules, const Schema& schema) {
     return columns;
 }
 
+enum class Availability { available, denied, missing };
+
+Availability availability(const Text& section, const Schema& schema) {
+    auto result = Availability::available;
+    for (const Right& use : section.uses) {
+        const ParsedRight parsed = parse_right(use);
+        for (const std::string& column : parsed.columns) {
+            const std::string name = use.table + "." + column;
+            if (!schema.columns.contains(name)) {
+                return Availability::missing;
+            }
+            if (schema.denied.contains(parsed.privilege + " " + name)) {
+                result = Availability::denied;
+            }
+        }
+    }
+    return result;
+}
+
+/// An obsolete column keeps its privilege while it exists, since stored rules may still read it.
+void remove_rights_on_dropped_columns(Rules& rules, const Schema& schema) {
+    std::vector<Right> remaining;
+    for (const Right& right : rules.rights) {
+        ParsedRight parsed = parse_right(right);
+        const auto dropped = std::erase_if(parsed.columns, [&](const std::string& column) {
+            const std::string name = right.table + "." + column;
+            return has_item(rules.no_longer_needs, name) && !schema.columns.contains(name);
+        });
+        if (dropped == 0) {
+            remaining.push_back(right);
+        } else if (!parsed.columns.empty()) {
+            remaining.push_back(
+                {right.table, fmt::format("{} ({})", parsed.privilege, joined(parsed.columns))}
+            );
+        }
+    }
+    rules.rights = std::move(remaining);
+}
+
 }  // namespace
+
+Rules adapted(Rules rules, const Schema& schema) {
+    remove_rights_on_dropped_columns(rules, schema);
+    for (Text* section : optional_sections(rules)) {
+        const Availability state = availability(*section, schema);
+        if (state == Availability::available) {
+            rules.rights.insert(rules.rights.end(), section->uses.begin(), section->uses.end());
+            continue;
+        }
+        if (state == Availability::denied) {
+            rules.denied_sections.push_back(section->name.substr(0, section->name.rfind(' ')));
+        }
+        *section = {};
+    }
+    if (!rules.fill.empty()) {
+        rules.unfilled_columns = unfilled(rules, schema);
+    }
+    return rules;
+}
+
+std::variant<const Rules*, std::string> usable(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+) {
+    const Rules* rules = readable(newest_first, schema);
+    if (rules != nullptr && !rules->fill.empty()) {
+        return rules;
+    }
+    return fitting(newest_first, schema);
+}
 
 const Rules* readable(const std::vector<const Rules*>& newest_first, const Schema& schema) {
     const auto found =

@@ -18,6 +18,8 @@ struct Schema {
     std::map<std::string, bool, std::less<>> columns;
     /// Rules whose own question was answered with no.
     std::set<std::string, std::less<>> unfit;
+    /// "SELECT pours.keg_id": column privileges that the session's role lacks.
+    std::set<std::string, std::less<>> denied{};
 };
 
 /// The newest rules whose needs are met, or a sentence that names what is in the way: columns that
@@ -26,6 +28,16 @@ struct Schema {
 [[nodiscard]] std::variant<const Rules*, std::string> fitting(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 );
+
+/// As `fitting`, but also accepts rules that can only fill pending rows, because `book` leaves out
+/// a NOT NULL column.
+[[nodiscard]] std::variant<const Rules*, std::string> usable(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+);
+
+/// Returns `rules` as they apply to `schema`. Optional sections whose columns or privileges are
+/// missing are emptied, and the others add their privileges to `rights`.
+[[nodiscard]] Rules adapted(Rules rules, const Schema& schema);
 
 /// The newest rules whose needs are met: they read the tables, also where no pour can be settled
 /// into them. nullptr: there are none.

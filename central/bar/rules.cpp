@@ -29,9 +29,10 @@ struct Section {
     Text Rules::*text;
     int parameters = 0;
     int at_most = parameters;
+    bool optional = false;
 };
 
-constexpr std::array<Section, 23> sections{{
+constexpr std::array<Section, 32> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -55,6 +56,15 @@ constexpr std::array<Section, 23> sections{{
     {"beers", &Rules::beers},
     {"correct", &Rules::correct, 6},
     {"on tap", &Rules::on_tap},
+    {"authorisations", &Rules::authorisations, 1, 1, true},
+    {"reported flow", &Rules::reported_flow, 2, 2, true},
+    {"bookings", &Rules::bookings, 1, 1, true},
+    {"claim booking", &Rules::claim_booking, 3, 3, true},
+    {"correct booking", &Rules::correct_booking, 6, 6, true},
+    {"reject empty", &Rules::reject_empty, 1, 1, true},
+    {"backdate", &Rules::backdate, 2, 2, true},
+    {"rounds price", &Rules::rounds_price, 0, 0, true},
+    {"shifts", &Rules::shifts, 0, 0, true},
 }};
 
 [[noreturn]] void bad_rules(std::string_view file, const std::string& what) {
@@ -83,9 +93,15 @@ const Rules& based_on(
     return *found;
 }
 
+Right read_right(std::string_view text) {
+    const auto space = std::min(text.find(' '), text.size());
+    return {std::string(text.substr(0, space)), std::string(trimmed(text.substr(space)))};
+}
+
 Rules read_header(std::string_view head, std::string_view file, const std::vector<Rules>& known) {
     Rules rules;
     std::string title;
+    std::vector<std::string> obsolete;
     for (const std::string& untrimmed : split_at(head, '\n')) {
         const auto line = trimmed(untrimmed);
         if (const auto name = value_of(line, "-- Rules:"); !name.empty()) {
@@ -105,15 +121,19 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
             const auto names = listed(unquoted);
             rules.needs.insert(rules.needs.end(), names.begin(), names.end());
         } else if (const auto right = value_of(line, "-- Right:"); !right.empty()) {
-            const auto space = std::min(right.find(' '), right.size());
-            rules.rights.push_back(
-                {std::string(right.substr(0, space)), std::string(trimmed(right.substr(space)))}
-            );
+            rules.rights.push_back(read_right(right));
+        } else if (const auto gone = value_of(line, "-- No Longer Needs:"); !gone.empty()) {
+            const auto names = listed(gone);
+            obsolete.insert(obsolete.end(), names.begin(), names.end());
         } else if (title.empty()) {
             title = value_of(line, "--");
         }
     }
     rules.title = title;
+    for (const std::string& column : obsolete) {
+        std::erase(rules.needs, column);
+        rules.no_longer_needs.push_back(column);
+    }
     if (rules.name.empty()) {
         bad_rules(file, "the line `-- Rules: NAME` is missing");
     }
@@ -126,7 +146,8 @@ Text named(std::string_view section, std::string sql) {
     return {std::move(name), std::move(sql)};
 }
 
-void read_section(Rules& rules, std::string_view text, std::string_view file) {
+/// Returns the section that it has set.
+const Text* read_section(Rules& rules, std::string_view text, std::string_view file) {
     const auto end = std::min(text.find('\n'), text.size());
     const auto name = trimmed(text.substr(0, end));
     const auto known = std::find_if(sections.begin(), sections.end(), [name](const Section& one) {
@@ -139,7 +160,26 @@ void read_section(Rules& rules, std::string_view text, std::string_view file) {
     while (sql.ends_with(';')) {
         sql = trimmed(sql.substr(0, sql.size() - 1));
     }
-    rules.*(known->text) = named(name, std::string(sql));
+    Text& section = rules.*(known->text);
+    section = named(name, std::string(sql));
+    for (const std::string& line : split_at(sql, '\n')) {
+        const auto use = value_of(trimmed(line), "-- Uses:");
+        if (known->optional && !use.empty()) {
+            section.uses.push_back(read_right(use));
+        }
+    }
+    return &section;
+}
+
+/// Rules with their own way to find bookings or to end authorisations may have other keys or
+/// states, so they don't inherit the optional section that goes with the replaced one.
+void drop_outdated_sections(Rules& rules, const std::vector<const Text*>& own) {
+    for (const auto& [replaced, dependent] :
+         {std::pair{&rules.open_pours, &rules.bookings}, {&rules.release, &rules.authorisations}}) {
+        if (has_item(own, replaced) && !has_item(own, dependent)) {
+            *dependent = {};
+        }
+    }
 }
 
 /// `facts` tells which schema it has read.
@@ -181,11 +221,13 @@ Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
     auto rest = file.body;
     auto mark = std::min(rest.find(section_mark), rest.size());
     Rules rules = read_header(rest.substr(0, mark), file.name, known);
+    std::vector<const Text*> own;
     while (mark < rest.size()) {
         rest.remove_prefix(mark + section_mark.size());
         mark = std::min(rest.find(section_mark), rest.size());
-        read_section(rules, rest.substr(0, mark), file.name);
+        own.push_back(read_section(rules, rest.substr(0, mark), file.name));
     }
+    drop_outdated_sections(rules, own);
     for (const auto& [name, text] :
          {std::pair{"facts", &rules.facts},
           {"book", &rules.book},
@@ -265,6 +307,22 @@ std::vector<const Text*> texts_of(const Rules& rules) {
         }
     }
     return texts;
+}
+
+std::vector<Text*> optional_sections(Rules& rules) {
+    std::vector<Text*> texts;
+    for (const Section& section : sections) {
+        if (Text& text = rules.*(section.text); section.optional && !text.empty()) {
+            texts.push_back(&text);
+        }
+    }
+    return texts;
+}
+
+ParsedRight parse_right(const Right& right) {
+    const std::string_view text = right.right;
+    const auto open = std::min(text.find('('), text.size());
+    return {std::string(trimmed(text.substr(0, open))), listed(text.substr(open))};
 }
 
 std::string wrong_parameters(const Text& text, int found) {

@@ -22,6 +22,8 @@ struct Right {
 struct Text {
     std::string name;  ///< unique per text
     std::string sql;   ///< empty: these rules have no use for it
+    /// The `Uses` lines of an optional section. Without one of them the section is switched off.
+    std::vector<Right> uses{};
 
     operator pg::Statement() const noexcept {
         return {name, sql};
@@ -38,6 +40,7 @@ struct Rules {
     std::vector<std::string>
         needs;  ///< "pours.sync_status", "till.pours.id": without one of them these rules don't fit
     std::vector<Right> rights;
+    std::vector<std::string> no_longer_needs;  ///< columns of the base rules that may be gone
     Text fits;  ///< a question whose answer is true where these rules fit; beside `needs`
     Text mark;  ///< another text after each ALTER of the tables; `facts` ends with it
 
@@ -65,7 +68,35 @@ struct Rules {
     Text correct;   ///< books what pours cost too much or too little
 
     Text on_tap;  ///< for the page: the keg on each tap
+
+    // Optional sections, which apply only where their `Uses` lines are met.
+    Text authorisations;   ///< pending rows and locks at some taps
+    Text reported_flow;    ///< flow that a tap reported, and whose journal row hasn't arrived
+    Text bookings;         ///< details of rows that staff booked by hand
+    Text claim_booking;    ///< gives a booking the id of its pour
+    Text correct_booking;  ///< replaces the booked volume and amount with the pour's
+    Text reject_empty;     ///< marks sessions of 0 ml as no sale
+    Text backdate;         ///< moves late pours into their own shift
+    Text rounds_price;     ///< asks whether the price per ml is rounded before it is charged
+    Text shifts;           ///< for `reconcile`: closed shifts and their Z reports
+
+    // These describe one database and role, and are set by `look` (choose.hpp).
+    bool price_is_rounded = false;
+    /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
+    std::vector<std::string> unfilled_columns;
+    std::vector<std::string> denied_sections;  ///< switched off only for lack of a privilege
 };
+
+/// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.
+struct ParsedRight {
+    std::string privilege;
+    std::vector<std::string> columns;
+};
+
+[[nodiscard]] ParsedRight parse_right(const Right& right);
+
+/// The optional sections that `rules` have.
+[[nodiscard]] std::vector<Text*> optional_sections(Rules& rules);
 
 /// The mark of rules for the bar's own revisions, and of those based on them.
 [[nodiscard]] const Text& bar_mark();

@@ -26,7 +26,8 @@ std::string schema_mark_sql(const std::vector<std::string>& tables) {
         list += fmt::format("{}to_regclass({})", list.empty() ? "" : ", ", quoted(table));
     }
     return fmt::format(
-        "SELECT current_database() || coalesce(string_agg(' ' || c.oid || ':' || c.xmin || ':' ||"
+        "SELECT current_database() || ' ' || current_user"
+        " || coalesce(string_agg(' ' || c.oid || ':' || c.xmin || ':' ||"
         " (SELECT sum(a.xmin::text::bigint) FROM pg_attribute a"
         "  WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped), '' ORDER BY c.oid),"
         " '') FROM pg_class c WHERE c.oid = ANY (ARRAY[{}]::oid[])",

@@ -7,7 +7,8 @@
 namespace tapline::bar {
 
 // xmin of the tables' rows in pg_class and of their columns' in pg_attribute: each ALTER TABLE
-// writes one of these anew, VACUUM and ANALYZE don't.
+// writes one of these anew, VACUUM and ANALYZE don't. The mark includes the role, whose
+// privileges decide which optional sections apply.
 [[nodiscard]] std::string schema_mark_sql(const std::vector<std::string>& tables);
 
 /// Of the bar's own revisions, whose tables may come and go.

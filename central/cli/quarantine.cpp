@@ -98,7 +98,7 @@ std::string result_line(const settle::MoveResult& result) {
             result.pour_id
         );
     }
-    if (result.outcome == "settled") {
+    if (result.outcome == "settled" && !result.pour_id.empty()) {
         return fmt::format("{}: settled as {}", result.id, result.pour_id);
     }
     return fmt::format("{}: {}", result.id, result.outcome);
@@ -315,6 +315,7 @@ void add_deciding_verbs(Verb& family, Context& context) {
         "  tapline-central quarantine resolve 17 --card 8c5efc0c --reason 'worn card, guest "
         "asked'\n"
         "  tapline-central quarantine resolve 18 --volume 400 --reason 'it came as 400.5 ml'\n"
+        "A pour that staff booked by hand replaces that booking, so the guest pays once.\n"
         "Exit code 5: the pour still waits."
     );
     verb->add_option("id", options->id, "a pour's id from `quarantine list`")->required();
@@ -326,6 +327,11 @@ void add_deciding_verbs(Verb& family, Context& context) {
         ->type_name("ML");
     verb->add_option("--keg", options->instead.keg_id, "the keg's key in its table")
         ->type_name("KEY");
+    verb->add_flag(
+        "--separate",
+        options->instead.separate,
+        "charge in full: what staff booked by hand was other beer"
+    );
     add_reason_option(*verb, options->reason);
     verb->callback([&context, options] { resolve(context, *options); });
 

@@ -81,7 +81,12 @@ std::string first_invalid_statement(pg::Session& copy) {
           &rules.open_pours,
           &rules.fill,
           &rules.empty_taps,
-          &rules.idle_taps}) {
+          &rules.idle_taps,
+          &rules.reported_flow,
+          &rules.bookings,
+          &rules.claim_booking,
+          &rules.correct_booking,
+          &rules.reject_empty}) {
         if (text->empty()) {
             continue;
         }

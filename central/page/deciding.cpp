@@ -27,6 +27,7 @@ settle::Override values_instead(const Action& action) {
     instead.tap_id = action.fields.number("tap", INT32_MAX);
     instead.volume_ml = action.fields.number("volume", max_volume_ml);
     instead.keg_id = action.fields.trimmed("keg");
+    instead.separate = !action.fields.text("separate").empty();
     if (!instead.keg_id.empty() && !is_uuid(instead.keg_id) &&
         !revision::has_own_tables(action.session)) {
         refuse("bad_keg");
@@ -79,7 +80,8 @@ std::vector<std::int64_t> chosen_pours(const Action& action, const settle::Overr
 
 /// Sends the same decision once more, with these fields besides.
 Html same_form(const Action& action, Html fields, const Html& button) {
-    for (const char* name : {"id", "code", "through", "reason", "card", "tap", "keg", "volume"}) {
+    for (const char* name :
+         {"id", "code", "through", "reason", "card", "tap", "keg", "volume", "separate"}) {
         fields += hidden(name, action.fields.text(name));
     }
     return form(action.visit.view, action.visit.request.target, fields, button);

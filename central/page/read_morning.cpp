@@ -161,7 +161,7 @@ class MorningReader {
     std::string_view section(bar::Text bar::Rules::*text) {
         if (!rules_) {
             const bar::Situation there = bar::look(session_);
-            const auto fit = bar::fitting(there.rules, there.schema);
+            const auto fit = bar::usable(there.rules, there.schema);
             if (const auto* obstacle = std::get_if<std::string>(&fit)) {
                 morning_.no_rules = *obstacle;
             }

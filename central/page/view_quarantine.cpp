@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "central/page/views.hpp"
+#include "central/settle/decide.hpp"
 
 namespace tapline::page {
 
@@ -16,15 +17,24 @@ Html why_it_waits(const View& view, const std::string& code) {
 
 /// which: the hidden fields that name the pours. Each verb has a form of its own, so that Enter in
 /// a field can't trigger another one.
-Html decision_forms(const View& view, const Html& which, std::int64_t pours, bool production) {
+Html decision_forms(
+    const View& view,
+    const Html& which,
+    const std::string& code,
+    std::int64_t pours,
+    bool production
+) {
     const auto& say = view.say;
     if (!view.may(Role::settle)) {
         return section(view, "decide", needs_role(view, Role::settle));
     }
-    const Html instead = input(say("decide.card"), "card", "autocomplete='off'") +
-                         input(say("decide.tap"), "tap", "inputmode='numeric'") +
-                         input(say("decide.keg"), "keg", "autocomplete='off'") +
-                         input(say("decide.volume"), "volume", "inputmode='numeric'");
+    Html instead = input(say("decide.card"), "card", "autocomplete='off'") +
+                   input(say("decide.tap"), "tap", "inputmode='numeric'") +
+                   input(say("decide.keg"), "keg", "autocomplete='off'") +
+                   input(say("decide.volume"), "volume", "inputmode='numeric'");
+    if (code == settle::booking_ambiguous_code || code == settle::booking_volume_differs_code) {
+        instead += input(say("decide.separate"), "separate", "type='checkbox'");
+    }
     const Html reason = input(say("column.reason"), "reason", "required maxlength='300'");
     Html forms;
     for (const std::string verb : {"retry", "resolve", "dismiss"}) {
@@ -110,6 +120,7 @@ Page quarantine_page(
             forms = decision_forms(
                 view,
                 hidden("code", code) + hidden("through", kind.newest_id),
+                code,
                 kind.pours,
                 production
             );
@@ -158,7 +169,7 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
          verbatim(item.raw)}
     );
     if (waits) {
-        body += decision_forms(view, hidden("id", item.id), 1, production);
+        body += decision_forms(view, hidden("id", item.id), item.code, 1, production);
     }
     Table table(
         view, {"column.time", "column.who", "column.action", "column.reason", "column.outcome"}

@@ -19,6 +19,7 @@ constexpr std::string_view beverage_sql =
 // assignment_uncertain and price_from_journal (central/settle/flags.hpp). The ids that settling
 // makes are UUIDs of version 7; a row with another one was an authorisation, whose price is right.
 // The rules' section `correct` makes the key of the row that corrects a pour from the pour's own.
+// $6: whether the bar charges a rounded price, as settle::rounded_price computes it.
 constexpr std::string_view wrong_sql = R"sql(
 WITH kept AS (
     SELECT max(l.finished_at) AS since FROM tapline.revision_log l
@@ -27,7 +28,7 @@ SELECT w.pour_id, w.guest_id, w.guest, w.beverage, to_char(w.at AT TIME ZONE 'UT
     w.volume_ml, (w.amount * 100)::bigint, (w.right_amount * 100)::bigint
 FROM (
     SELECT r.pour_id, r.guest_id, g.name AS guest, b.name AS beverage, r.corrected_at AS at,
-        r.volume_ml, r.amount, round(r.volume_ml * t.price / 1000, 2) AS right_amount
+        r.volume_ml, r.amount, round(r.volume_ml * c.price / 1000, 2) AS right_amount
     FROM tapline.receipt r
     JOIN bar_pours p ON p.pour_id = r.pour_id
     JOIN bar_accounts g ON g.subject = 'guest' AND g.id = r.guest_id
@@ -39,6 +40,9 @@ FROM (
         ORDER BY h.changed_at, h.change_id LIMIT 1) h ON true
     CROSS JOIN LATERAL (
         SELECT coalesce($3::numeric, h.old_price_per_liter, b.price_per_liter) AS price) t
+    CROSS JOIN LATERAL (
+        SELECT CASE WHEN NOT $6::boolean OR t.price <= 0.05 THEN t.price
+            WHEN t.price % 0.2 = 0.05 THEN trunc(t.price, 1) ELSE round(t.price, 1) END AS price) c
     WHERE CASE WHEN $2::key IS NULL THEN r.corrected_at >= kept.since
         ELSE b.beverage_id = $2::key AND r.corrected_at < $5::timestamptz
             AND ($4::timestamptz IS NULL OR r.corrected_at >= $4::timestamptz) END
@@ -86,8 +90,15 @@ std::vector<WrongPour> find_wrong(
         }
     }
     std::vector<WrongPour> pours;
-    for (const pg::Row row :
-         books.query(wrong_sql, guest_id, beverage_id, per_liter, from, until)) {
+    for (const pg::Row row : books.query(
+             wrong_sql,
+             guest_id,
+             beverage_id,
+             per_liter,
+             from,
+             until,
+             books.rules().price_is_rounded
+         )) {
         WrongPour& pour = pours.emplace_back();
         pour.pour_id = row.text(0);
         pour.guest_id = row.text(1);

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/settle/bookings.hpp"
 #include "central/settle/claims.hpp"
 #include "central/settle/facts.hpp"
 #include "central/settle/pour_ids.hpp"
@@ -291,6 +292,36 @@ void tell_bar(pg::Session& session, const bar::Text& tell, const Charged& charge
     }
 }
 
+void backdate_late_pours(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
+    if (rules.backdate.empty() || charged.empty()) {
+        return;
+    }
+    pg::ArrayBuilder pour_ids, times;
+    for (const auto* row : charged) {
+        pour_ids.text(row->pour_id);
+        times.timestamp_us(row->authorised_us ? row->authorised_us : row->time->assignment_us());
+    }
+    session.exec(rules.backdate, pour_ids, times);
+}
+
+/// Removes from `charged` the sessions of 0 ml that this bar doesn't count as sales.
+void reject_empty_sessions(pg::Session& session, const bar::Rules& rules, Charged& charged) {
+    pg::ArrayBuilder pour_ids;
+    for (const auto* row : charged) {
+        if (charge_of(*row).volume_ml == 0 && charge_of(*row).amount_cents == 0) {
+            pour_ids.text(row->pour_id);
+        }
+    }
+    if (pour_ids.empty() || rules.reject_empty.empty()) {
+        return;
+    }
+    std::unordered_set<std::string> rejected;
+    for (const auto row : bar::ask(session, rules.reject_empty, 1, pour_ids)) {
+        rejected.emplace(row.text(0));
+    }
+    std::erase_if(charged, [&](const SettleRow* row) { return rejected.contains(row->pour_id); });
+}
+
 std::map<std::string, Draw> draws_of(const Charged& charged) {
     std::map<std::string, Draw> draws;
     for (const auto* row : charged) {
@@ -376,7 +407,11 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     sort_by_id(charged);
     Charged authorised, fresh;
     for (auto* row : charged) {
-        (row->authorised ? authorised : fresh).push_back(row);
+        if (row->claims_booking) {
+            correct_booking(session, rules, row->pour_id, charge_of(*row));
+        } else {
+            (row->authorised ? authorised : fresh).push_back(row);
+        }
     }
     const SystemClock clock;
     auto pour_ids = new_pour_ids(fresh.size(), clock.now_utc().time_since_epoch().count());
@@ -395,7 +430,11 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     insert_receipts(session, charged);
     draw_kegs(session, rules, draws_of(charged));
     charge_guests(session, rules, sums_cents(charged));
-    if (!rules.tell.empty()) {
+    // A corrected booking keeps its date, and the backend has already reported it to the till.
+    std::erase_if(charged, [](const SettleRow* row) { return row->claims_booking; });
+    backdate_late_pours(session, rules, charged);
+    reject_empty_sessions(session, rules, charged);
+    if (!rules.tell.empty() && !charged.empty()) {
         tell_bar(session, rules.tell, charged);
     }
     test_stop_at("settle.charged");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <set>
 
 #include "central/pg/array.hpp"
@@ -13,15 +14,36 @@ namespace tapline::settle {
 namespace {
 
 constexpr std::size_t short_id_length = 8;
+/// Half of the last decimal of a price per ml.
+constexpr std::int64_t max_rounding_cents_per_liter = 5;
+
+/// Whether the row's price was set for this pour, and not for an earlier or a later one.
+bool was_priced_for(const OpenPour& row, const TapSession& pour, bool fills_row) {
+    if (!pour.started_us || !pour.ended_us) {
+        return fills_row && row.priced_us <= row.authorised_us;
+    }
+    return row.priced_us <= (*pour.started_us + *pour.ended_us) / 2 &&
+           (fills_row || row.priced_us >= *pour.started_us - clocks_differ_us);
+}
 
 }  // namespace
 
-const OpenPour* OpenPours::by_hand(std::string_view visit_id, std::string_view short_id) const {
-    const auto found = std::find_if(pours_.begin(), pours_.end(), [&](const OpenPour& pour) {
-        return pour.by_hand && pour.visit_id == visit_id &&
-               upper_case(pour.short_id) == upper_case(short_id);
-    });
-    return found == pours_.end() ? nullptr : &*found;
+std::optional<std::int64_t> OpenPours::authorised_price(
+    const TapSession& pour, std::int64_t list_cents_per_liter, const OpenPour* filled
+) const {
+    for (const OpenPour& row : pours_) {
+        if (row.by_hand || row.tap_id != pour.tap_id || row.visit_id != pour.visit_id ||
+            row.price_cents_per_liter <= 0) {
+            continue;
+        }
+        // If it is the list price as the bar rounded it, it holds for each pour.
+        if (was_priced_for(row, pour, &row == filled) ||
+            std::abs(row.price_cents_per_liter - list_cents_per_liter) <=
+                max_rounding_cents_per_liter) {
+            return row.price_cents_per_liter;
+        }
+    }
+    return std::nullopt;
 }
 
 OpenPour* OpenPours::waiting(

@@ -11,6 +11,7 @@
 #include "central/bar/rules.hpp"
 #include "central/pg/session.hpp"
 #include "central/settle/decide.hpp"
+#include "central/settle/tap_session.hpp"
 
 namespace tapline::settle {
 
@@ -32,10 +33,14 @@ class OpenPours {
 
     explicit OpenPours(std::vector<OpenPour> newest_first) : pours_(std::move(newest_first)) {}
 
-    /// The row that an operator has booked for this pour: short ids are compared whatever their
-    /// case, since people type them.
-    [[nodiscard]] const OpenPour* by_hand(std::string_view visit_id, std::string_view short_id)
-        const;
+    [[nodiscard]] const std::vector<OpenPour>& all() const noexcept { return pours_; }
+
+    /// Returns the price in a pending row if it applies to `pour`. Authorising again overwrites
+    /// that price, so it is the last pour's only. list_cents_per_liter: the beer's price at the
+    /// pour's time. filled: the row that the pour fills, or nullptr.
+    [[nodiscard]] std::optional<std::int64_t> authorised_price(
+        const TapSession& pour, std::int64_t list_cents_per_liter, const OpenPour* filled
+    ) const;
 
     /// The newest authorisation of the visit on that tap that isn't later than the end of the pour.
     /// Who uses it sets `taken`.
@@ -52,9 +57,6 @@ class OpenPours {
 [[nodiscard]] OpenPours open_pours(
     pg::Session& session, const bar::Rules& rules, const std::vector<Facts>& facts
 );
-
-/// Two clocks tell of an authorisation and of its pour.
-inline constexpr std::int64_t clocks_differ_us = 5'000'000;
 
 /// When the pour ended. Where its corrected time isn't certain, the device's own clock is believed,
 /// unless it is ahead of central's; nullopt: then nobody knows.

@@ -124,17 +124,11 @@ std::int64_t amount_cents(std::int64_t volume_ml, std::int64_t price_cents_per_l
     return (volume_ml * price_cents_per_liter + 500) / 1'000;
 }
 
-std::string normalised_card(std::string_view card_uid) {
-    std::string normal;
-    normal.reserve(card_uid.size());
-    for (const char c : card_uid) {
-        if (c >= 'A' && c <= 'Z') {
-            normal.push_back(static_cast<char>(c - 'A' + 'a'));
-        } else if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) {
-            normal.push_back(c);
-        }
-    }
-    return normal;
+std::int64_t rounded_price(std::int64_t price_cents_per_liter) {
+    const std::int64_t rounded =
+        (price_cents_per_liter + (price_cents_per_liter % 20 == 5 ? 4 : 5)) / 10 * 10;
+    // The backend takes the unrounded price where rounding leaves nothing.
+    return rounded > 0 ? rounded : price_cents_per_liter;
 }
 
 std::string money_text(std::int64_t cents) {

@@ -11,6 +11,7 @@
 
 #include "central/settle/flags.hpp"
 #include "central/settle/pour_time.hpp"
+#include "common/card_uid.hpp"
 #include "common/pour.hpp"
 
 namespace tapline::settle {
@@ -68,7 +69,14 @@ struct Duplicate {
     std::string pour_id;
 };
 
-using Decision = std::variant<Charge, Duplicate, Rejection>;
+/// The row only ends an authorisation: it is acked, and nothing is stored for it.
+struct NoSale {};
+
+using Decision = std::variant<Charge, Duplicate, Rejection, NoSale>;
+
+inline constexpr std::string_view booking_ambiguous_code = "booking_ambiguous";
+inline constexpr std::string_view booking_volume_differs_code = "booking_volume_differs";
+inline constexpr std::string_view no_pending_row_code = "no_pending_row";
 
 /// What earlier pours of this transaction have charged and drawn.
 struct Running {
@@ -78,7 +86,9 @@ struct Running {
 
 struct DecideOptions {
     bool price_from_journal = false;
-    bool operator_decided = false;  ///< legacy rows may be charged, flag_resolved is set
+    bool operator_decided = false;       ///< legacy rows may be charged, flag_resolved is set
+    bool separate_from_booking = false;  ///< the operator says that no booking by hand paid for it
+    bool was_ambiguous = false;  ///< a retry sees one pour alone, which must not settle the doubt
 };
 
 /// Codes: unknown_card, card_without_guest, unknown_tap, tap_without_keg,
@@ -100,8 +110,8 @@ struct DecideOptions {
 /// Round half up(volume_ml * price per litre / 1000).
 [[nodiscard]] std::int64_t amount_cents(std::int64_t volume_ml, std::int64_t price_cents_per_liter);
 
-/// Letters and digits only, lower case: `8C 5E FC 0C` and `8c5efc0c` are one card.
-[[nodiscard]] std::string normalised_card(std::string_view card_uid);
+/// Rounds to four decimals per ml, half to even, as the bar's backend does when it authorises.
+[[nodiscard]] std::int64_t rounded_price(std::int64_t price_cents_per_liter);
 
 /// "-12.34", as numeric reads it.
 [[nodiscard]] std::string money_text(std::int64_t cents);

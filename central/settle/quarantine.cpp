@@ -309,6 +309,8 @@ Preview resolve_in_transaction(
     DecideOptions options;
     options.price_from_journal = word.price_from_journal;
     options.operator_decided = true;
+    options.separate_from_booking = instead.separate;
+    options.was_ambiguous = item.code == booking_ambiguous_code;
     std::string pour_id;
     auto words = instead;
     words.new_id = words.new_id || item.code == "conflict";
@@ -411,6 +413,7 @@ MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const Operat
     }
     DecideOptions options;
     options.price_from_journal = word.price_from_journal;
+    options.was_ambiguous = item.code == booking_ambiguous_code;
     std::string pour_id;
     const auto decision = settle_item(session, item, pour, "", options, pour_id);
     auto result = conclude(session, item, decision, pour_id, true);

@@ -68,8 +68,9 @@ struct Override {
     std::string card_uid;
     std::optional<std::int64_t> tap_id;
     std::optional<std::int64_t> volume_ml;
-    std::string keg_id;   ///< UUID, lower case
-    bool new_id = false;  ///< the row's id belongs to another pour
+    std::string keg_id;     ///< UUID, lower case
+    bool new_id = false;    ///< the row's id belongs to another pour
+    bool separate = false;  ///< a booking by hand that matches it was for other beer
 };
 
 struct MoveResult {
@@ -99,6 +100,7 @@ void retry_all(
 /// By the operator's word: legacy rows are charged; an id that is missing, unusable or in conflict
 /// is replaced by "tapline-<row hash>"; times and prices that can't be read count as unknown. A
 /// volume is never made up: without a usable one the pour waits until the operator names it.
+/// A pour that matches a booking by hand claims it, and corrects it if the volumes differ.
 MoveResult resolve_quarantined(
     pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
 );

@@ -2,11 +2,11 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "central/bar/choose.hpp"
-#include "central/settle/claims.hpp"
-#include "central/settle/facts.hpp"
+#include "central/settle/authorisations.hpp"
 #include "central/settle/parts.hpp"
 #include "common/spdlog.hpp"
 
@@ -14,35 +14,64 @@ namespace tapline::settle {
 
 namespace {
 
-/// The last pour of a visit on a tap.
-struct Last {
-    std::optional<std::int64_t> started_us;
-    std::optional<std::int64_t> ended_us;
+constexpr std::string_view microseconds_sql =
+    "SELECT (extract(epoch FROM t) * 1000000)::bigint FROM unnest($1::timestamptz[]) AS t";
+
+/// The parameters of the section `release`.
+class Releases {
+  public:
+    /// Ends the visit's authorisations up to ended_us, and everybody's before started_us. Without a
+    /// visit and a start, it only frees the tap.
+    void add(
+        const std::string& visit_id,
+        std::int64_t tap_id,
+        std::optional<std::int64_t> started_us,
+        std::optional<std::int64_t> ended_us
+    ) {
+        visit_id.empty() ? visits_.null() : visits_.text(visit_id);
+        taps_.integer(tap_id);
+        starts_.timestamp_us(started_us);
+        ends_.timestamp_us(ended_us);
+    }
+
+    void add(const Authorisation& abandoned) {
+        add(abandoned.visit_id, abandoned.tap_id, std::nullopt, abandoned.last_us());
+    }
+
+    void run(pg::Session& session, const bar::Rules& rules) {
+        if (taps_.empty()) {
+            return;
+        }
+        for (const auto row : bar::ask(session, rules.release, 2, visits_, taps_, starts_, ends_)) {
+            spdlog::info(
+                "settle: the authorisation of visit {} on tap {} ended without a pour",
+                row.text(0),
+                row.text(1)
+            );
+        }
+    }
+
+  private:
+    pg::ArrayBuilder visits_, taps_, starts_, ends_;
 };
 
-using Place = std::pair<std::optional<std::string>, std::int64_t>;
-
-/// A pour that another program has settled, or that a controller reports for somebody else's tap,
-/// frees nothing.
-bool frees(const SettleRow& row) {
-    const auto* rejection = std::get_if<Rejection>(&*row.decision);
-    return std::holds_alternative<Charge>(*row.decision) ||
-           (rejection != nullptr && rejection->code != "tap_not_yours");
-}
-
-std::optional<CleanPour> pour_of(const SettleRow& row) {
-    const auto* clean = std::get_if<CleanPour>(row.pour);
-    return clean != nullptr ? std::optional(*clean) : place_of_refused(row);
-}
-
-void tell_ended(const pg::Result& ended) {
-    for (const auto row : ended) {
-        spdlog::info(
-            "settle: the authorisation of visit {} on tap {} ended without a pour",
-            row.text(0),
-            row.text(1)
-        );
+/// Returns for each idle tap the time before which its authorisations have expired.
+std::map<std::int64_t, std::int64_t> read_idle_taps(pg::Session& session, const bar::Rules& rules) {
+    const auto idle =
+        rules.idle_taps.empty() ? pg::Result() : bar::ask(session, rules.idle_taps, 2);
+    if (idle.empty()) {
+        return {};
     }
+    pg::ArrayBuilder times;
+    for (const auto row : idle) {
+        times.text(row.text(1));
+    }
+    const pg::Result converted = session.query(microseconds_sql, times);
+    std::map<std::int64_t, std::int64_t> expiry_us;
+    for (int i = 0; i < idle.rows(); ++i) {
+        expiry_us[idle[i].integer(0)] = converted[i].integer(0);
+    }
+    return expiry_us;
 }
 
 }  // namespace
@@ -51,32 +80,32 @@ void release_visits(
     pg::Session& session,
     const bar::Rules& rules,
     const std::vector<SettleRow>& rows,
-    const std::vector<Facts>& facts
+    const VisitReview& review
 ) {
     if (rules.release.empty()) {
         return;
     }
-    std::map<Place, Last> last;
+    std::map<std::pair<std::string, std::int64_t>, const RowReview*> last;
     for (std::size_t i = 0; i < rows.size(); ++i) {
-        const auto pour = frees(rows[i]) ? pour_of(rows[i]) : std::nullopt;
-        if (!pour || !facts[i].tap_status) {
-            continue;
+        const RowReview& row = review.rows[i];
+        // Whoever settled or booked a pour has also ended its authorisation.
+        const bool ended =
+            std::holds_alternative<Duplicate>(*rows[i].decision) || row.match.authorisation_booked;
+        if (row.session && !ended) {
+            last[{row.session->visit_id, row.session->tap_id}] = &row;
         }
-        // In the order of the journal, so the last one stays.
-        last[{facts[i].visit_id, pour->tap_id}] = {
-            rows[i].time->assignment_us(), ended_us(*pour, *rows[i].time)};
     }
-    if (last.empty()) {
-        return;
+    Releases releases;
+    for (const auto& [key, row] : last) {
+        // If the rules can't list authorisations, `release` itself finds the abandoned ones.
+        const auto started_us =
+            rules.authorisations.empty() ? row->session->started_us : std::nullopt;
+        releases.add(row->keep_lock ? "" : key.first, key.second, started_us, row->ends_through_us);
     }
-    pg::ArrayBuilder visits, taps, starts, ends;
-    for (const auto& [place, times] : last) {
-        place.first ? visits.text(*place.first) : visits.null();
-        taps.integer(place.second);
-        starts.timestamp_us(times.started_us);
-        ends.timestamp_us(times.ended_us);
+    for (const Authorisation& authorisation : review.abandoned) {
+        releases.add(authorisation);
     }
-    tell_ended(bar::ask(session, rules.release, 2, visits, taps, starts, ends));
+    releases.run(session, rules);
 }
 
 void release_idle_taps(pg::Session& session, const GroupOptions& options) {
@@ -85,19 +114,33 @@ void release_idle_taps(pg::Session& session, const GroupOptions& options) {
         return;
     }
     const bar::Rules& rules = *bar::choose_rules(session).rules;
-    const auto idle =
-        rules.idle_taps.empty() ? pg::Result() : bar::ask(session, rules.idle_taps, 2);
-    if (idle.empty()) {
+    auto expiry_us = read_idle_taps(session, rules);
+    if (expiry_us.empty()) {
         return;
     }
-    pg::ArrayBuilder visits, taps, starts, ends;
-    for (const auto row : idle) {
-        visits.null();
-        taps.integer(row.integer(0));
-        starts.text(row.text(1));
-        ends.null();
+    Releases releases;
+    std::set<std::int64_t> tap_ids;
+    for (const auto& [tap_id, before_us] : expiry_us) {
+        tap_ids.insert(tap_id);
+        const auto started_us =
+            rules.authorisations.empty() ? std::optional(before_us) : std::nullopt;
+        releases.add("", tap_id, started_us, std::nullopt);
     }
-    tell_ended(bar::ask(session, rules.release, 2, visits, taps, starts, ends));
+    auto expired = read_authorisations(session, rules, tap_ids);
+    std::erase_if(expired, [&expiry_us](const Authorisation& authorisation) {
+        return authorisation.last_us() >= expiry_us[authorisation.tap_id];
+    });
+    FlowQuery query;
+    for (const Authorisation& authorisation : expired) {
+        query.add(authorisation.tap_id, authorisation.first_us);
+    }
+    const auto flows = query.run(session, rules);
+    for (const Authorisation& authorisation : expired) {
+        if (!authorisation.covers_any(flows)) {
+            releases.add(authorisation);
+        }
+    }
+    releases.run(session, rules);
     commit_settling(transaction);
 }
 

@@ -8,20 +8,21 @@
 #include "central/pg/session.hpp"
 #include "central/settle/group.hpp"
 #include "central/settle/rows.hpp"
+#include "central/settle/visit_review.hpp"
 
 namespace tapline::settle {
 
-/// After the charges. rows and facts: of the same transaction, in the same order.
+/// After the charges. review: of the same rows.
 void release_visits(
     pg::Session& session,
     const bar::Rules& rules,
     const std::vector<SettleRow>& rows,
-    const std::vector<Facts>& facts
+    const VisitReview& review
 );
 
-/// An authorisation that is ten minutes old on a tap whose journal has nothing left to send never
-/// came to a pour: a power cut, or a guest who changed his mind. In a transaction of its own; does
-/// nothing while central is on hold.
+/// Ends authorisations that are ten minutes old on a tap whose journal has nothing left to send,
+/// unless the tap reported flow for them. Runs in a transaction of its own, and does nothing while
+/// central is on hold.
 void release_idle_taps(pg::Session& session, const GroupOptions& options);
 
 }  // namespace tapline::settle

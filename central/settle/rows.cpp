@@ -4,6 +4,9 @@
 #include <string_view>
 #include <unordered_map>
 
+#include <fmt/format.h>
+
+#include "central/settle/bookings.hpp"
 #include "central/settle/charge.hpp"
 #include "central/settle/claims.hpp"
 #include "central/settle/facts.hpp"
@@ -13,9 +16,12 @@
 #include "central/settle/release.hpp"
 #include "central/settle/statements.hpp"
 #include "central/settle/tap_owner.hpp"
+#include "central/settle/visit_review.hpp"
 #include "common/clock.hpp"
 #include "common/log.hpp"
+#include "common/refusal_row.hpp"
 #include "common/salvage_note.hpp"
+#include "common/strings.hpp"
 #include "common/wire.hpp"
 
 namespace tapline::settle {
@@ -81,37 +87,132 @@ std::int64_t ten_minutes_ago_us() {
     return std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count();
 }
 
-/// One that an operator has booked by hand is paid; the others are charged by the price that was
-/// authorised, where there is one.
-void decide_clean(
-    SettleRow& row, Facts& facts, OpenPours& open, Running& running, const DecideOptions& options
-) {
-    const auto& pour = std::get<CleanPour>(*row.pour);
-    OpenPour* waiting = nullptr;
-    if (facts.visit_id && !facts.existing) {
-        if (const auto* paid = open.by_hand(*facts.visit_id, short_id_of(pour))) {
-            row.decision = Duplicate{paid->pour_id};
+Rejection booking_rejection(const CleanPour& pour, const Booking& booking, bool ambiguous) {
+    return {
+        std::string(ambiguous ? booking_ambiguous_code : booking_volume_differs_code),
+        fmt::format(
+            "the tap measured {} ml; staff booked {} ml by hand {} (short id {}, pour {})",
+            pour.volume_ml,
+            booking.volume_ml.value_or(0),
+            ambiguous ? "for this pour or for another" : "for it",
+            booking.short_id,
+            booking.pour_id
+        )};
+}
+
+/// Decides on the valid rows of one transaction, in their order.
+class RowDecider {
+  public:
+    RowDecider(
+        pg::Session& session, const bar::Rules& rules, OpenPours& open, const DecideOptions& options
+    )
+        : session_(session), rules_(rules), open_(open), options_(options) {}
+
+    Decision decide_row(SettleRow& row, Facts& facts, const RowReview& review) {
+        const auto& pour = std::get<CleanPour>(*row.pour);
+        if (is_refusal_row(pour) && !facts.existing) {
+            return NoSale{};
+        }
+        if (review.match.booking && !options_.separate_from_booking) {
+            return decide_booked(row, facts, review);
+        }
+        OpenPour* pending = facts.existing ? nullptr : pending_row(review);
+        if (pending != nullptr && !row.time->assignment_us()) {
+            // The first pour of a pending row began when that row was made.
+            row.authorised_us = pending->authorised_us;
+            if (auto keg = facts_at(row, pending->authorised_us).keg) {
+                facts.keg = std::move(keg);
+            }
+        }
+        set_price(facts, review, pending);
+        const bool storable = pending != nullptr || rules_.unfilled_columns.empty();
+        Running discarded;
+        Decision decision =
+            decide(pour, *row.time, facts, storable ? running_ : discarded, options_);
+        if (!std::holds_alternative<Charge>(decision)) {
+            return decision;
+        }
+        if (!storable) {
+            return pour.volume_ml == 0 ? Decision(NoSale{}) : Decision(no_pending_row());
+        }
+        if (pending != nullptr) {
+            pending->taken = true;
+            row.authorised = true;
+            row.pour_id = pending->pour_id;
+        }
+        return decision;
+    }
+
+  private:
+    Decision decide_booked(SettleRow& row, Facts& facts, const RowReview& review) {
+        const auto& pour = std::get<CleanPour>(*row.pour);
+        const Booking& booking = *review.match.booking;
+        const bool ambiguous = review.match.kind == MatchKind::ambiguous;
+        if (!options_.operator_decided && review.match.kind != MatchKind::paid) {
+            return booking_rejection(pour, booking, ambiguous);
+        }
+        Decision decision = Duplicate{booking.pour_id};
+        if (booking.volume_ml.value_or(pour.volume_ml) != pour.volume_ml) {
+            if (!row.time->assignment_us()) {
+                facts = facts_at(row, booking.authorised_us);
+            }
+            set_price(facts, review, nullptr);
+            decision = decide(pour, *row.time, facts, running_, options_);
+        }
+        if (!std::holds_alternative<Rejection>(decision)) {
+            row.claims_booking = true;
+            row.pour_id = booking.pour_id;
+        }
+        return decision;
+    }
+
+    OpenPour* pending_row(const RowReview& review) {
+        const bool can_insert = rules_.unfilled_columns.empty();
+        if (!review.session || review.match.authorisation_booked ||
+            (review.keep_pending_row && can_insert)) {
+            return nullptr;
+        }
+        // A pour without any time is an old one, and must not take a current authorisation.
+        const std::int64_t until_us = review.ends_through_us.value_or(ten_minutes_ago_us());
+        OpenPour* pending =
+            open_.waiting(review.session->visit_id, review.session->tap_id, until_us);
+        // An empty session leaves a shared row to a later pour that can't do without it.
+        const bool needed_later = pending != nullptr && !can_insert &&
+                                  review.session->volume_ml == 0 && pending->priced_us > until_us;
+        return needed_later ? nullptr : pending;
+    }
+
+    void set_price(Facts& facts, const RowReview& review, const OpenPour* pending) const {
+        if (!facts.keg) {
             return;
         }
-        // Without a known time it is an old one, and no guest of now is to lose his authorisation.
-        const auto until_us = ended_us(pour, *row.time).value_or(ten_minutes_ago_us());
-        waiting = open.waiting(*facts.visit_id, pour.tap_id, until_us);
-        // The bar rounds to four decimals per ml. A later price that is the same one still counts.
-        const bool priced = waiting != nullptr && waiting->price_cents_per_liter > 0 && facts.keg &&
-                            (waiting->priced_us <= until_us + clocks_differ_us ||
-                             price_per_ml_text(waiting->price_cents_per_liter) ==
-                                 price_per_ml_text(facts.keg->price_cents_per_liter));
-        if (priced) {
-            facts.keg->price_cents_per_liter = waiting->price_cents_per_liter;
-        }
+        std::int64_t& price = facts.keg->price_cents_per_liter;
+        const auto authorised =
+            review.session ? open_.authorised_price(*review.session, price, pending) : std::nullopt;
+        price = authorised.value_or(rules_.price_is_rounded ? rounded_price(price) : price);
     }
-    row.decision = decide(pour, *row.time, facts, running, options);
-    if (waiting != nullptr && std::holds_alternative<Charge>(*row.decision)) {
-        waiting->taken = true;
-        row.authorised = true;
-        row.pour_id = waiting->pour_id;
+
+    Facts facts_at(SettleRow row, std::int64_t time_us) {
+        const PourTime time{time_us, time_us, TimeQuality::corrected, time_us};
+        row.time = &time;
+        return find_facts(session_, {row}).facts.front();
     }
-}
+
+    [[nodiscard]] Rejection no_pending_row() const {
+        return {
+            std::string(no_pending_row_code),
+            fmt::format(
+                "the pour has no pending row, and no settling rules fill {} in a new row",
+                joined(rules_.unfilled_columns)
+            )};
+    }
+
+    pg::Session& session_;
+    const bar::Rules& rules_;
+    OpenPours& open_;
+    const DecideOptions& options_;
+    Running running_;
+};
 
 }  // namespace
 
@@ -119,26 +220,33 @@ void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const Decid
     if (rows.empty()) {
         return;
     }
-    auto [rules, facts] = find_facts(session, rows);
+    FoundFacts found = find_facts(session, rows);
+    auto& [rules, facts] = found;
     mark_foreign_taps(session, rows, facts);
     auto settled_before = find_settled_before(session, rows);
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        rows[i].decision = std::move(settled_before[i]);
+        rows[i].pour_id.clear();
+        rows[i].authorised = false;
+        rows[i].claims_booking = false;
+        rows[i].authorised_us.reset();
+    }
     auto open = open_pours(session, *rules, facts);
-    Running running;
+    const VisitReview review = review_visits(session, found, rows, open, options);
+    RowDecider decider(session, *rules, open, options);
     for (std::size_t i = 0; i < rows.size(); ++i) {
         auto& row = rows[i];
-        row.pour_id.clear();
-        row.authorised = false;
-        if (settled_before[i]) {
-            row.decision = std::move(*settled_before[i]);
-        } else if (const auto* rejection = std::get_if<Rejection>(row.pour)) {
-            row.decision = decide_refused(row, *rejection, facts[i]);
-        } else {
-            decide_clean(row, facts[i], open, running, options);
+        if (row.decision) {
+            continue;
         }
+        const auto* rejection = std::get_if<Rejection>(row.pour);
+        row.decision = rejection != nullptr ? decide_refused(row, *rejection, facts[i])
+                                            : decider.decide_row(row, facts[i], review.rows[i]);
     }
     recognise_own_pours(session, rows, facts);
+    claim_bookings(session, *rules, rows, facts);
     charge_rows(session, *rules, rows);
-    release_visits(session, *rules, rows, facts);
+    release_visits(session, *rules, rows, review);
 }
 
 std::int64_t keep_rows(pg::Session& session, const std::vector<SettleRow>& rows) {

@@ -32,7 +32,10 @@ struct SettleRow {
     /// trace, keep_rows writes it down.
     std::optional<Decision> decision;
     std::string pour_id;
-    bool authorised = false;  ///< the bar had a row waiting for it, whose id pour_id is
+    bool authorised = false;      ///< the bar had a row waiting for it, whose id pour_id is
+    bool claims_booking = false;  ///< pour_id is a row booked by hand; a Charge corrects that row
+    /// Stands in for the pour's time if the tap's clock can't be trusted.
+    std::optional<std::int64_t> authorised_us{};
 };
 
 [[nodiscard]] inline std::string_view hash_bytes(const RowHash& hash) noexcept {
@@ -40,8 +43,8 @@ struct SettleRow {
     return {reinterpret_cast<const char*>(hash.data()), hash.size()};
 }
 
-/// Set-based: the number of statements doesn't grow with the rows. Throws what the session throws;
-/// the transaction (or savepoint) must be rolled back then.
+/// Set-based: the number of statements doesn't grow with ordinary rows. Throws what the session
+/// throws; the transaction (or savepoint) must be rolled back then.
 void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const DecideOptions& options);
 
 /// Puts the rejected ones of `rows` into quarantine, once each. Gives how many weren't there yet.

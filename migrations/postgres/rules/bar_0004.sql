@@ -76,5 +76,79 @@ free AS (
     UPDATE taps t SET status = 'active'
     WHERE t.tap_id = ANY($2::int[]) AND t.status = 'processing_sync' AND NOT EXISTS (
         SELECT FROM visits v WHERE v.status = 'active' AND v.active_tap_id = t.tap_id
+            -- An older lock waits for staff to book an interrupted pour, and doesn't occupy the tap.
+            AND coalesce(v.lock_set_at, 'infinity') > (SELECT max(d.ended_at) FROM done d WHERE d.tap_id = t.tap_id)
             AND v.visit_id NOT IN (SELECT u.visit_id FROM unlocked u)))
 SELECT e.visit_id, e.tap_id FROM ended e
+
+-- tapline: authorisations
+-- $1 tap_id -> each visit with a pending row or a lock there: visit_id, tap_id, card, its first authorisation, and its
+-- last one or NULL if the lock is gone (microseconds)
+-- Uses: pours SELECT (visit_id, tap_id, card_uid, sync_status, created_at)
+-- Uses: visits SELECT (visit_id, card_uid, status, active_tap_id, lock_set_at)
+SELECT a.visit_id, a.tap_id, (array_agg(a.card_uid ORDER BY a.locked_at NULLS FIRST))[1],
+    (extract(epoch FROM coalesce(min(a.created_at), max(a.locked_at))) * 1000000)::bigint,
+    (extract(epoch FROM max(a.locked_at)) * 1000000)::bigint
+FROM (
+    SELECT p.visit_id, p.tap_id, p.card_uid, p.created_at, NULL::timestamptz AS locked_at FROM pours p
+    WHERE p.sync_status = 'pending_sync' AND p.tap_id = ANY($1::int[])
+    UNION ALL
+    SELECT v.visit_id, v.active_tap_id, v.card_uid, NULL, v.lock_set_at FROM visits v
+    WHERE v.status = 'active' AND v.active_tap_id = ANY($1::int[]) AND v.lock_set_at IS NOT NULL) a
+GROUP BY a.visit_id, a.tap_id HAVING count(a.visit_id) > 0
+
+-- tapline: bookings
+-- $1 pour_id of rows booked by hand -> pour_id, visit_id, the visit's card, tap_id, short_id, ml, when it was authorised and
+-- when booked (microseconds), whether a pour has claimed it. The earliest booking comes first.
+-- Uses: pours SELECT (pour_id, client_tx_id, visit_id, tap_id, short_id, volume_ml, is_manual_reconcile, created_at, poured_at)
+-- Uses: visits SELECT (visit_id, card_uid, opened_at)
+SELECT p.pour_id, p.visit_id, coalesce(o.card_uid, ''), p.tap_id, coalesce(p.short_id, ''), p.volume_ml,
+    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END) * 1000000)::bigint,
+    (extract(epoch FROM p.poured_at) * 1000000)::bigint,
+    p.client_tx_id NOT LIKE 'pending-sync:%' AND p.client_tx_id NOT LIKE 'manual-reconcile:%'
+FROM pours p JOIN visits o ON o.visit_id = p.visit_id
+WHERE p.pour_id = ANY($1::uuid[]) AND p.is_manual_reconcile
+ORDER BY 8, 1
+
+-- tapline: claim booking
+-- $1 pour_id of a booking, $2 client_tx_id and $3 card of its pour. The id replaces the backend's placeholder, so no second
+-- pour can claim the booking, and the same pour is a duplicate from now on.
+-- Uses: pours SELECT (pour_id, client_tx_id, visit_id, tap_id, short_id)
+-- Uses: pours UPDATE (client_tx_id, card_uid)
+-- Uses: audit_logs INSERT (log_id, actor_id, action, target_entity, target_id, details, timestamp)
+WITH claimed AS (
+    UPDATE pours p SET client_tx_id = i.client_tx_id, card_uid = i.card_uid
+    FROM unnest($1::uuid[], $2::text[], $3::text[]) AS i(pour_id, client_tx_id, card_uid)
+    WHERE p.pour_id = i.pour_id AND (p.client_tx_id LIKE 'pending-sync:%' OR p.client_tx_id LIKE 'manual-reconcile:%')
+    RETURNING p.pour_id, p.client_tx_id, p.visit_id, p.tap_id, p.short_id)
+INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, details, "timestamp")
+SELECT gen_random_uuid(), 'internal_rpi', 'late_sync_matched', 'Visit', c.visit_id::text, json_build_object(
+    'short_id', c.short_id, 'client_tx_id', c.client_tx_id, 'manual_pour_id', c.pour_id, 'tap_id', c.tap_id)::text, now()
+FROM claimed c
+
+-- tapline: correct booking
+-- $1 pour_id of a booking; $2 guest_id, $3 keg_id, $4 ml, $5 amount and $6 price per ml of its pour
+-- -> what staff had booked: guest_id, keg_id, ml, cents
+-- Uses: pours SELECT (pour_id, guest_id, keg_id, volume_ml, amount_charged)
+-- Uses: pours UPDATE (guest_id, keg_id, volume_ml, amount_charged, price_per_ml_at_pour)
+-- Uses: audit_logs INSERT (log_id, actor_id, action, target_entity, target_id, details, timestamp)
+WITH booked AS (SELECT p.pour_id, p.guest_id, p.keg_id, p.volume_ml, p.amount_charged FROM pours p WHERE p.pour_id = $1::uuid),
+corrected AS (
+    UPDATE pours SET guest_id = $2::uuid, keg_id = $3::uuid, volume_ml = $4::int, amount_charged = $5::numeric,
+        price_per_ml_at_pour = $6::numeric
+    WHERE pour_id = $1::uuid RETURNING pour_id),
+logged AS (
+    INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, details, "timestamp")
+    SELECT gen_random_uuid(), 'tapline', 'pour_booking_corrected', 'Pour', b.pour_id::text, json_build_object(
+        'booked_volume_ml', b.volume_ml, 'booked_amount', b.amount_charged::text,
+        'volume_ml', $4::int, 'amount', $5::numeric::text)::text, now()
+    FROM booked b)
+SELECT b.guest_id, b.keg_id, b.volume_ml, (b.amount_charged * 100)::bigint FROM booked b JOIN corrected c USING (pour_id)
+
+-- tapline: shifts
+-- for `reconcile` -> each closed shift: key, when it was opened and closed, when its Z report was made or NULL
+-- Uses: shifts SELECT (id, opened_at, closed_at)
+-- Uses: shift_reports SELECT (shift_id, report_type, generated_at)
+SELECT s.id, s.opened_at, s.closed_at,
+    (SELECT min(z.generated_at) FROM shift_reports z WHERE z.shift_id = s.id AND z.report_type = 'Z')
+FROM shifts s WHERE s.closed_at IS NOT NULL

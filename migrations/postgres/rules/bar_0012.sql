@@ -19,3 +19,38 @@ SELECT gen_random_uuid(), 'stub', 'pos_stub_pour_notified', 'Pour', p.pour_id::t
     'timestamp_db', to_char(p.synced_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"+00:00"'),
     'sync_status', p.sync_status, 'client_tx_id', p.client_tx_id, 'source', 'stub')::text, now()
 FROM pours p WHERE p.pour_id = ANY($1::uuid[])
+
+-- tapline: rounds price
+SELECT true
+
+-- tapline: bookings
+-- As in bar_0004, but with a time that the role of `serve` could already read in earlier releases.
+-- Uses: pours SELECT (pour_id, client_tx_id, visit_id, tap_id, short_id, volume_ml, is_manual_reconcile, created_at, reconciled_at)
+-- Uses: visits SELECT (visit_id, card_uid, opened_at, closed_at)
+SELECT p.pour_id, p.visit_id, coalesce(o.card_uid, ''), p.tap_id, coalesce(p.short_id, ''), p.volume_ml,
+    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END) * 1000000)::bigint,
+    (extract(epoch FROM coalesce(p.reconciled_at, o.closed_at, now())) * 1000000)::bigint,
+    p.client_tx_id NOT LIKE 'pending-sync:%' AND p.client_tx_id NOT LIKE 'manual-reconcile:%'
+FROM pours p JOIN visits o ON o.visit_id = p.visit_id
+WHERE p.pour_id = ANY($1::uuid[]) AND p.is_manual_reconcile
+ORDER BY 8, 1
+
+-- tapline: reported flow
+-- $1 tap_id, $2 since when (an array of one) -> each session whose flow a tap has reported to the backend, and whose journal
+-- row is neither in pours nor in quarantine: tap_id, card, client_tx_id, short_id, ml, its first report (microseconds),
+-- whether its end was reported. audit_logs has no index for this, so ordinary pours never run it.
+-- details is free text, and one row that isn't JSON would make a cast fail for every pour.
+-- Uses: audit_logs SELECT (action, target_id, details, timestamp)
+-- Uses: pours SELECT (client_tx_id)
+SELECT f.tap_id, f.card_uid, f.event_id, f.short_id, f.volume_ml, (extract(epoch FROM f.at) * 1000000)::bigint, f.stopped
+FROM (
+    SELECT a.target_id AS tap_id, substring(a.details::text FROM '"card_uid" *: *"([^"]*)"') AS card_uid,
+        coalesce(substring(a.details::text FROM '"event_id" *: *"([^"]*)"'), '') AS event_id,
+        max(substring(a.details::text FROM '"short_id" *: *"([^"]*)"')) AS short_id,
+        max(substring(a.details::text FROM '"volume_ml" *: *([0-9]{1,9})')::int) AS volume_ml,
+        min(a."timestamp") AS at, bool_or(a.details::text ~ '"event_status" *: *"stopped"') AS stopped
+    FROM audit_logs a
+    WHERE a.action = 'controller_flow_event' AND a."timestamp" >= ($2::timestamptz[])[1] AND a.target_id = ANY($1::text[])
+    GROUP BY 1, 2, 3 OFFSET 0) f
+WHERE f.card_uid IS NOT NULL AND f.volume_ml > 0 AND NOT EXISTS (SELECT FROM pours p WHERE p.client_tx_id = f.event_id)
+    AND f.event_id NOT IN (SELECT q.client_tx_id FROM tapline.quarantine q WHERE q.client_tx_id IS NOT NULL)

@@ -33,3 +33,22 @@ FROM paid p WHERE p.tail_ml > 0 AND p.had < p.amount_charged AND p.had >= p.with
 SELECT 'guest', t.guest_id, t.transaction_id, t.type, t.created_at, (t.amount * 100)::bigint FROM transactions t
 UNION ALL
 SELECT 'keg', f.keg_id, f.non_sale_flow_id, 'flow without a sale', f.created_at, -f.accounted_volume_ml FROM non_sale_flows f
+
+-- tapline: reject empty
+-- $1 pour_id of sessions of 0 ml, each booked or filled by this transaction -> those that are no sale, which `tell` skips.
+-- The backend rejects them from 0014 on; the last condition recognises 0014 by its table and 0016 by its column.
+-- Uses: pours SELECT (pour_id, client_tx_id, guest_id, card_uid, tap_id, visit_id, short_id, duration_ms)
+-- Uses: pours UPDATE (sync_status, synced_at)
+-- Uses: audit_logs INSERT (log_id, actor_id, action, target_entity, target_id, details, timestamp)
+WITH rejected AS (
+    UPDATE pours p SET sync_status = 'rejected', synced_at = NULL
+    WHERE p.pour_id = ANY($1::uuid[]) AND (to_regclass('tap_display_configs') IS NOT NULL OR EXISTS (
+        SELECT FROM pg_attribute a WHERE a.attrelid = to_regclass('visits') AND a.attname = 'operational_status'))
+    RETURNING p.pour_id, p.client_tx_id, p.guest_id, p.card_uid, p.tap_id, p.visit_id, p.short_id, p.duration_ms),
+logged AS (
+    INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, details, "timestamp")
+    SELECT gen_random_uuid(), 'internal_rpi', 'sync_rejected_zero_volume', 'Visit', r.visit_id::text, json_build_object(
+        'card_uid', r.card_uid, 'guest_id', r.guest_id, 'tap_id', r.tap_id, 'client_tx_id', r.client_tx_id,
+        'short_id', r.short_id, 'volume_ml', 0, 'duration_ms', r.duration_ms)::text, now()
+    FROM rejected r WHERE r.visit_id IS NOT NULL)
+SELECT r.pour_id FROM rejected r

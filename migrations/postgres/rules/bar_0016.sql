@@ -2,6 +2,7 @@
 -- Rules: bar_0016
 -- Based On: bar_0013
 -- Needs: visits.operational_status
+-- No Longer Needs: cards.guest_id
 
 -- tapline: facts
 -- The visit knows its guest; what a card still says of one is of an earlier year. A pour from before the bar had visits is paid

@@ -89,7 +89,7 @@ TEST_CASE("each revision of the bar has its rules, and its pour belongs to the v
     CHECK(seq == static_cast<Seq>(later_revisions().size()));
     CHECK(
         room.bar.number("SELECT count(*) FROM audit_logs WHERE action = 'pos_stub_pour_notified'"
-        ) == 3
+        ) == 4
     );
 }
 
@@ -203,7 +203,7 @@ TEST_CASE("a pour that an operator has booked by hand stays paid") {
     room.session.run(
         "UPDATE pours SET sync_status = 'reconciled', is_manual_reconcile = true, short_id = "
         "'abcd1234',"
-        " volume_ml = 990, amount_charged = 4.40; UPDATE guests SET balance = balance - 4.40;"
+        " volume_ml = 1000, amount_charged = 4.40; UPDATE guests SET balance = balance - 4.40;"
         " UPDATE visits SET active_tap_id = NULL; UPDATE taps SET status = 'active'"
     );
     room.add(1, "abcd1234-rest-of-the-id");
@@ -223,7 +223,7 @@ TEST_CASE(
     room.session.run(
         "UPDATE pours SET sync_status = 'reconciled', is_manual_reconcile = true, short_id = "
         "'ABCD1234',"
-        " volume_ml = 990, amount_charged = 4.40; UPDATE visits SET active_tap_id = NULL"
+        " volume_ml = 1000, amount_charged = 4.40; UPDATE visits SET active_tap_id = NULL"
     );
     room.later.visit(2, 2, "8c5efc0c", "2026-11-20T19:00:00Z");
     room.session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(2));
@@ -570,7 +570,7 @@ TEST_CASE("rules that can't be read stop settling and blame no pour") {
 }
 
 TEST_CASE("pours wait while no rules fit the schema, and are settled when some do") {
-    RulesRoom room("0004");
+    RulesRoom room("0002");
     room.later.visit(1, 1, "8c5efc0c", an_hour_before);
     room.session.run(
         "ALTER TABLE pours ADD till_id integer; ALTER TABLE pours ALTER till_id SET NOT NULL"
