@@ -12,6 +12,7 @@
 #include "central/cli/reconcile_output.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/reconcile/correct.hpp"
+#include "central/reconcile/late_pours.hpp"
 #include "central/reconcile/read_accounts.hpp"
 #include "central/revision/ledger.hpp"
 #include "central/settle/decide.hpp"
@@ -179,6 +180,46 @@ void look_at_days(
     findings.json["taps"] = std::move(list);
 }
 
+void check_z_reports(
+    const reconcile::Books& books, const ReconcileOptions& options, AccountFindings& findings
+) {
+    const reconcile::LatePours late = reconcile::find_late_pours(books, options.limit);
+    Json list = Json::array();
+    for (const auto& pour : late.listed) {
+        findings.text += fmt::format(
+            "Z report of shift {} lacks pour {} of {}: {} ml, {} ({})\n",
+            pour.shift_id,
+            pour.pour_id,
+            pour.poured_at,
+            pour.volume_ml,
+            settle::money_text(pour.amount_cents),
+            pour.cause
+        );
+        list.push_back(
+            {{"pour_id", pour.pour_id},
+             {"shift_id", pour.shift_id},
+             {"poured_at", pour.poured_at},
+             {"volume_ml", pour.volume_ml},
+             {"amount_cents", pour.amount_cents},
+             {"cause", pour.cause}}
+        );
+    }
+    if (late.count > options.limit) {
+        findings.text += fmt::format("(the newest {}; --limit N shows more)\n", options.limit);
+    }
+    if (late.count > 0) {
+        findings.text += fmt::format(
+            "{} missing from Z reports, {} settled in the last {} days\n",
+            counted(late.count, "pour"),
+            late.recent,
+            reconcile::late_pour_alert_days
+        );
+    }
+    findings.json["missing_from_z_reports"] = {
+        {"count", late.count}, {"recent", late.recent}, {"listed", std::move(list)}};
+    findings.balanced = findings.balanced && late.recent == 0;
+}
+
 void refuse_without_accounts(const reconcile::Books& books, const std::string& what) {
     if (!books.has_accounts()) {
         throw Error(
@@ -313,6 +354,9 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
     }
     if (everything || !options.journal.empty()) {
         look_at_journals(books, options, findings);
+    }
+    if (everything && !books.rules().shifts.empty()) {
+        check_z_reports(books, options, findings);
     }
     if (!options.day.empty()) {
         look_at_days(books, options, findings);

@@ -38,6 +38,10 @@ constexpr Table tables[] = {
     {&bar::Rules::beers,
      "bar_beers (keg_id, beverage_id, name, price_per_liter)",
      "f.a::key, f.b::key, f.c::text, f.d::numeric FROM ({}\n) AS f (a, b, c, d)"},
+    {&bar::Rules::shifts,
+     "bar_shifts (shift_id, opened_at, closed_at, reported_at)",
+     "f.a::text, f.b::timestamptz, f.c::timestamptz, f.d::timestamptz FROM ({}\n) AS f (a, b, c, "
+     "d)"},
 };
 
 const bar::Rules& rules_of(pg::Session& session) {

@@ -6,6 +6,7 @@
 //     bar_changes  (subject, account, id, kind, changed_at, effect)    without a pour; cents and ml
 //                                                                      with their sign
 //     bar_beers    (keg_id, beverage_id, name, price_per_liter)
+//     bar_shifts   (shift_id, opened_at, closed_at, reported_at)    closed ones; time of Z report
 //
 // and writes the type of the bar's keys as `key`: $1::key.
 #pragma once
