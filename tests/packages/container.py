@@ -16,16 +16,18 @@ import subprocess
 import tempfile
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import psycopg2
 
 from lab import Bar, Oracle, report, wait_until
+from lab.pi import OLD_TAP, TAP_UNIT, CardReader
 from lab.programs import ROOT, Finished
 
 TREES = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "tapline-trees")
 PATIENCE_S = 60
 RELEASE = os.environ.get("TAPLINE_DEBIAN", "bookworm")
-BASE = ["systemd", "systemd-sysv", "dbus", "adduser", "sqlite3", "postgresql"]
+BASE = ["systemd", "systemd-sysv", "dbus", "adduser", "sqlite3", "postgresql", "python3", "python3-psycopg2"]
 NAMES = ("tapline-agent", "tapline-central", "tapline-tools")
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
 PASSWORD = "Kanarienvogel7"
@@ -34,6 +36,8 @@ HOME = "/home/tapster"
 JOURNAL = f"{HOME}/controller/local_journal.db"
 AGENT, CENTRAL = "tapline-agent.service", "tapline-central.service"
 BACKUP, BACKUPS = "tapline-backup.service", "tapline-backup.timer"
+ENDPOINT, SOCKET = "tapline-endpoint.service", "tapline-endpoint.socket"
+ENDPOINT_URL = "http://127.0.0.1:8471"
 SETTINGS = """# by hand
 first_retry_spread_s = 0
 retry_cap_ms = 4000
@@ -151,10 +155,21 @@ class Machine:
             os.fchmod(file.fileno(), mode)
             file.write(text)
 
-    def install(self, *files):
+    def install(self, *files, env=None):
         for file in files:
             shutil.copy(file, self.path("/root"))
-        self.run("apt-get", "install", "-y", "--no-install-recommends", *(f"/root/{os.path.basename(file)}" for file in files))
+        self.run("apt-get", "install", "-y", "--no-install-recommends", "--reinstall", "--allow-downgrades",
+                 *(f"/root/{os.path.basename(file)}" for file in files), env=env)
+
+    def install_variant(self, name, suffix, edit=lambda tree: None, env=None):
+        """Installs the package with a suffix on its version, after `edit` has changed its files."""
+        with tempfile.TemporaryDirectory() as directory:
+            output("dpkg-deb", "--raw-extract", PACKAGES[name], f"{directory}/tree")
+            output("sed", "-i", f"/^Version: /s/$/{suffix}/", f"{directory}/tree/DEBIAN/control")
+            edit(f"{directory}/tree")
+            variant = f"{directory}/{name}-variant.deb"
+            output("dpkg-deb", "--build", "--root-owner-group", "-Znone", f"{directory}/tree", variant)
+            self.install(variant, env=env)
 
     def show(self, unit, name):
         return self.run("systemctl", "show", "--value", "-p", name, unit)
@@ -185,7 +200,7 @@ class Case(unittest.TestCase):
 
 class Installed(Case):
     def test_a_new_package_starts_nothing_and_nothing_fails(self):
-        for unit in (AGENT, CENTRAL, BACKUPS, "tapline-remind.timer"):
+        for unit in (AGENT, SOCKET, CENTRAL, BACKUPS, "tapline-remind.timer"):
             self.assertEqual(self.machine.show(unit, "LoadState"), "loaded")
             self.assertEqual(self.machine.run("systemctl", "is-enabled", unit, code=None), "disabled")
             self.assertEqual(self.machine.run("systemctl", "is-active", unit, code=None), "inactive")
@@ -417,17 +432,7 @@ class Served(ServedCase):
 
 class Replaced(ServedCase):
     def later_package(self, name, mark="later"):
-        """The same with a higher version."""
-        with tempfile.TemporaryDirectory() as directory:
-            output("dpkg-deb", "--raw-extract", PACKAGES[name], f"{directory}/tree")
-            control = f"{directory}/tree/DEBIAN/control"
-            with open(control, encoding="utf-8") as file:
-                text = re.sub(r"^(Version: .*)$", rf"\1+{mark}", file.read(), flags=re.M)
-            with open(control, "w", encoding="utf-8") as file:
-                file.write(text)
-            later = f"{directory}/{name}-later.deb"
-            output("dpkg-deb", "--build", "--root-owner-group", "-Znone", f"{directory}/tree", later)
-            self.machine.install(later)
+        self.machine.install_variant(name, f"+{mark}")
 
     def kept(self):
         """What no package may touch."""
@@ -476,6 +481,185 @@ class Replaced(ServedCase):
         self.assertEqual(self.journal("PRAGMA integrity_check"), "ok")
         self.settled_once()
         self.nothing_failed()
+
+
+def remove_endpoint(tree):
+    """Makes the package look like a release from before the endpoint."""
+    for unit in (ENDPOINT, SOCKET):
+        os.remove(f"{tree}/lib/systemd/system/{unit}")
+    for script in ("postinst", "prerm"):
+        with open(f"{tree}/DEBIAN/{script}", "w", encoding="utf-8") as file:
+            file.write("#!/bin/sh\nsystemctl daemon-reload\n")
+
+
+class Redirected(ServedCase):
+    """The tap's program runs as a unit. Each test starts after `tapline-agent setup`."""
+
+    # EnvironmentFile= makes it harder than the bar's unit, because it overrides a drop-in's Environment=.
+    UNIT = f"""[Service]
+User=tapster
+WorkingDirectory={os.path.dirname(JOURNAL)}
+Environment="NOTE=two words" DISPLAY_RUNTIME_PATH=/run/beer-tap/display-runtime.json
+EnvironmentFile=/etc/beer-tap/device.env
+RuntimeDirectory=beer-tap
+ExecStart=/usr/bin/python3 /opt/old_tap.py local_journal.db
+Restart=always
+[Unit]
+StartLimitIntervalSec=0
+"""
+
+    @classmethod
+    def serve_agent(cls):
+        machine = cls.machine
+        machine.run("adduser", "--disabled-password", "--gecos", "", "tapster")
+        machine.run("mkdir", os.path.dirname(JOURNAL), user="tapster")
+        machine.run(*cls.tap_program("tap0"), "--create", "--count", "0", user="tapster")
+        for file in (OLD_TAP, f"{ROOT}/tests/support/lab/old_endpoint.py", f"{ROOT}/tests/packages/tap_calls.py"):
+            shutil.copy(file, machine.path("/opt"))
+        cls.backend = cls.start_calls("backend", "serve")
+        machine.write("/etc/beer-tap/device.env", f"SERVER_URL={cls.backend}\n")
+        machine.write(f"/etc/systemd/system/{TAP_UNIT}", cls.UNIT)
+        machine.write("/etc/tapline/agent.toml", SETTINGS)
+        # In a container the agent's sandbox sees another boot id than a shell, so central would take a second handover
+        # for a second device. A Pi has only one.
+        boot_id = "/proc/sys/kernel/random/boot_id"
+        machine.write("/run/boot_id", machine.read(boot_id))
+        machine.write(f"/run/systemd/system/{AGENT}.d/boot.conf", f"[Service]\nBindReadOnlyPaths=/run/boot_id:{boot_id}\n")
+        machine.run("systemctl", "start", TAP_UNIT)
+        cls.reader = CardReader(machine.path(os.path.dirname(JOURNAL)), machine.path("/run/beer-tap/display-runtime.json"))
+        cls.reader.wait_for("idle")
+        cls.token = json.loads(machine.run("tapline-central", "controllers", "enroll", "bar-1", "--tap", "1", "--json", "--tls",
+                                           "/etc/tapline/tls", env={"DATABASE_URL": DATABASE_URL}))["token"]
+
+    @classmethod
+    def start_calls(cls, name, *arguments):
+        """Runs tap_calls.py with its output in /run/NAME, and returns the first line."""
+        cls.machine.write(f"/run/{name}", "")
+        cls.machine.run("systemd-run", f"--unit={name}", f"--property=StandardOutput=append:/run/{name}",
+                        "--property=StandardError=journal", "python3", "-u", "/opt/tap_calls.py", *arguments)
+        wait_until(lambda: cls.lines(name), PATIENCE_S, f"{name} starts")
+        return cls.lines(name)[0]
+
+    @classmethod
+    def lines(cls, name):
+        return cls.machine.read(f"/run/{name}").split("\n")[:-1]
+
+    def setUp(self):
+        self.machine.install(PACKAGES["tapline-agent"])
+        self.machine.run("tapline-agent", "setup", "https://localhost:8443", stdin=self.token + "\n")
+        self.assertEqual(self.server_url(), ENDPOINT_URL)
+        self.card = next(iter(self.bar.cards))
+
+    def server_url(self):
+        environment = self.machine.read(f"/proc/{self.machine.show(TAP_UNIT, 'MainPID')}/environ")
+        return re.search("SERVER_URL=([^\0]*)", environment)[1]
+
+    def pour(self):
+        pour = self.reader.insert(self.card, 100)
+        self.reader.remove()
+        return pour
+
+    def assert_restored(self):
+        self.assertEqual(self.server_url(), self.backend)
+        self.assertEqual([self.machine.show(unit, "ActiveState") for unit in (ENDPOINT, SOCKET)], ["inactive"] * 2)
+        self.assertEqual(self.machine.run("find", "/etc", "-name", "*endpoint*", "-o", "-name", "zz-tapline.conf"), "")
+        self.machine.run("systemctl", "stop", AGENT, code=None)  # It might take the pour before the tap's sender does.
+        pour = self.pour()
+        wait_until(lambda: pour in self.lines("backend"), PATIENCE_S, "the tap sends its pour itself")
+        self.nothing_failed()
+
+    def test_pours_settle_and_none_reaches_the_old_endpoint(self):
+        pours = [self.pour() for _ in range(3)]
+        wait_until(lambda: self.one(f"SELECT count(*) FROM pours WHERE client_tx_id IN {tuple(pours)}") == 3, PATIENCE_S, "they settle")
+        self.assertEqual(set(pours) & set(self.lines("backend")), set())
+        self.assertRegex(self.machine.run("tapline-agent", "doctor", code=None), r"ok +second_sender +off")
+        self.machine.run("tapline-agent", "status")
+        self.is_confined(ENDPOINT, "tapster")
+        self.assertEqual(self.machine.run("sh", "-c", f"systemd-analyze verify --man=no {ENDPOINT} {SOCKET} {TAP_UNIT} 2>&1"), "")
+
+    def test_the_taps_calls_survive_kills_and_upgrades(self):
+        machine, tap = self.machine, self.machine.show(TAP_UNIT, "MainPID")
+        opened = machine.show(SOCKET, "ActiveEnterTimestampMonotonic")
+        self.start_calls("calls", "call", ENDPOINT_URL)
+        self.addCleanup(machine.run, "systemctl", "stop", "calls")
+
+        @contextlib.contextmanager
+        def calling(what, may_lose=0):
+            start = len(self.lines("calls"))
+            yield
+            wait_for_calls()
+            calls = [json.loads(line) for line in self.lines("calls")[start:]]
+            errors = [call["error"] for call in calls if call["error"]]
+            report(f"{what}: {len(calls)} calls, {len(errors)} lost, the slowest took {max(call['ms'] for call in calls)} ms")
+            self.assertLessEqual(len(errors), may_lose, errors)
+            self.assertNotIn("ConnectionRefused", str(errors))
+
+        def wait_for_calls():
+            count = len(self.lines("calls"))
+            wait_until(lambda: len(self.lines("calls")) > count + 4, PATIENCE_S, "more calls end")
+
+        for signal in ("STOP", "KILL"):
+            with calling(f"SIG{signal} to the agent"):
+                machine.run("systemctl", "kill", f"--signal={signal}", AGENT)
+        for suffix in ("", "+later"):
+            with calling(f"upgrade to this version{suffix}"):
+                old = machine.show(ENDPOINT, "MainPID")
+                machine.install_variant("tapline-agent", suffix)
+                self.assertNotEqual(machine.show(ENDPOINT, "MainPID"), old)
+        # Only the call in progress may be lost. systemd's default limit is 5 starts.
+        for signal, times in (("KILL", 25), ("STOP", 1)):
+            with calling(f"{times} SIG{signal} to the endpoint", may_lose=times):
+                for _ in range(times):
+                    machine.run("systemctl", "kill", f"--signal={signal}", ENDPOINT)
+                    wait_for_calls()
+        self.assertEqual(machine.show(SOCKET, "ActiveEnterTimestampMonotonic"), opened)
+        self.assertEqual(machine.show(TAP_UNIT, "MainPID"), tap)
+
+    def test_a_start_of_the_tap_opens_the_socket_and_follows_a_new_backend(self):
+        for backend in (self.start_calls("moved", "serve"), self.backend):
+            self.machine.write("/etc/beer-tap/device.env", f"SERVER_URL={backend}\n")
+            self.machine.run("systemctl", "restart", TAP_UNIT)
+            self.pour()
+            self.assertIn(f"forwards to {backend}", self.machine.run("tapline-agent", "doctor", code=None))
+            self.machine.run("systemctl", "stop", SOCKET)
+
+    def test_undo_gives_the_pours_back_to_the_tap(self):
+        self.machine.run("tapline-agent", "journal", "handover", "--undo")
+        self.assertEqual([self.machine.show(AGENT, name) for name in ("ActiveState", "UnitFileState")], ["inactive", "disabled"])
+        self.assert_restored()
+
+    def test_a_downgrade_waits_for_the_pour_and_restores_the_address(self):
+        pour = self.reader.insert(self.card, 100)
+        with ThreadPoolExecutor() as pool:
+            downgrade = pool.submit(self.machine.install_variant, "tapline-agent", "~earlier")
+            wait_until(lambda: self.machine.run("sh", "-c", "grep -ls 'keep-agen[t]' /proc/[0-9]*/cmdline", code=None), PATIENCE_S,
+                       "the package's script waits")
+            self.reader.remove()
+            downgrade.result()
+        self.assertEqual(self.journal(f"SELECT volume_ml FROM pours WHERE client_tx_id = '{pour}'"), "100")
+        self.assert_restored()
+
+    def test_an_older_package_with_the_same_version_restores_the_address(self):
+        self.machine.install_variant("tapline-agent", "", remove_endpoint)
+        self.assert_restored()
+
+    def test_a_tap_that_stays_busy_keeps_working_through_a_downgrade(self):
+        self.reader.insert(self.card, 100)
+        self.machine.install_variant("tapline-agent", "", remove_endpoint, env={"TAPLINE_UNDO_WAIT_S": "1"})
+        self.reader.remove()
+        self.pour()
+        self.machine.run("systemctl", "restart", TAP_UNIT)
+        self.reader.wait_for("idle")
+        self.assertEqual(self.server_url(), self.backend)
+        self.machine.run("systemctl", "stop", ENDPOINT)
+
+    def test_removal_is_cancelled_during_a_pour_and_else_restores_the_address(self):
+        self.reader.insert(self.card, 100)
+        self.machine.run("apt-get", "remove", "-y", "tapline-agent", env={"TAPLINE_UNDO_WAIT_S": "1"}, code=100)
+        self.reader.remove()
+        self.assertEqual((self.server_url(), self.machine.show(AGENT, "ActiveState")), (ENDPOINT_URL, "active"))
+        self.machine.run("apt-get", "remove", "-y", "tapline-agent")
+        self.assert_restored()
 
 
 def setUpModule():
