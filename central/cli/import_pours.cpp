@@ -92,7 +92,7 @@ void print_import(const offline::ImportResult& result, bool dry_run) {
 
 void run_import(const Context& context, const ImportFlags& flags) {
     const Settings settings = context.settings();
-    start_logging(program_name, settings.log_level);
+    set_log_level(settings.log_level);
     offline::ImportOptions options;
     options.database_url = context.database().url;
     options.controller = flags.controller;

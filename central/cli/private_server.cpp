@@ -14,7 +14,6 @@
 
 #include "central/pg/process.hpp"
 #include "common/log.hpp"
-#include "common/spdlog.hpp"
 
 namespace tapline::cli {
 
@@ -102,15 +101,7 @@ PrivateDirectory::~PrivateDirectory() {
 }
 
 PrivateServer::PrivateServer(const fs::path& beside, const std::string& major)
-    : directory_([&beside] {
-          // What the server's keeper logs while it starts is no part of the verb's answer on
-          // stdout.
-          if (spdlog::get(program_name) == nullptr) {
-              start_logging(program_name, "warn");
-          }
-          return beside;
-      }()),
-      server_(directory_.path(), {major, "tapline_private", true}) {}
+    : directory_(beside), server_(directory_.path(), {major, "tapline_private", true}) {}
 
 PrivateServer::~PrivateServer() {
     server_.stop();

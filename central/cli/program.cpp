@@ -16,6 +16,7 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/spdlog.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -128,6 +129,11 @@ void add_common_options(Verb& verb, Context& context) {
 }
 
 int run_program(int argc, char** argv) {
+    // The default logger writes to stdout, where it would break a command's JSON. Tests run several
+    // commands in one process.
+    if (spdlog::get(program_name) == nullptr) {
+        start_logging(program_name, "warn");
+    }
     Context context;
     CommandLine line(program_name, about);
     Verb& app = line.program();

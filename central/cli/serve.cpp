@@ -69,7 +69,7 @@ std::string place_of_flag(
 
 void run_serve(const Context& context, const ServeFlags& flags) {
     const Settings settings = context.settings();
-    start_logging(program_name, settings.log_level);
+    set_log_level(settings.log_level);
     if (flags.check) {
         check_before_serving(context.database().url);
         check_page(context, flags.page);

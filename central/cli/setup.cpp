@@ -380,10 +380,7 @@ void add_setup_command(Verb& app, Context& context) {
     );
     command->add_option("--root", options->root, "where /etc and systemd are, for tests")->hidden();
     add_confirm_option(*command, options->change.confirm);
-    command->callback([&context, options] {
-        start_logging(program_name, "warn");
-        SetupCommand(context, *options).run();
-    });
+    command->callback([&context, options] { SetupCommand(context, *options).run(); });
 }
 
 }  // namespace tapline::cli
