@@ -6,6 +6,7 @@
 
 #include "central/bar/choose.hpp"
 #include "central/catalog/finding_json.hpp"
+#include "central/cli/rules_text.hpp"
 #include "central/cli/version_trouble.hpp"
 #include "central/preflight/parity.hpp"
 #include "common/command_line.hpp"
@@ -43,11 +44,16 @@ Json settling_json(const Context& context) {
     if (!there.schema.columns.contains("pours.client_tx_id")) {
         return nullptr;
     }
-    const auto fit = bar::fitting(there.rules, there.schema);
+    const auto fit = bar::usable(there.rules, there.schema);
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         return {{"rules", nullptr}, {"obstacle", *obstacle}};
     }
-    return {{"rules", std::get<const bar::Rules*>(fit)->name}, {"obstacle", nullptr}};
+    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    Json json{{"rules", rules.name}, {"obstacle", nullptr}};
+    if (!rules.unfilled_columns.empty()) {
+        json["unfilled_columns"] = rules.unfilled_columns;
+    }
+    return json;
 }
 
 void run_recognise(Context& context, const RevisionOptions& options) {
@@ -77,6 +83,10 @@ void run_recognise(Context& context, const RevisionOptions& options) {
             "pours can't be settled here yet: {} (docs/settling.md)\n",
             settling.at("obstacle").get<std::string>()
         );
+    }
+    if (settling.contains("unfilled_columns")) {
+        text += partial_fit_text(settling.at("unfilled_columns").get<std::vector<std::string>>()) +
+                '\n';
     }
     const std::string mend = mending_words(all, options, "");
     text += mend.empty() ? "" : mend + '\n';

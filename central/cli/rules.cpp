@@ -1,4 +1,5 @@
 // rules: by which SQL pours are settled into this database, and trying others.
+#include <algorithm>
 #include <fstream>
 #include <iostream>
 #include <iterator>
@@ -11,6 +12,7 @@
 #include "central/access/environment.hpp"
 #include "central/bar/choose.hpp"
 #include "central/cli/revision_options.hpp"
+#include "central/cli/rules_text.hpp"
 #include "central/offline/rules_trial.hpp"
 #include "central/revision/own_tables.hpp"
 #include "central/setup/sample_rows.hpp"
@@ -43,7 +45,7 @@ struct RulesOptions {
 void list_rules(Context& context) {
     pg::Session session(context.connect_options());
     const bar::Situation there = bar::look(session);
-    const auto fit = bar::fitting(there.rules, there.schema);
+    const auto fit = bar::usable(there.rules, there.schema);
     const auto* used = std::get_if<const bar::Rules*>(&fit);
     Json list = Json::array();
     std::string text;
@@ -67,10 +69,16 @@ void list_rules(Context& context) {
     const auto* obstacle = std::get_if<std::string>(&fit);
     text += obstacle == nullptr ? "* marks the rules that settle pours\n"
                                 : fmt::format("pours can't be settled: {}\n", *obstacle);
+    const auto unfilled = used != nullptr ? (*used)->unfilled_columns : std::vector<std::string>();
+    if (!unfilled.empty()) {
+        text += partial_fit_text(unfilled) + '\n';
+    }
     context.exit_code = obstacle == nullptr ? 0 : 1;
     print(
         context,
-        {{"rules", list}, {"obstacle", obstacle == nullptr ? Json(nullptr) : Json(*obstacle)}},
+        {{"rules", list},
+         {"obstacle", obstacle == nullptr ? Json(nullptr) : Json(*obstacle)},
+         {"unfilled_columns", unfilled}},
         text
     );
 }
@@ -139,6 +147,24 @@ bar::StoredRules read_file(const std::string& path) {
     return {name, std::move(body)};
 }
 
+/// The sections of built-in rules that were switched off to fit this database.
+std::vector<std::string> disabled_sections(const bar::Rules& adapted) {
+    const auto& built_in = bar::built_in_rules();
+    const auto complete = std::ranges::find(built_in, adapted.name, &bar::Rules::name);
+    if (complete == built_in.end()) {
+        return {};
+    }
+    const auto section_of = [](const bar::Text* text) {
+        return text->name.substr(0, text->name.rfind(' '));
+    };
+    std::vector<std::string> sections;
+    std::ranges::transform(bar::texts_of(*complete), std::back_inserter(sections), section_of);
+    for (const bar::Text* text : bar::texts_of(adapted)) {
+        std::erase(sections, section_of(text));
+    }
+    return sections;
+}
+
 offline::Trial run_trial(
     pg::Session& session, const RulesOptions& options, const std::optional<bar::StoredRules>& fresh
 ) {
@@ -161,11 +187,23 @@ offline::Trial run_trial(
         return offline::try_rules(session, options.pour);
     }
     const bar::Situation situation = bar::look(session);
-    const auto fit = bar::fitting(situation.rules, situation.schema);
+    const auto fit = bar::usable(situation.rules, situation.schema);
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         return {"", {}, {*obstacle}};
     }
-    return offline::try_rules(session, setup::insert_sample_rows(session, options.pour.volume_ml));
+    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    if (!rules.unfilled_columns.empty()) {
+        return {rules.name, {}, {partial_fit_text(rules.unfilled_columns)}};
+    }
+    offline::Trial trial =
+        offline::try_rules(session, setup::insert_sample_rows(session, options.pour.volume_ml));
+    if (const auto sections = disabled_sections(rules); !sections.empty()) {
+        trial.seen.push_back(
+            "note: these optional sections lack their columns or privileges and are off: " +
+            joined(sections)
+        );
+    }
+    return trial;
 }
 
 void check_rules(Context& context, const RulesOptions& options) {

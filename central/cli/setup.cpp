@@ -7,6 +7,7 @@
 
 #include "central/change/apply.hpp"
 #include "central/cli/change_common.hpp"
+#include "central/cli/rules_text.hpp"
 #include "central/cli/service.hpp"
 #include "central/cli/setup_questions.hpp"
 #include "central/cli/typed_word.hpp"
@@ -106,6 +107,9 @@ class SetupCommand {
                                         : printable(joined(database_.revisions)),
             database_.rules
         );
+        if (!database_.unfilled_columns.empty()) {
+            std::cerr << "note: " << partial_fit_text(database_.unfilled_columns) << '\n';
+        }
         setup::write_files(files_, answers_, url_.url);
         context_.kept_settings = read_settings(files_.config, true);
         json_ = {

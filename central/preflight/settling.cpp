@@ -79,7 +79,13 @@ void refuse_without_rules(
             there.schema.columns[column] = needed;
         }
     }
-    auto fit = bar::fitting(there.rules, there.schema);
+    // A required column that only the backend fills doesn't stop a change that alters no columns of
+    // the bar.
+    const bool alters_bar = std::ranges::any_of(steps, [&set](const revision::PartStep& step) {
+        return set[step.part].name == revision::LineageName::app;
+    });
+    auto fit = alters_bar ? bar::fitting(there.rules, there.schema)
+                          : bar::usable(there.rules, there.schema);
     if (const auto* rules = std::get_if<const bar::Rules*>(&fit)) {
         // `Needs` names only the columns that tell one schema from another.
         const bar::Target target = bar::target_of(**rules);

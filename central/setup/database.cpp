@@ -56,7 +56,7 @@ void check_server(pg::Session& session, const pg::ConnectOptions& connect, Probl
     }
 }
 
-std::string fitting_rules(pg::Session& session) {
+void find_rules(pg::Session& session, DatabaseState& state) {
     if (!revision::has_standard_tables(session) && !revision::has_own_tables(session)) {
         throw Error(
             ErrorKind::refused,
@@ -66,10 +66,11 @@ std::string fitting_rules(pg::Session& session) {
             "docs/settling.md for other tables"
         );
     }
-    std::string name = bar::choose_rules(session).rules->name;
+    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    state.rules = rules.name;
+    state.unfilled_columns = rules.unfilled_columns;
     // The cached choice would outlive the installation of our schema.
     bar::forget_rules();
-    return name;
 }
 
 std::optional<change::PlanRequest> needed_change(pg::Session& session, const std::string& changes) {
@@ -106,7 +107,7 @@ DatabaseState inspect_database(
     const bool is_owner = check_ownership(session, problems);
     if (is_owner) {
         state.revisions = revision::Ledger(session).heads(LineageName::app);
-        collect(problems, [&] { state.rules = fitting_rules(session); });
+        collect(problems, [&] { find_rules(session, state); });
         collect(problems, [&] { state.change = needed_change(session, changes); });
     }
     if (state.change || !is_owner) {

@@ -13,6 +13,7 @@ struct DatabaseState {
     std::string name;
     std::vector<std::string> revisions;         ///< the rows of public.alembic_version
     std::string rules;                          ///< the settling rules that fit the tables
+    std::vector<std::string> unfilled_columns;  ///< as in bar::Rules
     std::optional<change::PlanRequest> change;  ///< nullopt: the database is ready
 };
 

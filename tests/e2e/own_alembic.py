@@ -6,6 +6,7 @@ import unittest
 
 from lab import must
 from lab.existing_bar import BASELINE, BASELINE_FILE, CONFIRM, HEAD, PREVIOUS, TO_0016, VERSION_TABLE, ExistingBar
+from lab.long_run import LONG
 from lab.pilot import FILE
 
 
@@ -55,7 +56,9 @@ class OwnAlembic(ExistingBar):
 
     def test_a_later_release_is_applied_and_rolled_back_while_alembic_moves_on(self):
         self.install_directly(PREVIOUS)
-        self.migrate_bar("0017", "ALTER TABLE guests ADD nickname text")
+        self.migrate_bar("0017", "ALTER TABLE guests ADD nickname text; ALTER TABLE pours ADD kind text NOT NULL")
+        self.assertEqual(self.central("rules", "list")["unfilled_columns"], ["pours.kind"])
+        self.assertEqual(self.central("recognise")["settling"]["rules"], "bar_0016")
         self.prepare_change()
         self.migrate_bar("0018", "ALTER TABLE guests ADD note text")
         gates = self.central("change", "run", *CONFIRM, code=3)["gates"]
@@ -83,7 +86,8 @@ class OwnAlembic(ExistingBar):
         self.prepare_change("--dir", str(files), "--stamp", "0016_cards")
         self.central("change", "run", *CONFIRM)
         self.assertEqual(self.refusal("check"), "unknown_revision")
-
+        if not LONG:
+            return
         self.prepare_change("--lineage", "tapline")
         self.central("change", "run", *CONFIRM)
         self.assertEqual(self.central("check")["not_compared"], ["app"])
@@ -107,8 +111,11 @@ class CheckInCi(ExistingBar):
             CREATE TABLE "Sites" (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, code char(2) NOT NULL);
             ALTER TABLE taps ADD "Site" int NOT NULL REFERENCES "Sites";
             ALTER TABLE guests DROP id_document, ADD tier tier NOT NULL, ADD tags jsonb NOT NULL;
+            ALTER TABLE cards DROP guest_id;
             ALTER TABLE pours ADD note text"""
-        self.assertEqual(self.check_after(TO_0016 + harmless, 0)["rules"], "bar_0016")
+        result = self.check_after(TO_0016 + harmless, 0)
+        self.assertEqual(result["rules"], "bar_0016")
+        self.assertRegex(result["seen"][-1], "are off: .*shifts")
 
     def test_revisions_that_break_settling_fail_with_the_cause(self):
         for ddl, cause in (
