@@ -7,7 +7,7 @@ import tomllib
 import unittest
 
 from lab import must, wait_until
-from lab.existing_bar import CONFIRM, HEAD, ExistingBar
+from lab.existing_bar import BASELINE, CONFIRM, HEAD, ExistingBar
 from lab.long_run import LONG, only_long
 from lab.programs import Central, program
 from planting.trees import write
@@ -16,8 +16,8 @@ CONTACT = 'Анна "A\\B", +49 30 123456'
 # In the order of a run. change.step:4 leaves the database at a revision that has no snapshot.
 PHASES = ("setup.configured", "setup.certificates", "change.planned", "backup.dump", "backup.manifest",
           "backup.restore", "backup.verified", "revision.statement", "change.rehearsed", "change.approved",
-          "change.started", "change.step:1", "change.step:4", "change.checked", "setup.migrated", "setup.started",
-          "setup.invited")
+          "change.started", "change.backup", "change.step:1", "change.step:4", "change.migrated", "change.checked",
+          "change.closed", "setup.migrated", "setup.started", "setup.invited")
 FEW_PHASES = ("change.planned", "change.approved", "change.step:4", "change.checked")
 
 
@@ -121,7 +121,10 @@ class Setup(ExistingBar):
         self.assertEqual(self.central("setup", *CONFIRM)["change"], "c0001")
 
     def test_an_unversioned_baseline_is_stamped_and_a_failed_service_is_reported(self):
-        self.create_tables(after_baseline="")
+        # The role has the documented privileges and no others.
+        self.cluster.rows("CREATE ROLE tapline LOGIN CREATEDB IN ROLE pg_signal_backend, pg_read_all_stats;"
+                          f"ALTER DATABASE bar OWNER TO tapline; SET ROLE tapline; {BASELINE}")
+        self.url = self.url.replace(f"//{self.cluster.USER}@", "//tapline@")
         (self.home / "run/systemd/system").mkdir(parents=True)
         write(self.home, "usr/bin/systemctl", '#!/bin/sh\n[ "$1" != restart ]\n', 0o755)
         command = (*self.command(), "--root", str(self.home), *CONFIRM)

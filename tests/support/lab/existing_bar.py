@@ -64,12 +64,11 @@ class ExistingBar(unittest.TestCase):
         self.url = self.cluster.create_database()
         self.bar = Bar(seed=1, guests=1, taps=1, cards_per_guest=1, spellings=("lower",))
 
-    def create_tables(self, after_baseline: str = TO_0016 + OPEN_VISITS + VERSION_TABLE) -> None:
+    def create_tables(self) -> None:
         with closing(self.cluster.connect()) as connection:
             connection.cursor().execute(BASELINE)
             self.bar.seed(connection)
-            if after_baseline:
-                connection.cursor().execute(after_baseline)
+            connection.cursor().execute(TO_0016 + OPEN_VISITS + VERSION_TABLE)
 
     def central(self, *arguments: str, code: int = 0, **env: str) -> Any:
         """Runs a command, checks its exit code and returns its JSON."""
