@@ -6,7 +6,7 @@ import unittest
 
 from lab import must
 from lab.existing_bar import BASELINE, BASELINE_FILE, CONFIRM, HEAD, PREVIOUS, TO_0016, VERSION_TABLE, ExistingBar
-from lab.long_run import LONG
+from lab.long_run import LONG, only_long
 from lab.pilot import FILE
 
 
@@ -31,6 +31,7 @@ class OwnAlembic(ExistingBar):
     def migrate_bar(self, revision, ddl):
         self.cluster.rows(f"{ddl}; UPDATE alembic_version SET version_num = %s", (revision,))
 
+    @only_long("tutorial.the_page_leads_to_a_settled_pour_in_five_commands")
     def test_a_change_installs_tapline_without_writing_the_version_table_and_is_rolled_back(self):
         version = self.cluster.rows("SELECT xmin::text, version_num FROM alembic_version")
         self.prepare_change("--lineage", "tapline")
