@@ -29,8 +29,8 @@ UNION
 SELECT r.pour_id, r.journal_id FROM tapline.quarantine_decision d JOIN tapline.receipt r ON r.pour_id = d.pour_id
 )sql";
 
-// The same parameters -> journals with pours since the backup that were neither charged nor
-// quarantined: the bar had booked them itself.
+// The same parameters -> journals with pours since the backup that the bar had booked itself: they
+// were not charged, and are in quarantine only if that booking was in doubt.
 constexpr std::string_view booked_by_bar_sql = R"sql(
 SELECT DISTINCT c.journal_id FROM tapline.cursor c
 LEFT JOIN unnest($1::uuid[], $2::bigint[], $3::bigint[]) AS k(journal_id, epoch, cursor)
@@ -38,7 +38,8 @@ LEFT JOIN unnest($1::uuid[], $2::bigint[], $3::bigint[]) AS k(journal_id, epoch,
 WHERE c.cursor - coalesce(k.cursor, 0) > (SELECT count(*) FROM (
     SELECT r.seq FROM tapline.receipt r WHERE r.journal_id = c.journal_id AND r.epoch = c.epoch AND r.seq > coalesce(k.cursor, 0)
     UNION
-    SELECT q.seq FROM tapline.quarantine q WHERE q.journal_id = c.journal_id AND q.epoch = c.epoch AND q.seq > coalesce(k.cursor, 0)) s)
+    SELECT q.seq FROM tapline.quarantine q WHERE q.journal_id = c.journal_id AND q.epoch = c.epoch AND q.seq > coalesce(k.cursor, 0)
+        AND q.code NOT IN ('booking_ambiguous', 'booking_volume_differs')) s)
 )sql";
 constexpr std::string_view rows_of_bar_sql =
     " FROM public.pours p WHERE p.volume_ml > 0 AND p.amount_charged > 0"
