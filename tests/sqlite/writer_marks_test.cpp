@@ -8,31 +8,6 @@
 
 using namespace tapline;
 using namespace tapline::test;
-using journal::WriterRelease;
-
-TEST_CASE("the newest pour of a guest tells whether its release has a setting for the loop") {
-    const TempDir dir;
-    const auto file = dir / "local_journal.db";
-    make_journal(file, "gen8", 0);
-    journal::adopt(file);
-    journal::Database database(file);
-    Plain writer(file);
-    CHECK(journal::writer_release(database) == WriterRelease::unknown);
-    int number = 0;
-    for (const auto& [gen, expected] : std::vector<std::pair<std::string, WriterRelease>>{
-             {"gen4", WriterRelease::before_settings},
-             {"gen5", WriterRelease::before_settings},
-             {"gen6", WriterRelease::around_settings},
-             {"gen7", WriterRelease::honours_settings},
-             {"gen8", WriterRelease::honours_settings}}) {
-        CAPTURE(gen);
-        ++number;
-        REQUIRE(writer.insert(release(gen).insert, id_of(number), number) == 0);
-        journal::TestPours(database).write(1);
-        CHECK(journal::writer_release(database) == expected);
-    }
-}
-
 TEST_CASE("the first mark on the bait or on one of the loop's next twenty rows is seen") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";

@@ -1,32 +1,15 @@
 #include "agent/journal/pours/writer_marks.hpp"
 
-#include "common/test_pour.hpp"
-
 namespace tapline::journal {
 
 namespace {
 
-constexpr std::string_view sql_newest_pour =
-    "SELECT duration_ms IS NOT NULL AND start_ts IS NULL, short_id IS NOT NULL FROM pours "
-    "WHERE card_uid IS NOT ?1 ORDER BY seq DESC LIMIT 1";
 constexpr std::string_view sql_next_of_the_loop =
     "SELECT seq, coalesce(attempts, 0) FROM pours WHERE status = 'new' LIMIT 20";
 constexpr std::string_view sql_marks =
     "SELECT coalesce(status, ''), coalesce(attempts, 0) FROM pours WHERE seq = ?1";
 
 }  // namespace
-
-WriterRelease writer_release(Database& database) {
-    auto newest = database.prepare(sql_newest_pour);
-    newest.bind(1, test_card_uid);
-    if (!newest.step()) {
-        return WriterRelease::unknown;
-    }
-    if (newest.integer(0) != 0) {
-        return WriterRelease::honours_settings;
-    }
-    return newest.integer(1) != 0 ? WriterRelease::around_settings : WriterRelease::before_settings;
-}
 
 MarkWatch::MarkWatch(Database& database) : look_(database.prepare(sql_marks)) {
     auto next = database.prepare(sql_next_of_the_loop);

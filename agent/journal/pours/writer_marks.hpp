@@ -1,5 +1,4 @@
-// Detects from the rows which release of the tap's program writes them, and whether another
-// program, such as the old sync loop, changes their status.
+// Detects whether another program, such as the old sync loop, changes the status of rows.
 #pragma once
 
 #include <optional>
@@ -10,17 +9,6 @@
 #include "common/pour.hpp"
 
 namespace tapline::journal {
-
-/// The releases of the tap's program that the newest pour of a guest may come from, as far as it
-/// matters for switching their sync loop off.
-enum class WriterRelease {
-    unknown,           ///< there is no such pour yet
-    before_settings,   ///< to 2026-02-25: a round every 10 s, no setting
-    around_settings,   ///< 2026-02-25 to 27: SYNC_INTERVAL_SECONDS counts from the second day's on
-    honours_settings,  ///< from 2026-02-27: it counts
-};
-
-[[nodiscard]] WriterRelease writer_release(Database& database);
 
 /// How one row's marks changed.
 struct Mark {
