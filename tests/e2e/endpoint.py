@@ -167,7 +167,8 @@ class Credit(EndpointCase):
 
     def test_newest_2000_rows_are_read(self):
         sql(self.journal, "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2001) INSERT INTO pours"
-                          " (client_tx_id, card_uid, tap_id, volume_ml, price_cents) SELECT i, ?, 1, 1, 1 FROM n", [CARD])
+                          " (client_tx_id, card_uid, tap_id, volume_ml, price_cents) SELECT i, ?, 1, 1, 1 FROM n",
+            [CARD])
         self.start()
         self.assertEqual(self.balance_cents(), 23_000)
 

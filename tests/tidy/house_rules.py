@@ -45,6 +45,7 @@ ALLOWED = {
     "central/rekey": {"common", "common/revision", "central/pg", "central/bar", "central/revision", "central/lint", "central/draft"},
     "central/change": {"common", "common/revision", "central/pg", "central/bar", "central/access", "central/revision", "central/catalog", "central/lint", "central/hold", "central/settle",
                        "central/fleet", "central/backup", "central/offline", "central/preflight", "central/rekey"},
+    "central/setup": {"common", "central/pg", "central/trust", "central/bar", "central/revision", "central/offline", "central/change"},
     "central/offline": {"common", "central/pg", "central/bar", "central/reconcile", "central/settle", "central/fleet"},
     "central/gateway": {"common", "central/trust", "central/pg", "central/settle", "central/fleet"},
     "central/metrics": {"common", "central/pg", "central/settle", "central/gateway"},
@@ -52,7 +53,7 @@ ALLOWED = {
                      "central/settle", "central/hold", "central/fleet", "central/change", "central/gateway",
                      "central/metrics"},
     "central/cli": {"common", "common/revision", "central/pg", "central/bar", "central/access", "central/revision", "central/catalog", "central/lint", "central/hold", "central/compat", "central/backup", "central/preflight", "central/change", "central/import", "central/draft", "central/rekey",
-                    "central/settle", "central/trust", "central/reconcile", "central/fleet", "central/offline", "central/gateway", "central/metrics", "central/page"},
+                    "central/settle", "central/trust", "central/reconcile", "central/fleet", "central/offline", "central/gateway", "central/metrics", "central/page", "central/setup"},
     "central": {"common", "central/cli"},
 }
 # Which folders may include a library's headers.
