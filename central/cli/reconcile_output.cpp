@@ -246,8 +246,8 @@ std::string journal_text(const reconcile::JournalState& state) {
     }
     for (const auto& hole : state.holes) {
         text += fmt::format(
-            "  no receipt for {}-{}: these pours are absent in the journal, or were already in the "
-            "table pours when they arrived\n",
+            "  no receipt for {}-{}: these rows are absent in the journal, are refusals by the "
+            "endpoint, or were already in the table pours when they arrived\n",
             hole.first,
             hole.last
         );
