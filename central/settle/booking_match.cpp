@@ -47,6 +47,11 @@ class BookingMatcher {
         for (const Booking* booking : unnamed) {
             match_by_authorisation(*booking);
         }
+        for (BookingMatch& match : matches_) {
+            if (match.by_short_id && match.kind == MatchKind::volume_differs) {
+                doubt_other_pours(match);
+            }
+        }
         return std::move(matches_);
     }
 
@@ -54,6 +59,7 @@ class BookingMatcher {
     struct Candidates {
         std::vector<std::size_t> sessions;
         bool doubtful = false;  ///< they may belong to another authorisation
+        bool earlier = false;   ///< they all precede the booking's authorisation
     };
 
     [[nodiscard]] bool is_unmatched_pour(std::size_t i) const {
@@ -102,6 +108,22 @@ class BookingMatcher {
         return false;
     }
 
+    /// Staff may have booked the sum of several pours under the short id of one.
+    void doubt_other_pours(BookingMatch& named) {
+        const auto booking =
+            std::ranges::find(bookings_, named.booking->pour_id, &Booking::pour_id);
+        const Candidates others = candidates_for(*booking);
+        if (!others.earlier) {
+            for (const std::size_t i : others.sessions) {
+                matches_[i].kind = named.kind = MatchKind::ambiguous;
+                matches_[i].booking = named.booking;
+            }
+        }
+        if (std::ranges::any_of(sessions_, &TapSession::was_ambiguous)) {
+            named.kind = MatchKind::ambiguous;
+        }
+    }
+
     /// Without a time the pour's visit is a guess, so the card's other visits count too.
     static bool may_cover_undated(const Booking& booking, const TapSession& pour) {
         const bool booked_since =
@@ -137,7 +159,7 @@ class BookingMatcher {
         const bool was_ambiguous = std::ranges::any_of(sessions_, &TapSession::was_ambiguous);
         if (candidates.sessions.empty() &&
             (was_ambiguous || std::ranges::count(booked_as_, &booking) > 0)) {
-            return {earlier, true};
+            return {earlier, true, true};
         }
         candidates.doubtful |= was_ambiguous;
         return candidates;
@@ -160,10 +182,12 @@ class BookingMatcher {
                 continue;
             }
             const bool fits = flow.volume_ml == booking.volume_ml;
-            if (has_short_id(booking, flow.short_id) || (fits && same_volume.empty())) {
+            const bool named = has_short_id(booking, flow.short_id);
+            if (candidates.earlier || (named && (fits || !flow.finished)) ||
+                (fits && same_volume.empty())) {
                 return;
             }
-            candidates.doubtful |= fits || !flow.finished || same_volume.empty();
+            candidates.doubtful |= named || fits || !flow.finished || same_volume.empty();
         }
         const auto& chosen = same_volume.empty() ? candidates.sessions : same_volume;
         MatchKind kind = MatchKind::ambiguous;

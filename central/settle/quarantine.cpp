@@ -301,6 +301,23 @@ MoveResult conclude(
     return result;
 }
 
+/// If a booking is the sum of several pours, giving it to one of them charges the others twice.
+void refuse_booked_sum(const RawPour& row, const Override& instead) {
+    const auto recorded = check_pour(row);
+    const auto* pour = std::get_if<CleanPour>(&recorded);
+    if (pour != nullptr && !instead.separate && instead.volume_ml > pour->volume_ml) {
+        throw Error(
+            ErrorKind::refused,
+            std::string(booking_ambiguous_code),
+            fmt::format(
+                "the tap measured {} ml, and the booking by hand may include other pours",
+                pour->volume_ml
+            ),
+            "resolve each waiting pour without a volume; the guest then pays once for each"
+        );
+    }
+}
+
 Preview resolve_in_transaction(
     pg::Session& session, std::int64_t id, const Override& instead, const OperatorWord& word
 ) {
@@ -317,6 +334,9 @@ Preview resolve_in_transaction(
     RawPour scratch;
     const auto& row = translated(item.revision, item.raw, scratch);
     refuse_settled_twin(session, id, row);
+    if (options.was_ambiguous) {
+        refuse_booked_sum(row, instead);
+    }
     const auto pour = repair(row, item.hash, words);
     const auto decision = settle_item(session, item, pour, instead.keg_id, options, pour_id);
     const bool is_as_recorded =

@@ -39,6 +39,7 @@ ORDER BY 8, 1
 -- $1 tap_id, $2 since when (an array of one) -> each session whose flow a tap has reported to the backend, and whose journal
 -- row is neither in pours nor in quarantine: tap_id, card, client_tx_id, short_id, ml, its first report (microseconds),
 -- whether its end was reported. audit_logs has no index for this, so ordinary pours never run it.
+-- A later force-unlock waives the flow, also if the guest is then authorised again with the same pending row.
 -- details is free text, and one row that isn't JSON would make a cast fail for every pour.
 -- Uses: audit_logs SELECT (action, target_id, details, timestamp)
 -- Uses: pours SELECT (client_tx_id)
@@ -54,3 +55,8 @@ FROM (
     GROUP BY 1, 2, 3 OFFSET 0) f
 WHERE f.card_uid IS NOT NULL AND f.volume_ml > 0 AND NOT EXISTS (SELECT FROM pours p WHERE p.client_tx_id = f.event_id)
     AND f.event_id NOT IN (SELECT q.client_tx_id FROM tapline.quarantine q WHERE q.client_tx_id IS NOT NULL)
+    AND NOT EXISTS (
+        SELECT FROM audit_logs u
+        WHERE u.action = 'visit_force_unlock' AND u."timestamp" > f.at
+            AND substring(u.details::text FROM '"previous_tap_id" *: *([0-9]+)') = f.tap_id
+            AND lower(substring(u.details::text FROM '"card_uid" *: *"([^"]*)"')) = lower(f.card_uid))

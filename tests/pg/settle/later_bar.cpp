@@ -201,10 +201,24 @@ ON CONFLICT (pour_id) DO UPDATE SET keg_id = excluded.keg_id, volume_ml = exclud
     if (bar_.number("SELECT count(*) FROM pg_attribute WHERE attname = 'reconciled_at'") > 0) {
         session_.run("UPDATE pours SET reconciled_at = poured_at WHERE is_manual_reconcile");
     }
-    force_unlock(visit);
+    unlock(visit);
 }
 
-void LaterBar::force_unlock(int visit) {
+void LaterBar::force_unlock(int visit, const std::string& at) {
+    session_.query(
+        R"sql(
+INSERT INTO audit_logs (log_id, action, target_entity, target_id, details, "timestamp")
+SELECT gen_random_uuid(), 'visit_force_unlock', 'Visit', visit_id,
+    jsonb_build_object('card_uid', card_uid, 'previous_tap_id', active_tap_id)::text, $2::timestamptz
+FROM visits WHERE visit_id = $1::uuid
+)sql",
+        visit_id(visit),
+        at
+    );
+    unlock(visit);
+}
+
+void LaterBar::unlock(int visit) {
     session_.query(
         R"sql(
 WITH freed AS (

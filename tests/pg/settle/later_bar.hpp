@@ -50,7 +50,7 @@ class LaterBar {
         std::int64_t amount_cents
     );
     /// Clears the lock and leaves the pending row.
-    void force_unlock(int visit);
+    void force_unlock(int visit, const std::string& at);
     /// The tap's progress report for the locked visit. status: "started", "updated" or "stopped".
     void report_flow(
         int visit,
@@ -70,6 +70,8 @@ class LaterBar {
     [[nodiscard]] std::int64_t left_open();
 
   private:
+    void unlock(int visit);
+
     pg::Session& session_;
     Bar bar_;
     int authorised_ = 0;

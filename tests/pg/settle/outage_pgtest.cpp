@@ -66,7 +66,9 @@ struct OutageFixture {
 
     void power_cut_at(int second, std::int64_t volume_ml) {
         backend.authorise(1, 1, evening(second), price_per_ml);
-        backend.report_flow(1, evening(second + 2), "cut-off", volume_ml, "updated");
+        backend.report_flow(
+            1, evening(second + 2), fmt::format("cut-{}", second), volume_ml, "updated"
+        );
     }
 
     void book_at(int second, std::int64_t volume_ml, const std::string& short_id = "000000") {
@@ -197,6 +199,45 @@ TEST_CASE("An ambiguous booking waits for an operator, and the guest pays once",
     f.check_books(800);
 }
 
+TEST_CASE("A sum that is booked under one pour's short id charges no pour twice", "[outage]") {
+    OutageFixture f;
+    f.pour_at(10, "first-id", 300);
+    f.pour_at(20, "other-id", 200);
+    f.book_at(60, 500, GENERATE("FIRST-ID", "OTHER-ID"));
+    f.deliver(GENERATE(1, 100));
+    f.retry_all();
+    CHECK(f.paid_cents() == 500);
+    f.resolve_all();
+    f.check_books(500);
+}
+
+TEST_CASE("One of several pours can't be resolved with their booked sum", "[outage]") {
+    OutageFixture f;
+    f.pour_at(10, "named-id", 300);
+    f.pour_at(20, "b", 200);
+    f.book_at(60, 500, GENERATE("000000", "NAMED-ID"));
+    f.deliver();
+    f.retry_all();
+    settle::Override instead;
+    instead.volume_ml = 500;
+    CHECK_THROWS_AS(f.resolve_all(instead), Error);
+    f.resolve_all();
+    f.check_books(500);
+}
+
+TEST_CASE("Resolving doesn't take the booking of a later, interrupted pour", "[outage]") {
+    OutageFixture f;
+    const std::int64_t booked_ml = GENERATE(250, 300);
+    f.pour_at(10, "a", 300);
+    f.pour_at(20, "b", 300);
+    f.book_at(60, 300);
+    f.power_cut_at(100, 240);
+    f.book_at(200, booked_ml, "111111");
+    f.deliver();
+    f.resolve_all();
+    f.check_books(600 + booked_ml);
+}
+
 TEST_CASE("Resolving a pour that was booked with another volume corrects the booking", "[outage]") {
     OutageFixture f;
     const std::int64_t booked_ml = GENERATE(300, 1'000);
@@ -253,12 +294,20 @@ TEST_CASE("The booking of an interrupted pour doesn't pay for the guest's next p
 TEST_CASE("A force-unlock waives an interrupted pour but not a waiting one", "[outage]") {
     OutageFixture f;
     f.pour_at(10, "waiting", 100);
-    f.backend.force_unlock(1);
+    f.backend.force_unlock(1, evening(20));
     f.deliver();
     f.power_cut_at(100, 450);
-    f.backend.force_unlock(1);
+    f.backend.force_unlock(1, evening(150));
+    if (GENERATE(false, true)) {
+        f.idle();
+        f.check_books(100);
+    }
+    f.pour_at(200, "again", 300);
+    f.deliver();
+    f.check_books(400);
+    f.power_cut_at(300, 450);
     f.idle();
-    f.check_books(100);
+    CHECK(f.backend.left_open() >= 2);
 }
 
 TEST_CASE("Ordinary pours don't read the audit log, even beside an interrupted one", "[outage]") {
