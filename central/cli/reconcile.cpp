@@ -187,8 +187,9 @@ void check_z_reports(
     Json list = Json::array();
     for (const auto& pour : late.listed) {
         findings.text += fmt::format(
-            "Z report of shift {} lacks pour {} of {}: {} ml, {} ({})\n",
+            "Z report of shift {} {} pour {} of {}: {} ml, {} ({})\n",
             pour.shift_id,
+            pour.cause == "booking_corrected" ? "has a booking by hand in place of" : "lacks",
             pour.pour_id,
             pour.poured_at,
             pour.volume_ml,
