@@ -2,12 +2,17 @@
 
 #include <algorithm>
 
+#include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/row_hash.hpp"
 
 namespace tapline::change {
 
 namespace {
+
+/// Format 2 adds keeps_alembic. Other plans are still written as format 1, which has no number, so
+/// that earlier releases can run them.
+constexpr int newest_plan_format = 2;
 
 template <typename Value>
 void take(const Json& json, const char* key, Value& value) {
@@ -127,6 +132,7 @@ void to_json(Json& json, const Plan& plan) {
         json["kept_in_hold"] = plan.kept_in_hold;
     }
     if (plan.keeps_alembic) {
+        json["format"] = newest_plan_format;
         json["keeps_alembic"] = true;
     }
     if (!plan.conversion.empty()) {
@@ -135,6 +141,14 @@ void to_json(Json& json, const Plan& plan) {
 }
 
 void from_json(const Json& json, Plan& plan) {
+    if (json.value("format", 1) > newest_plan_format) {
+        throw Error(
+            ErrorKind::refused,
+            "newer_format",
+            "this change was planned by a newer release of tapline",
+            "use that release to continue or read it"
+        );
+    }
     take(json, "title", plan.title);
     take(json, "files", plan.files);
     take(json, "target", plan.target);

@@ -32,6 +32,17 @@ TEST_CASE("a plan of a release without both lineages is the same plan") {
     CHECK_FALSE(plan.own_tables);
 }
 
+TEST_CASE("A plan that keeps the bar's Alembic has format 2, and later formats are refused") {
+    Plan plan = parse_json<Json>(stored).get<Plan>();
+    plan.keeps_alembic = true;
+    CHECK(change::digest_of(plan) != plan.digest);
+    Json json = plan;
+    CHECK(json.at("format").get<int>() == 2);
+    CHECK(json.get<Plan>().keeps_alembic);
+    json["format"] = 3;
+    CHECK_THROWS_WITH(json.get<Plan>(), Catch::Contains("newer release"));
+}
+
 TEST_CASE("a step writes a column of the tables that it names, and none of others") {
     const change::Writes writes{{"x0002", {"public.guests"}}};
     CHECK(change::is_written(writes, "public.guests"));
