@@ -1,11 +1,9 @@
 #include "agent/cli/enroll_verb.hpp"
 
-#include <array>
 #include <cstdio>
 #include <memory>
 
 #include <sys/stat.h>
-#include <termios.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
@@ -17,6 +15,7 @@
 #include "agent/sync/https_transport.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/secret_input.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {
@@ -24,47 +23,6 @@ namespace tapline::cli {
 namespace {
 
 constexpr std::size_t max_token_bytes = 512;
-constexpr unsigned char ctrl_c = 3;
-
-/// What is typed isn't shown while this lives.
-class Silence {
-  public:
-    Silence() {
-        active_ = ::isatty(STDIN_FILENO) == 1 && ::tcgetattr(STDIN_FILENO, &before_) == 0;
-        if (active_) {
-            termios quiet = before_;
-            // Ctrl-C ends the line instead of the program, which would leave the terminal mute.
-            quiet.c_lflag &= ~static_cast<tcflag_t>(ECHO | ISIG);
-            quiet.c_cc[VEOL] = ctrl_c;
-            ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &quiet);
-        }
-    }
-
-    ~Silence() {
-        if (active_) {
-            ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &before_);
-            fmt::print(stderr, "\n");
-        }
-    }
-
-    Silence(const Silence&) = delete;
-    Silence& operator=(const Silence&) = delete;
-
-  private:
-    termios before_{};
-    bool active_ = false;
-};
-
-/// One line of stdin.
-std::string read_token() {
-    if (::isatty(STDIN_FILENO) == 1) {
-        fmt::print(stderr, "Token (it isn't shown): ");
-    }
-    const Silence silence;
-    std::array<char, max_token_bytes> line{};
-    const char* got = std::fgets(line.data(), static_cast<int>(line.size()), stdin);
-    return got == nullptr ? std::string() : std::string(got);
-}
 
 /// Root enrols, but the service runs as the journal's owner, who renews.
 void give_to_owner(const std::filesystem::path& directory, const service::Settings& settings) {
@@ -158,7 +116,8 @@ nlohmann::json run_enroll(const EnrollArguments& arguments) {
     identity::EnrollOptions options;
     options.directory = directory;
     options.url = arguments.url;
-    options.token = identity::parse_token(read_token());
+    options.token =
+        identity::parse_token(read_secret_line("Token (it isn't shown): ", max_token_bytes));
     options.agent_version = version;
     options.dates_count = &clock_synchronized;
     const auto made = identity::enroll(options);

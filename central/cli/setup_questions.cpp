@@ -2,9 +2,9 @@
 
 #include <iostream>
 
-#include <termios.h>
 #include <unistd.h>
 
+#include "common/secret_input.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -36,17 +36,13 @@ bool prompt_if_empty(std::vector<std::string>& list, const char* question) {
 }  // namespace
 
 std::string ask_database_url() {
-    termios original{};
-    if (!is_interactive() || ::tcgetattr(STDIN_FILENO, &original) != 0) {
+    constexpr std::size_t max_terminal_line_bytes = 4096;
+    constexpr const char* question =
+        "Database URL (postgresql://user:password@host/name; not shown): ";
+    if (!is_interactive()) {
         return {};
     }
-    termios hidden = original;
-    hidden.c_lflag &= ~static_cast<tcflag_t>(ECHO);
-    ::tcsetattr(STDIN_FILENO, TCSANOW, &hidden);
-    std::string url = prompt("Database URL (postgresql://user:password@host/name; not shown): ");
-    ::tcsetattr(STDIN_FILENO, TCSANOW, &original);
-    std::cerr << '\n';
-    return url;
+    return std::string(trimmed(read_secret_line(question, max_terminal_line_bytes)));
 }
 
 void ask_open_questions(setup::Answers& answers, setup::Problems& problems) {
