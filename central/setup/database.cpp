@@ -26,6 +26,12 @@ FROM (SELECT datdba AS owner FROM pg_database WHERE datname = current_database()
 WHERE NOT pg_has_role(owner, 'USAGE')
 )sql";
 
+// The released revision t0001 names this column, although the triggers no longer need it.
+constexpr std::string_view lacks_card_guest_sql = R"sql(
+SELECT to_regclass('tapline.receipt') IS NULL AND to_regclass('public.cards') IS NOT NULL
+    AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.cards') AND attname = 'guest_id')
+)sql";
+
 bool check_ownership(pg::Session& session, Problems& problems) {
     const pg::Result result = session.run(other_owners_sql);
     const auto owners = result[0].optional_text(1);
@@ -108,6 +114,13 @@ DatabaseState inspect_database(
     if (is_owner) {
         state.revisions = revision::Ledger(session).heads(LineageName::app);
         collect(problems, [&] { find_rules(session, state); });
+        if (!state.rules.empty() && session.run(lacks_card_guest_sql)[0].boolean(0)) {
+            problems.push_back(
+                {"missing_column",
+                 "installing tapline needs the column cards.guest_id",
+                 "run ALTER TABLE cards ADD guest_id uuid; you can drop it again after setup"}
+            );
+        }
         collect(problems, [&] { state.change = needed_change(session, changes); });
     }
     if (state.change || !is_owner) {

@@ -2,17 +2,20 @@
 
 import json
 import os
+import pty
 import signal
+import subprocess
+import termios
 import tomllib
 import unittest
 
 from lab import must, wait_until
 from lab.existing_bar import BASELINE, CONFIRM, HEAD, ExistingBar
 from lab.long_run import LONG, only_long
-from lab.programs import Central, program
+from lab.programs import Central, clean_environment, program
 from planting.trees import write
 
-CONTACT = 'Анна "A\\B", +49 30 123456'
+CONTACT = 'Дежурный "A\\B", +49 30 123456'
 # In the order of a run. change.step:4 leaves the database at a revision that has no snapshot.
 PHASES = ("setup.configured", "setup.certificates", "change.planned", "backup.dump", "backup.manifest",
           "backup.restore", "backup.verified", "revision.statement", "change.rehearsed", "change.approved",
@@ -93,6 +96,21 @@ class Setup(ExistingBar):
         self.assertGreaterEqual(problems.count("sessions"), 2)
         self.assertEqual(self.problems(*self.command(), DATABASE_URL=""), ["no_database", "not_writable"])
         self.assertEqual((sorted(self.home.rglob("*")), self.config.read_text()), before)
+
+    def test_a_dropped_column_that_the_installation_needs_is_named_first(self):
+        self.create_tables()
+        self.cluster.rows("ALTER TABLE cards DROP guest_id")
+        self.assertEqual(self.problems(*self.command()), ["missing_column"])
+
+    def test_ctrl_c_at_the_hidden_question_restores_the_terminal(self):
+        terminal, device = (self.enterContext(open(end, "r+b", buffering=0)) for end in pty.openpty())
+        before = termios.tcgetattr(device)
+        command = ["setsid", "--ctty", "env", "--default-signal=INT", program("tapline-central"), "setup", "--config"]
+        setup = subprocess.Popen([*command, self.config], stdin=device, stderr=device, env=clean_environment())
+        self.addCleanup(setup.kill)
+        wait_until(lambda: termios.tcgetattr(device) != before, 30, "the input is hidden")
+        terminal.write(b"postgres\x03")
+        self.assertEqual((setup.wait(30), termios.tcgetattr(device)), (-signal.SIGINT, before))
 
     def test_nothing_is_approved_without_the_word_and_an_outdated_plan_is_replaced(self):
         self.create_tables()
