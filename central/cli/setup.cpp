@@ -353,7 +353,8 @@ void add_setup_command(Verb& app, Context& context) {
         "interruption.\n"
         "Examples:\n"
         "  tapline-central setup\n"
-        "  tapline-central setup --name central.example --contact 'Anna, 030 123456' --one-person "
+        "  tapline-central setup --name central.example --contact 'on call, 030 123456' "
+        "--one-person "
         "--confirm bar-PROD-OK"
     );
     setup::Answers& answers = options->answers;

@@ -13,7 +13,7 @@ from lab.pilot import FILE
 class OwnAlembic(ExistingBar):
     def setUp(self):
         super().setUp()
-        self.config.write_text(self.config.read_text() + 'one_person = true\ncontacts = ["Anna"]\n')
+        self.config.write_text(self.config.read_text() + 'one_person = true\ncontacts = ["on call"]\n')
         self.create_tables()
 
     def prepare_change(self, *options):
@@ -81,7 +81,7 @@ class OwnAlembic(ExistingBar):
         shutil.copy(BASELINE_FILE, files)
         text = FILE.format(name="0016_cards", revises=BASELINE_FILE.stem, up=TO_0016, down="DROP TABLE visits CASCADE;")
         (files / "0016_cards.sql").write_text(text)
-        for command in ("init -q", "add .", "-c user.name=Anna -c user.email=anna@example.org commit -qm import"):
+        for command in ("init -q", "add .", "-c user.name=test -c user.email=test@example.org commit -qm import"):
             subprocess.run(["git", *command.split()], cwd=files, check=True)
         self.assertEqual(self.refusal("change", "plan", "--title", "test", "--dir", str(files)), "keeps_alembic")
         self.prepare_change("--dir", str(files), "--stamp", "0016_cards")
