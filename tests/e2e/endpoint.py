@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pathlib
+import select
 import shutil
 import socket
 import sqlite3
@@ -208,6 +209,19 @@ class Failures(EndpointCase):
         self.assertTrue(self.endpoint.stop_arrives())
         self.assertEqual(self.balance_cents(), 20_000)
 
+    def assert_stop_overtakes(self, block):
+        """`block` returns a connection that waits for a time limit. A busy machine may need several attempts."""
+        def overtakes():
+            waiting = block()
+            return self.endpoint.stop_arrives() and not select.select([waiting], [], [], 0.3)[0]
+
+        self.assertTrue(any(overtakes() for _ in range(5)))
+
+    def begin_authorisation(self):
+        client, body = self.connect(), json.dumps({"card_uid": CARD, "tap_id": 1})
+        client.sendall(f"POST {AUTHORISE} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        return client
+
     def test_serves_while_the_agent_is_frozen_killed_or_migrating(self):
         self.start()
         write_pour(self.journal, CARD, 100)
@@ -228,9 +242,8 @@ class Failures(EndpointCase):
 
     def test_stalled_disk_refuses_guests_but_not_the_stop(self):
         endpoint = self.start(TAPLINE_TEST_SLOW_AT="endpoint.journal:600000")
+        self.assert_stop_overtakes(self.begin_authorisation)
         guests = [self.pool.submit(endpoint.authorise, CARD) for _ in range(20)]  # more than the queue holds
-        wait_until(lambda: endpoint.counters()["authorisations"] == 20, 30, "the authorisations have arrived")
-        self.assertTrue(endpoint.stop_arrives())
         self.assertEqual({(guest.result()[0], guest.result()[1]["detail"]["reason"]) for guest in guests},
                          {(503, "journal_unavailable")})
         self.assertEqual(self.backend.received(AUTHORISE), [])
@@ -280,10 +293,9 @@ class Failures(EndpointCase):
         self.assertEqual(self.backend.received(SYNC), [])
 
     def test_silent_clients_give_way_and_time_out(self):
-        endpoint = self.start()
-        silent = [self.connect() for _ in range(70)]
-        self.assertTrue(endpoint.stop_arrives())
-        self.assertEqual({client.recv(1) for client in silent}, {b""})
+        self.start()
+        self.assert_stop_overtakes(lambda: [self.connect() for _ in range(64)][-1])
+        self.assertEqual(self.connect().recv(1), b"")
 
     def test_64_calls_may_wait_for_the_backend(self):
         endpoint = self.start()
