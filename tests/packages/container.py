@@ -520,11 +520,12 @@ StartLimitIntervalSec=0
         machine.write("/etc/beer-tap/device.env", f"SERVER_URL={cls.backend}\n")
         machine.write(f"/etc/systemd/system/{TAP_UNIT}", cls.UNIT)
         machine.write("/etc/tapline/agent.toml", SETTINGS)
-        # In a container the agent's sandbox sees another boot id than a shell, so central would take a second handover
-        # for a second device. A Pi has only one.
-        boot_id = "/proc/sys/kernel/random/boot_id"
-        machine.write("/run/boot_id", machine.read(boot_id))
-        machine.write(f"/run/systemd/system/{AGENT}.d/boot.conf", f"[Service]\nBindReadOnlyPaths=/run/boot_id:{boot_id}\n")
+        # In a Debian 12 container the agent's sandbox sees another boot id than a shell, so central would take a second
+        # handover for a second device. A Pi has only one, and Debian 13's systemd passes the container's on.
+        if RELEASE == "bookworm":
+            boot_id = "/proc/sys/kernel/random/boot_id"
+            machine.write("/run/boot_id", machine.read(boot_id))
+            machine.write(f"/run/systemd/system/{AGENT}.d/boot.conf", f"[Service]\nBindReadOnlyPaths=/run/boot_id:{boot_id}\n")
         machine.run("systemctl", "start", TAP_UNIT)
         cls.reader = CardReader(machine.path(os.path.dirname(JOURNAL)), machine.path("/run/beer-tap/display-runtime.json"))
         cls.reader.wait_for("idle")
