@@ -14,9 +14,9 @@
 #include "bench/lab/postgres.hpp"
 #include "bench/lab/process.hpp"
 #include "bench/lab/statistics.hpp"
-#include "central/bar/rules.hpp"
-#include "central/pg/array.hpp"
-#include "central/settle/statements.hpp"
+#include "central/db/pg/array.hpp"
+#include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/settle/statements.hpp"
 #include "common/error.hpp"
 
 namespace tapline::bench {

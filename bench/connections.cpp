@@ -17,7 +17,7 @@
 
 #include "bench/lab/proc_stat.hpp"
 #include "bench/lab/statistics.hpp"
-#include "central/trust/files.hpp"
+#include "central/ingest/trust/files.hpp"
 #include "common/error.hpp"
 
 namespace tapline::bench {

@@ -17,7 +17,7 @@
 #include "bench/lab/postgres.hpp"
 #include "bench/lab/statistics.hpp"
 #include "bench/lab/tap.hpp"
-#include "central/pg/array.hpp"
+#include "central/db/pg/array.hpp"
 #include "common/error.hpp"
 
 namespace tapline::bench {

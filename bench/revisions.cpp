@@ -9,7 +9,7 @@
 #include "bench/lab/postgres.hpp"
 #include "bench/lab/revision_projects.hpp"
 #include "bench/lab/statistics.hpp"
-#include "central/pg/process.hpp"
+#include "central/db/pg/process.hpp"
 
 namespace tapline::bench {
 

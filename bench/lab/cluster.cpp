@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "bench/lab/postgres.hpp"
-#include "central/pg/process.hpp"
+#include "central/db/pg/process.hpp"
 #include "common/error.hpp"
 
 namespace tapline::bench {

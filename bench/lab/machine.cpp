@@ -17,7 +17,7 @@
 
 #include "bench/lab/process.hpp"
 #include "bench/lab/statistics.hpp"
-#include "central/pg/process.hpp"
+#include "central/db/pg/process.hpp"
 #include "common/error.hpp"
 
 namespace tapline::bench {

@@ -1,14 +1,14 @@
 // accepted: the differences that maintainers let stand, and taking that back.
-#include "central/catalog/accepted.hpp"
+#include "central/schema/catalog/accepted.hpp"
 
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/access/maintainers.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/revision/ledger.hpp"
+#include "central/db/access/maintainers.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

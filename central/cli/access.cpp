@@ -5,13 +5,13 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/access/environment.hpp"
-#include "central/access/grants.hpp"
-#include "central/access/maintainers.hpp"
 #include "central/cli/production_hints.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/revision/ledger.hpp"
-#include "central/revision/own_tables.hpp"
+#include "central/db/access/environment.hpp"
+#include "central/db/access/grants.hpp"
+#include "central/db/access/maintainers.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"

@@ -5,8 +5,8 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
-#include "central/fleet/backups.hpp"
-#include "central/revision/ledger.hpp"
+#include "central/ingest/fleet/backups.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 

@@ -5,15 +5,15 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/backup/properties.hpp"
-#include "central/backup/restore.hpp"
-#include "central/backup/take.hpp"
-#include "central/change/held_taps.hpp"
 #include "central/cli/backup_work.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/fleet/backups.hpp"
-#include "central/pg/url.hpp"
-#include "central/revision/ledger.hpp"
+#include "central/db/pg/url.hpp"
+#include "central/ingest/fleet/backups.hpp"
+#include "central/ops/backup/properties.hpp"
+#include "central/ops/backup/restore.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/held_taps.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"

@@ -2,7 +2,7 @@
 
 #include "central/cli/interrupt.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/pg/url.hpp"
+#include "central/db/pg/url.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

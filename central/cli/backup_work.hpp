@@ -5,10 +5,10 @@
 #include <memory>
 #include <string>
 
-#include "central/backup/store.hpp"
-#include "central/backup/work.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/trial_server.hpp"
+#include "central/ops/backup/store.hpp"
+#include "central/ops/backup/work.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "central/change/planned.hpp"
-#include "central/hold/hold.hpp"
+#include "central/ingest/hold/hold.hpp"
+#include "central/ops/change/planned.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/output.hpp"

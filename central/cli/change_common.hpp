@@ -3,13 +3,13 @@
 
 #include <string>
 
-#include "central/change/change.hpp"
-#include "central/change/held_taps.hpp"
-#include "central/change/site.hpp"
-#include "central/change/stages.hpp"
 #include "central/cli/backup_work.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/revision_options.hpp"
+#include "central/ops/change/change.hpp"
+#include "central/ops/change/held_taps.hpp"
+#include "central/ops/change/site.hpp"
+#include "central/ops/change/stages.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

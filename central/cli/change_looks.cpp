@@ -4,13 +4,13 @@
 
 #include <fmt/format.h>
 
-#include "central/change/approve.hpp"
-#include "central/change/notice.hpp"
-#include "central/change/report.hpp"
-#include "central/change/review.hpp"
-#include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
+#include "central/ops/change/approve.hpp"
+#include "central/ops/change/notice.hpp"
+#include "central/ops/change/report.hpp"
+#include "central/ops/change/review.hpp"
+#include "central/ops/change/standing.hpp"
 #include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"

@@ -3,14 +3,14 @@
 
 #include <fmt/format.h>
 
-#include "central/change/gates.hpp"
-#include "central/change/planning.hpp"
-#include "central/change/rehearse.hpp"
-#include "central/change/review.hpp"
-#include "central/change/stages.hpp"
-#include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
+#include "central/ops/change/gates.hpp"
+#include "central/ops/change/planning.hpp"
+#include "central/ops/change/rehearse.hpp"
+#include "central/ops/change/review.hpp"
+#include "central/ops/change/stages.hpp"
+#include "central/ops/change/standing.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"

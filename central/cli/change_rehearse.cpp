@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
-#include "central/change/stages.hpp"
-#include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/revision_options.hpp"
+#include "central/ops/change/stages.hpp"
+#include "central/ops/change/standing.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"

@@ -5,14 +5,14 @@
 
 #include <fmt/format.h>
 
-#include "central/change/gates.hpp"
-#include "central/change/migrate.hpp"
-#include "central/change/stages.hpp"
-#include "central/change/standing.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/duration.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/cli/typed_word.hpp"
+#include "central/ops/change/gates.hpp"
+#include "central/ops/change/migrate.hpp"
+#include "central/ops/change/stages.hpp"
+#include "central/ops/change/standing.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "central/change/settings.hpp"
-#include "central/gateway/limits.hpp"
-#include "central/page/settings.hpp"
-#include "central/pg/session.hpp"
-#include "central/pg/url.hpp"
+#include "central/db/pg/session.hpp"
+#include "central/db/pg/url.hpp"
+#include "central/ingest/gateway/limits.hpp"
+#include "central/ops/change/settings.hpp"
+#include "central/web/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/config.hpp"
 
@@ -69,7 +69,7 @@ struct Context {
 
     /// Read once: a file that is edited while a verb works changes nothing of it.
     [[nodiscard]] const Settings& settings() const;
-    /// --database-url, else the environment (central/pg/url.hpp), else systemd's credential, else
+    /// --database-url, else the environment (central/db/pg/url.hpp), else systemd's credential, else
     /// the file. nullopt: none of them.
     [[nodiscard]] std::optional<pg::DatabaseUrl> find_database(const Settings& settings) const;
     /// The same; Error{usage, "no_database"} where there is none.

@@ -1,5 +1,5 @@
 // controllers: which devices there are, and who let them in.
-#include "central/fleet/controllers.hpp"
+#include "central/ingest/fleet/controllers.hpp"
 
 #include <memory>
 
@@ -7,10 +7,10 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
-#include "central/fleet/code.hpp"
-#include "central/fleet/retire.hpp"
-#include "central/revision/ledger.hpp"
-#include "central/trust/files.hpp"
+#include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/trust/files.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/secret_file.hpp"
 #include "common/strings.hpp"

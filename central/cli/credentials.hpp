@@ -4,8 +4,8 @@
 
 #include <optional>
 
-#include "central/pg/url.hpp"
-#include "central/trust/files.hpp"
+#include "central/db/pg/url.hpp"
+#include "central/ingest/trust/files.hpp"
 #include "common/config.hpp"
 
 namespace tapline::cli {

@@ -1,5 +1,5 @@
 // environment: what kind of database this is, and saying so.
-#include "central/access/environment.hpp"
+#include "central/db/access/environment.hpp"
 
 #include <memory>
 
@@ -8,7 +8,7 @@
 
 #include "central/cli/revision_options.hpp"
 #include "central/cli/typed_word.hpp"
-#include "central/revision/ledger.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

@@ -6,8 +6,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/compat/blockers.hpp"
-#include "central/hold/hold.hpp"
+#include "central/db/compat/blockers.hpp"
+#include "central/ingest/hold/hold.hpp"
 
 namespace tapline::cli {
 

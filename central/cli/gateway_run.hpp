@@ -12,9 +12,9 @@
 
 #include "central/cli/heartbeat.hpp"
 #include "central/cli/service.hpp"
-#include "central/gateway/pg_backend.hpp"
-#include "central/gateway/routes.hpp"
-#include "central/gateway/server.hpp"
+#include "central/ingest/gateway/pg_backend.hpp"
+#include "central/ingest/gateway/routes.hpp"
+#include "central/ingest/gateway/server.hpp"
 #include "central/metrics/listener.hpp"
 
 namespace tapline::cli {

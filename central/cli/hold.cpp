@@ -1,5 +1,5 @@
 // hold: central takes no pours for a while.
-#include "central/hold/hold.hpp"
+#include "central/ingest/hold/hold.hpp"
 
 #include <iostream>
 #include <memory>
@@ -12,7 +12,7 @@
 #include "central/cli/duration.hpp"
 #include "central/cli/fleet_text.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/revision/ledger.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

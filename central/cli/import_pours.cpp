@@ -5,14 +5,14 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/bar/choose.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/operator_name.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/cli/start_checks.hpp"
-#include "central/offline/import.hpp"
-#include "central/revision/execute.hpp"
-#include "central/revision/own_tables.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/offline/import.hpp"
+#include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/catalog/finding_json.hpp"
+#include "central/schema/catalog/finding_json.hpp"
 #include "common/json_text.hpp"
 #include "common/strings.hpp"
 

@@ -6,8 +6,8 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/import/convert.hpp"
-#include "central/import/proof.hpp"
+#include "central/schema/alembic_import/convert.hpp"
+#include "central/schema/alembic_import/proof.hpp"
 
 namespace tapline::cli {
 

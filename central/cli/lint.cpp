@@ -1,5 +1,5 @@
 // lint: what revisions and SQL files would do to a bar that is open.
-#include "central/lint/lint.hpp"
+#include "central/schema/lint/lint.hpp"
 
 #include <filesystem>
 #include <iostream>
@@ -11,10 +11,10 @@
 
 #include "central/cli/context.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/lint/files.hpp"
-#include "central/preflight/hazards.hpp"
-#include "central/revision/lineage_set.hpp"
-#include "central/revision/plan_set.hpp"
+#include "central/schema/lint/files.hpp"
+#include "central/schema/preflight/hazards.hpp"
+#include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/plan_set.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

@@ -2,7 +2,7 @@
 
 #include "central/cli/credentials.hpp"
 #include "central/cli/service.hpp"
-#include "central/page/people.hpp"
+#include "central/web/people.hpp"
 #include "common/secret_file.hpp"
 
 namespace tapline::cli {

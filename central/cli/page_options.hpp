@@ -2,7 +2,7 @@
 #pragma once
 
 #include "central/cli/context.hpp"
-#include "central/page/service.hpp"
+#include "central/web/service.hpp"
 
 namespace tapline::cli {
 

@@ -8,9 +8,9 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
-#include "central/page/bars.hpp"
-#include "central/page/people.hpp"
-#include "central/revision/ledger.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/web/bars.hpp"
+#include "central/web/people.hpp"
 #include "common/command_line.hpp"
 #include "common/strings.hpp"
 

@@ -12,7 +12,7 @@
 
 #include <fmt/format.h>
 
-#include "central/pg/process.hpp"
+#include "central/db/pg/process.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "central/cli/context.hpp"
-#include "central/pg/embedded.hpp"
+#include "central/db/pg/embedded.hpp"
 
 namespace tapline::cli {
 

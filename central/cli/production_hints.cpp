@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "central/access/environment.hpp"
 #include "central/cli/version_trouble.hpp"
-#include "central/revision/ledger.hpp"
-#include "central/revision/own_tables.hpp"
+#include "central/db/access/environment.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/shell.hpp"
 #include "common/strings.hpp"
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "central/cli/revision_options.hpp"
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {

@@ -1,5 +1,5 @@
 // quarantine list | show | retry | resolve | dismiss: pours that wait for a person.
-#include "central/settle/quarantine.hpp"
+#include "central/ingest/settle/quarantine.hpp"
 
 #include <iostream>
 #include <memory>
@@ -10,8 +10,8 @@
 #include "central/cli/context.hpp"
 #include "central/cli/operator_name.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/revision/own_tables.hpp"
-#include "central/settle/prepare.hpp"
+#include "central/ingest/settle/prepare.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"

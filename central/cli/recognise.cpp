@@ -4,11 +4,11 @@
 
 #include <fmt/format.h>
 
-#include "central/bar/choose.hpp"
-#include "central/catalog/finding_json.hpp"
 #include "central/cli/rules_text.hpp"
 #include "central/cli/version_trouble.hpp"
-#include "central/preflight/parity.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/preflight/parity.hpp"
 #include "common/command_line.hpp"
 #include "common/json_text.hpp"
 

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/settle/decide.hpp"
+#include "central/ingest/settle/decide.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 

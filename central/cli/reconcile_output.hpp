@@ -6,9 +6,9 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/reconcile/account.hpp"
-#include "central/reconcile/days.hpp"
-#include "central/reconcile/journals.hpp"
+#include "central/ingest/reconcile/account.hpp"
+#include "central/ingest/reconcile/days.hpp"
+#include "central/ingest/reconcile/journals.hpp"
 
 namespace tapline::cli {
 

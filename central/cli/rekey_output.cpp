@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "central/rekey/contract.hpp"
-#include "central/rekey/survey.hpp"
+#include "central/schema/rekey/contract.hpp"
+#include "central/schema/rekey/survey.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 

@@ -6,8 +6,8 @@
 
 #include <nlohmann/json.hpp>
 
-#include "central/rekey/plan.hpp"
-#include "central/rekey/status.hpp"
+#include "central/schema/rekey/plan.hpp"
+#include "central/schema/rekey/status.hpp"
 
 namespace tapline::cli {
 

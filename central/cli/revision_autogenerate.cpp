@@ -5,14 +5,14 @@
 
 #include <fmt/format.h>
 
-#include "central/catalog/read.hpp"
-#include "central/catalog/scratch.hpp"
-#include "central/catalog/snapshot_file.hpp"
 #include "central/cli/private_server.hpp"
 #include "central/cli/revision_file.hpp"
-#include "central/draft/positions.hpp"
-#include "central/lint/lint.hpp"
-#include "central/revision/execute.hpp"
+#include "central/schema/autogenerate/positions.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/snapshot_file.hpp"
+#include "central/schema/lint/lint.hpp"
+#include "central/schema/revision/execute.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

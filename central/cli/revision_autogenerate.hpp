@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "central/cli/context.hpp"
-#include "central/draft/finish.hpp"
-#include "central/revision/lineage_set.hpp"
+#include "central/schema/autogenerate/finish.hpp"
+#include "central/schema/revision/lineage_set.hpp"
 
 namespace tapline::cli {
 

@@ -8,10 +8,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/catalog/embedded_snapshots.hpp"
 #include "central/cli/revision_file.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/revision/embedded_files.hpp"
+#include "central/schema/catalog/embedded_snapshots.hpp"
+#include "central/schema/revision/embedded_files.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"

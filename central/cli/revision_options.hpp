@@ -9,7 +9,7 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "central/cli/context.hpp"
-#include "central/revision/execute.hpp"
+#include "central/schema/revision/execute.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

@@ -6,7 +6,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/revision/execute.hpp"
+#include "central/schema/revision/execute.hpp"
 
 namespace tapline::cli {
 

@@ -9,14 +9,14 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/access/environment.hpp"
-#include "central/bar/choose.hpp"
 #include "central/cli/revision_options.hpp"
 #include "central/cli/rules_text.hpp"
-#include "central/offline/rules_trial.hpp"
-#include "central/revision/own_tables.hpp"
-#include "central/setup/sample_rows.hpp"
-#include "central/setup/trial_schema.hpp"
+#include "central/db/access/environment.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/offline/rules_trial.hpp"
+#include "central/ops/setup/sample_rows.hpp"
+#include "central/ops/setup/trial_schema.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/syntax.hpp"

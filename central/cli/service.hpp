@@ -7,10 +7,10 @@
 #include <optional>
 #include <string>
 
-#include "central/gateway/limits.hpp"
-#include "central/gateway/routes.hpp"
-#include "central/page/service.hpp"
-#include "central/trust/files.hpp"
+#include "central/ingest/gateway/limits.hpp"
+#include "central/ingest/gateway/routes.hpp"
+#include "central/ingest/trust/files.hpp"
+#include "central/web/service.hpp"
 
 namespace tapline::cli {
 

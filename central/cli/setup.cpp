@@ -5,16 +5,16 @@
 
 #include <fmt/format.h>
 
-#include "central/change/apply.hpp"
 #include "central/cli/change_common.hpp"
 #include "central/cli/rules_text.hpp"
 #include "central/cli/service.hpp"
 #include "central/cli/setup_questions.hpp"
 #include "central/cli/typed_word.hpp"
-#include "central/fleet/code.hpp"
-#include "central/fleet/controllers.hpp"
-#include "central/setup/database.hpp"
-#include "central/setup/systemd.hpp"
+#include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/controllers.hpp"
+#include "central/ops/change/apply.hpp"
+#include "central/ops/setup/database.hpp"
+#include "central/ops/setup/systemd.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/secret_file.hpp"

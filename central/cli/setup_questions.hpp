@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "central/setup/local_files.hpp"
+#include "central/ops/setup/local_files.hpp"
 
 namespace tapline::cli {
 

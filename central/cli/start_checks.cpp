@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
-#include "central/bar/choose.hpp"
-#include "central/revision/ledger.hpp"
-#include "central/revision/settling_heads.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/settling_heads.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

@@ -4,14 +4,14 @@
 #include <optional>
 #include <string>
 
-#include "central/pg/session.hpp"
-#include "central/revision/lineage_set.hpp"
+#include "central/db/pg/session.hpp"
+#include "central/schema/revision/lineage_set.hpp"
 
 namespace tapline::cli {
 
 /// Throws Error{refused, "behind_head"} naming `tapline-central upgrade`, or "unknown_revision"
 /// when the lineage tapline is at a revision that this program has no file for. The lineage app may
-/// be at one: those are the bar's own, and settling finds its rules for them (central/bar).
+/// be at one: those are the bar's own, and settling finds its rules for them (central/db/settling_rules).
 void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads& applied);
 
 /// The same while serving, with settling's rules: why pours can't be settled any more, nullopt

@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/revision_options.hpp"
-#include "central/trust/files.hpp"
+#include "central/ingest/trust/files.hpp"
 #include "common/command_line.hpp"
 #include "common/strings.hpp"
 

@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "central/pg/pool.hpp"
-#include "central/pg/texts.hpp"
+#include "central/db/pg/pool.hpp"
+#include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

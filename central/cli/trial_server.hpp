@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "central/backup/restore.hpp"
 #include "central/cli/private_server.hpp"
+#include "central/ops/backup/restore.hpp"
 
 namespace tapline::cli {
 

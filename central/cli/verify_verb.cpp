@@ -6,15 +6,15 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/catalog/expectation.hpp"
-#include "central/catalog/finding_json.hpp"
-#include "central/catalog/read.hpp"
-#include "central/catalog/scratch.hpp"
-#include "central/catalog/snapshot_file.hpp"
 #include "central/cli/private_server.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/revision/plan_set.hpp"
-#include "central/revision/step.hpp"
+#include "central/schema/catalog/expectation.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/snapshot_file.hpp"
+#include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/step.hpp"
 #include "common/command_line.hpp"
 #include "common/json_text.hpp"
 

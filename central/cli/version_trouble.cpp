@@ -6,12 +6,12 @@
 
 #include <fmt/format.h>
 
-#include "central/catalog/accepted.hpp"
-#include "central/catalog/expectation.hpp"
-#include "central/catalog/read.hpp"
 #include "central/cli/production_hints.hpp"
-#include "central/preflight/parity.hpp"
-#include "central/revision/own_tables.hpp"
+#include "central/schema/catalog/accepted.hpp"
+#include "central/schema/catalog/expectation.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/preflight/parity.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "common/counted.hpp"
 #include "common/shell.hpp"
 #include "common/strings.hpp"

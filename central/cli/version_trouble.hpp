@@ -8,10 +8,10 @@
 
 #include <nlohmann/json.hpp>
 
-#include "central/catalog/recognise.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/draft/draft.hpp"
-#include "central/revision/version_state.hpp"
+#include "central/schema/autogenerate/draft.hpp"
+#include "central/schema/catalog/recognise.hpp"
+#include "central/schema/revision/version_state.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {

@@ -2,7 +2,7 @@
 
 #include <pqxx/pqxx>
 
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"

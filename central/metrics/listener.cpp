@@ -1,6 +1,6 @@
 #include "central/metrics/listener.hpp"
 
-#include "central/gateway/problem.hpp"
+#include "central/ingest/gateway/problem.hpp"
 
 namespace asio = boost::asio;
 

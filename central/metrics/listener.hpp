@@ -10,7 +10,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 
-#include "central/gateway/server.hpp"
+#include "central/ingest/gateway/server.hpp"
 #include "central/metrics/metrics.hpp"
 
 namespace tapline::metrics {

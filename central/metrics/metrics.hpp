@@ -10,10 +10,10 @@
 #include <string_view>
 #include <vector>
 
-#include "central/gateway/tally.hpp"
+#include "central/ingest/gateway/tally.hpp"
+#include "central/ingest/settle/settler.hpp"
 #include "central/metrics/fleet_numbers.hpp"
 #include "central/metrics/gauge.hpp"
-#include "central/settle/settler.hpp"
 
 namespace tapline::metrics {
 

@@ -19,7 +19,7 @@ from lab.wire_calls import (ENROLL, EPOCHS, HELLO, JOURNAL, POURS, RENEW, ZERO, 
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FINDINGS, NONE_FOUND = "/v1/findings", {"findings": []}
-CONTRACT_LOCK = 0x7461706C00000002  # central/compat/lock.hpp
+CONTRACT_LOCK = 0x7461706C00000002  # central/db/compat/lock.hpp
 WIRE = (ROOT / "docs" / "wire.md").read_text(encoding="utf-8")
 # What the test can't make a running server say: each with the place that proves it instead.
 NOT_MADE = {
@@ -330,7 +330,7 @@ class OpenApi(WireCase):
         spelt = re.compile(
             r'(?:make\(\s*\d+,|refusal\(|problem\(\s*\d+,|bad_request\(|try_later\(|refuse_queued\(|upgrade\(|code =)\s*"([a-z_]+)"')
         sources = set()
-        for folder in ("compat", "gateway", "fleet", "settle"):
+        for folder in ("db/compat", "ingest/gateway", "ingest/fleet", "ingest/settle"):
             for file in (ROOT / "central" / folder).glob("*.cpp"):
                 sources |= set(spelt.findall(file.read_text(encoding="utf-8")))
         found = document()
@@ -345,9 +345,9 @@ class OpenApi(WireCase):
 
     def test_each_limit_of_the_wire_page_is_a_setting_with_that_default(self):
         rows = dict(re.findall(r"^\| `([a-z_]+)` \| (\d+) \|", WIRE[WIRE.index("## Limits"):], flags=re.M))
-        source = (ROOT / "central" / "cli" / "context.cpp").read_text(encoding="utf-8")
+        source = (ROOT / "central/cli/context.cpp").read_text(encoding="utf-8")
         self.assertEqual(sorted(rows), sorted(set(re.findall(r'"gateway\.([a-z_]+)"', source))))
-        limits = (ROOT / "central" / "gateway" / "limits.hpp").read_text(encoding="utf-8")
+        limits = (ROOT / "central/ingest/gateway/limits.hpp").read_text(encoding="utf-8")
         for key, default in rows.items():
             found = re.search(rf"{key} = ([^;]+);", limits)
             if found and "wire::" not in found.group(1):

@@ -12,9 +12,9 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/write.hpp>
 
-#include "central/gateway/routes.hpp"
-#include "central/gateway/server.hpp"
-#include "central/settle/prepare.hpp"
+#include "central/ingest/gateway/routes.hpp"
+#include "central/ingest/gateway/server.hpp"
+#include "central/ingest/settle/prepare.hpp"
 #include "common/row_hash.hpp"
 #include "common/spdlog.hpp"
 #include "tests/support/fake_backend.hpp"

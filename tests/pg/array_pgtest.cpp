@@ -3,7 +3,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 #include "tests/support/pg_cluster.hpp"
 

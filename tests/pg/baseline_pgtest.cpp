@@ -4,7 +4,7 @@
 #include <catch2/catch.hpp>
 #include <nlohmann/json.hpp>
 
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 #include "common/json_text.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/revision/half_done.hpp"
+#include "central/schema/revision/half_done.hpp"
 #include "tests/pg/revision_lab.hpp"
 
 namespace tapline::test {

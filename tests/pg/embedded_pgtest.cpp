@@ -10,8 +10,8 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/pg/embedded.hpp"
-#include "central/pg/session.hpp"
+#include "central/db/pg/embedded.hpp"
+#include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 
 namespace tapline::test {

@@ -6,7 +6,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/lint/lock.hpp"
+#include "central/schema/lint/lock.hpp"
 #include "common/error.hpp"
 #include "tests/support/lint_cases.hpp"
 #include "tests/support/pg_cluster.hpp"

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "central/revision/execute.hpp"
+#include "central/schema/revision/execute.hpp"
 #include "common/error.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/revision/script.hpp"
+#include "central/schema/revision/script.hpp"
 #include "tests/pg/revision_lab.hpp"
 
 namespace tapline::test {

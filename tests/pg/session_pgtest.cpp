@@ -6,7 +6,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/pg/url.hpp"
+#include "central/db/pg/url.hpp"
 #include "common/error.hpp"
 
 namespace tapline::test {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 
 namespace tapline::test {
 

@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 
 namespace tapline::test {
 

@@ -5,9 +5,9 @@
 
 #include <boost/asio/post.hpp>
 
-#include "central/fleet/epochs.hpp"
-#include "central/fleet/hello.hpp"
-#include "central/settle/problems.hpp"
+#include "central/ingest/fleet/epochs.hpp"
+#include "central/ingest/fleet/hello.hpp"
+#include "central/ingest/settle/problems.hpp"
 #include "common/error.hpp"
 
 namespace asio = boost::asio;

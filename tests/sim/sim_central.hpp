@@ -11,8 +11,8 @@
 #include <boost/asio/any_io_executor.hpp>
 
 #include "agent/sync/signal.hpp"
-#include "central/gateway/backend.hpp"
-#include "central/settle/lanes.hpp"
+#include "central/ingest/gateway/backend.hpp"
+#include "central/ingest/settle/lanes.hpp"
 #include "tests/sim/arrivals.hpp"
 
 namespace tapline::test {

@@ -12,7 +12,7 @@
 #include <boost/asio/io_context.hpp>
 
 #include "agent/sync/syncer.hpp"
-#include "central/gateway/routes.hpp"
+#include "central/ingest/gateway/routes.hpp"
 #include "tests/sim/sim_clock.hpp"
 #include "tests/support/memory_journal.hpp"
 

@@ -3,7 +3,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <fmt/format.h>
 
-#include "central/hold/hold.hpp"
+#include "central/ingest/hold/hold.hpp"
 #include "tests/sim/sim_bar.hpp"
 
 namespace asio = boost::asio;

@@ -11,7 +11,7 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/io_context.hpp>
 
-#include "central/gateway/routes.hpp"
+#include "central/ingest/gateway/routes.hpp"
 #include "tests/sim/sim_central.hpp"
 #include "tests/support/pg_cluster.hpp"
 

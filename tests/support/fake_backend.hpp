@@ -10,8 +10,8 @@
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
-#include "central/gateway/backend.hpp"
-#include "central/gateway/problem.hpp"
+#include "central/ingest/gateway/backend.hpp"
+#include "central/ingest/gateway/problem.hpp"
 
 namespace tapline::test {
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "agent/sync/credentials.hpp"
-#include "central/gateway/server_tls.hpp"
-#include "central/trust/authority.hpp"
+#include "central/ingest/gateway/server_tls.hpp"
+#include "central/ingest/trust/authority.hpp"
 #include "common/clock.hpp"
 #include "common/pki.hpp"
 

@@ -9,8 +9,8 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 
-#include "central/gateway/routes.hpp"
-#include "central/gateway/server.hpp"
+#include "central/ingest/gateway/routes.hpp"
+#include "central/ingest/gateway/server.hpp"
 #include "tests/support/fake_backend.hpp"
 #include "tests/support/within.hpp"
 

@@ -5,7 +5,7 @@
 #include <sstream>
 #include <stdexcept>
 
-#include "central/lint/files.hpp"
+#include "central/schema/lint/files.hpp"
 #include "common/revision/file.hpp"
 #include "common/revision/syntax.hpp"
 

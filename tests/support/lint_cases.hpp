@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "central/lint/catalog.hpp"
-#include "central/lint/lint.hpp"
+#include "central/schema/lint/catalog.hpp"
+#include "central/schema/lint/lint.hpp"
 #include "common/revision/revision.hpp"
 
 namespace tapline::test {

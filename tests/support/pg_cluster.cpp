@@ -14,8 +14,8 @@
 #include <fmt/format.h>
 #include <libpq-fe.h>
 
-#include "central/pg/process.hpp"
-#include "central/revision/execute.hpp"
+#include "central/db/pg/process.hpp"
+#include "central/schema/revision/execute.hpp"
 #include "tests/support/long_run.hpp"
 
 namespace tapline::test {
@@ -155,7 +155,7 @@ PgCluster::PgCluster() {
     }
     template_ = make_cluster(directory_, account) ? template_name : "";
     start();
-    // Else every database would be production (central/access/environment.hpp).
+    // Else every database would be production (central/db/access/environment.hpp).
     connect("postgres").run("ALTER ROLE ALL SET tapline.environment = 'dev'");
 }
 

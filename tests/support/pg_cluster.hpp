@@ -8,7 +8,7 @@
 
 #include <sys/types.h>
 
-#include "central/pg/session.hpp"
+#include "central/db/pg/session.hpp"
 
 namespace tapline::test {
 

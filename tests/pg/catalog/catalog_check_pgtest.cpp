@@ -8,10 +8,10 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/catalog/expectation.hpp"
-#include "central/catalog/scratch.hpp"
-#include "central/pg/url.hpp"
-#include "central/revision/execute.hpp"
+#include "central/db/pg/url.hpp"
+#include "central/schema/catalog/expectation.hpp"
+#include "central/schema/catalog/scratch.hpp"
+#include "central/schema/revision/execute.hpp"
 #include "common/error.hpp"
 #include "tests/pg/catalog/rich.hpp"
 

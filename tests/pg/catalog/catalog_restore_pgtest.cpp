@@ -8,8 +8,8 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/catalog/queries.hpp"
-#include "central/catalog/read.hpp"
+#include "central/schema/catalog/queries.hpp"
+#include "central/schema/catalog/read.hpp"
 #include "common/error.hpp"
 #include "tests/pg/catalog/rich.hpp"
 

@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
-#include "central/catalog/finding_json.hpp"
-#include "central/catalog/read.hpp"
-#include "central/pg/process.hpp"
+#include "central/db/pg/process.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/catalog/read.hpp"
 
 namespace tapline::test {
 

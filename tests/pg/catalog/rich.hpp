@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "central/catalog/compare.hpp"
+#include "central/schema/catalog/compare.hpp"
 #include "tests/support/pg_cluster.hpp"
 
 namespace tapline::test {

@@ -6,7 +6,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/draft/name.hpp"
+#include "central/schema/autogenerate/name.hpp"
 #include "tests/pg/draft/lab.hpp"
 
 namespace tapline::test {

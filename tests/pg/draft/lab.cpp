@@ -13,12 +13,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/catalog/finding_json.hpp"
-#include "central/catalog/read.hpp"
 #include "central/cli/context.hpp"
-#include "central/draft/draft.hpp"
-#include "central/draft/name.hpp"
-#include "central/lint/node.hpp"
+#include "central/schema/autogenerate/draft.hpp"
+#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/lint/node.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/revision/file.hpp"

@@ -6,7 +6,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/catalog/compare.hpp"
+#include "central/schema/catalog/compare.hpp"
 #include "tests/support/long_run.hpp"
 
 namespace tapline::test {

@@ -1,5 +1,5 @@
 // How far journals may be pruned follows the backups that were verified.
-#include "central/fleet/backups.hpp"
+#include "central/ingest/fleet/backups.hpp"
 #include "tests/pg/settle/epochs_room.hpp"
 
 namespace tapline::test {

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "central/fleet/hello.hpp"
-#include "central/pg/session.hpp"
-#include "central/settle/settler.hpp"
+#include "central/db/pg/session.hpp"
+#include "central/ingest/fleet/hello.hpp"
+#include "central/ingest/settle/settler.hpp"
 #include "common/wire.hpp"
 
 namespace tapline::test {

@@ -4,10 +4,10 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/compat/blockers.hpp"
-#include "central/fleet/overview.hpp"
-#include "central/fleet/retire.hpp"
-#include "central/settle/journal_shapes.hpp"
+#include "central/db/compat/blockers.hpp"
+#include "central/ingest/fleet/overview.hpp"
+#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/settle/journal_shapes.hpp"
 #include "common/error.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/journal_shapes.hpp"

@@ -5,8 +5,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/compat/contract.hpp"
-#include "central/revision/half_done.hpp"
+#include "central/db/compat/contract.hpp"
+#include "central/schema/revision/half_done.hpp"
 #include "common/revision/file.hpp"
 #include "tests/pg/revision_lab.hpp"
 #include "tests/pg/settle/bar.hpp"

@@ -4,8 +4,8 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/fleet/epochs.hpp"
-#include "central/fleet/forks.hpp"
+#include "central/ingest/fleet/epochs.hpp"
+#include "central/ingest/fleet/forks.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -1,7 +1,7 @@
 // Two devices with one journal: an operator decides, and both keep their pours until then.
-#include "central/compat/blockers.hpp"
-#include "central/fleet/retire.hpp"
-#include "central/fleet/sides.hpp"
+#include "central/db/compat/blockers.hpp"
+#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/fleet/sides.hpp"
 #include "tests/pg/settle/epochs_room.hpp"
 
 namespace tapline::test {

@@ -2,7 +2,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/fleet/controllers.hpp"
+#include "central/ingest/fleet/controllers.hpp"
 #include "common/clock.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/pg_cluster.hpp"

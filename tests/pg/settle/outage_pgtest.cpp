@@ -3,14 +3,14 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/access/grants.hpp"
-#include "central/bar/choose.hpp"
-#include "central/reconcile/correct.hpp"
-#include "central/reconcile/journals.hpp"
-#include "central/reconcile/late_pours.hpp"
-#include "central/reconcile/read_accounts.hpp"
-#include "central/settle/quarantine.hpp"
-#include "central/settle/release.hpp"
+#include "central/db/access/grants.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/reconcile/correct.hpp"
+#include "central/ingest/reconcile/journals.hpp"
+#include "central/ingest/reconcile/late_pours.hpp"
+#include "central/ingest/reconcile/read_accounts.hpp"
+#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/release.hpp"
 #include "common/clock.hpp"
 #include "tests/pg/settle/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"

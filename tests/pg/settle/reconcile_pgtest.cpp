@@ -8,10 +8,10 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/reconcile/days.hpp"
-#include "central/reconcile/journals.hpp"
-#include "central/reconcile/read_accounts.hpp"
-#include "central/settle/decide.hpp"
+#include "central/ingest/reconcile/days.hpp"
+#include "central/ingest/reconcile/journals.hpp"
+#include "central/ingest/reconcile/read_accounts.hpp"
+#include "central/ingest/settle/decide.hpp"
 #include "common/error.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/pg_cluster.hpp"

@@ -7,10 +7,10 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/bar/choose.hpp"
-#include "central/offline/replay.hpp"
-#include "central/reconcile/read_accounts.hpp"
-#include "central/settle/release.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/offline/replay.hpp"
+#include "central/ingest/reconcile/read_accounts.hpp"
+#include "central/ingest/settle/release.hpp"
 #include "tests/pg/settle/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -10,7 +10,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/settle/group.hpp"
+#include "central/ingest/settle/group.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -4,10 +4,10 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/fleet/admission.hpp"
-#include "central/fleet/controllers.hpp"
-#include "central/fleet/enrollment.hpp"
-#include "central/fleet/retire.hpp"
+#include "central/ingest/fleet/admission.hpp"
+#include "central/ingest/fleet/controllers.hpp"
+#include "central/ingest/fleet/enrollment.hpp"
+#include "central/ingest/fleet/retire.hpp"
 #include "common/error.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/pg_cluster.hpp"

@@ -1,12 +1,12 @@
 // Which backups may go, and what a manifest says after a round trip.
-#include "central/backup/store.hpp"
+#include "central/ops/backup/store.hpp"
 
 #include <cstdlib>
 #include <fstream>
 
 #include <catch2/catch.hpp>
 
-#include "central/backup/sums.hpp"
+#include "central/ops/backup/sums.hpp"
 #include "common/error.hpp"
 
 namespace {

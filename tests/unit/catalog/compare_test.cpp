@@ -1,9 +1,9 @@
-#include "central/catalog/compare.hpp"
+#include "central/schema/catalog/compare.hpp"
 
 #include <catch2/catch.hpp>
 #include <nlohmann/json.hpp>
 
-#include "central/catalog/finding_json.hpp"
+#include "central/schema/catalog/finding_json.hpp"
 #include "common/json_text.hpp"
 
 namespace tapline::catalog {

@@ -1,4 +1,4 @@
-#include "central/catalog/default_value.hpp"
+#include "central/schema/catalog/default_value.hpp"
 
 #include <catch2/catch.hpp>
 

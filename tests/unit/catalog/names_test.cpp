@@ -1,8 +1,8 @@
-#include "central/catalog/names.hpp"
+#include "central/schema/catalog/names.hpp"
 
 #include <catch2/catch.hpp>
 
-#include "central/catalog/privileges.hpp"
+#include "central/schema/catalog/privileges.hpp"
 
 namespace tapline::catalog {
 

@@ -1,4 +1,4 @@
-#include "central/catalog/normalise.hpp"
+#include "central/schema/catalog/normalise.hpp"
 
 #include <catch2/catch.hpp>
 

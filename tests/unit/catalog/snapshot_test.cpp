@@ -6,8 +6,8 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/catalog/compare.hpp"
-#include "central/catalog/snapshot_file.hpp"
+#include "central/schema/catalog/compare.hpp"
+#include "central/schema/catalog/snapshot_file.hpp"
 #include "common/error.hpp"
 
 namespace tapline::catalog {

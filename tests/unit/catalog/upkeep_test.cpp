@@ -1,8 +1,8 @@
-#include "central/catalog/upkeep.hpp"
+#include "central/schema/catalog/upkeep.hpp"
 
 #include <catch2/catch.hpp>
 
-#include "central/catalog/compare.hpp"
+#include "central/schema/catalog/compare.hpp"
 
 namespace tapline::catalog {
 

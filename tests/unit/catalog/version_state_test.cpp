@@ -1,4 +1,4 @@
-#include "central/revision/version_state.hpp"
+#include "central/schema/revision/version_state.hpp"
 
 #include <catch2/catch.hpp>
 

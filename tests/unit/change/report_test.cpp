@@ -1,5 +1,5 @@
 // A report shows who did what, and nothing of a record becomes markup.
-#include "central/change/report.hpp"
+#include "central/ops/change/report.hpp"
 
 #include <catch2/catch.hpp>
 

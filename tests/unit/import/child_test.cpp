@@ -3,7 +3,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/import/project.hpp"
+#include "central/schema/alembic_import/project.hpp"
 #include "common/error.hpp"
 
 namespace {

@@ -1,5 +1,5 @@
 // Revisions of Alembic as files of ours.
-#include "central/import/convert.hpp"
+#include "central/schema/alembic_import/convert.hpp"
 
 #include <catch2/catch.hpp>
 

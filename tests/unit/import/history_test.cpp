@@ -1,5 +1,5 @@
 // What `alembic history -v` of 1.8 prints, read.
-#include "central/import/history.hpp"
+#include "central/schema/alembic_import/history.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,5 +1,5 @@
 // Alembic's offline output, cut into steps and pieces.
-#include "central/import/rendered.hpp"
+#include "central/schema/alembic_import/rendered.hpp"
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>

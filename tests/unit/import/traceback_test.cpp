@@ -1,5 +1,5 @@
 // What is told of a failed run of Alembic.
-#include "central/import/traceback.hpp"
+#include "central/schema/alembic_import/traceback.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "central/lint/files.hpp"
-#include "central/lint/lint.hpp"
+#include "central/schema/lint/files.hpp"
+#include "central/schema/lint/lint.hpp"
 #include "common/error.hpp"
 
 namespace tapline::test {

@@ -1,8 +1,8 @@
-#include "central/lint/type.hpp"
+#include "central/schema/lint/type.hpp"
 
 #include <catch2/catch.hpp>
 
-#include "central/lint/node.hpp"
+#include "central/schema/lint/node.hpp"
 #include "tests/unit/lint/sample.hpp"
 
 using namespace tapline::lint;

@@ -11,7 +11,7 @@
 #include <boost/asio/ssl/stream.hpp>
 #include <catch2/catch.hpp>
 
-#include "central/gateway/server_rules.hpp"
+#include "central/ingest/gateway/server_rules.hpp"
 #include "tests/support/fleet_keys.hpp"
 #include "tests/support/gateway.hpp"
 #include "tests/support/raw_client.hpp"

@@ -5,7 +5,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/gateway/pace.hpp"
+#include "central/ingest/gateway/pace.hpp"
 
 namespace tapline::test {
 

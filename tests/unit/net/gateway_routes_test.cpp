@@ -3,7 +3,7 @@
 #include <boost/asio/thread_pool.hpp>
 #include <catch2/catch.hpp>
 
-#include "central/gateway/routes.hpp"
+#include "central/ingest/gateway/routes.hpp"
 #include "common/error.hpp"
 #include "tests/support/fake_backend.hpp"
 

@@ -10,8 +10,8 @@
 #include <boost/asio/thread_pool.hpp>
 #include <catch2/catch.hpp>
 
-#include "central/gateway/routes.hpp"
-#include "central/gateway/server.hpp"
+#include "central/ingest/gateway/routes.hpp"
+#include "central/ingest/gateway/server.hpp"
 #include "common/error.hpp"
 #include "tests/support/gateway.hpp"
 #include "tests/support/raw_client.hpp"

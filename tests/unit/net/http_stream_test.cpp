@@ -7,7 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "agent/sync/https_transport.hpp"
-#include "central/gateway/server.hpp"
+#include "central/ingest/gateway/server.hpp"
 #include "tests/support/fleet_keys.hpp"
 
 namespace asio = boost::asio;

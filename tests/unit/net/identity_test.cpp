@@ -12,7 +12,7 @@
 #include "agent/identity/central_clock.hpp"
 #include "agent/identity/renewer.hpp"
 #include "agent/identity/token.hpp"
-#include "central/trust/files.hpp"
+#include "central/ingest/trust/files.hpp"
 #include "common/error.hpp"
 #include "common/secret_file.hpp"
 #include "tests/support/fake_clock.hpp"

@@ -19,8 +19,8 @@
 #include "agent/sync/https_transport.hpp"
 #include "agent/sync/syncer.hpp"
 #include "agent/sync/watch.hpp"
-#include "central/gateway/routes.hpp"
-#include "central/gateway/server.hpp"
+#include "central/ingest/gateway/routes.hpp"
+#include "central/ingest/gateway/server.hpp"
 #include "tests/support/fake_backend.hpp"
 #include "tests/support/within.hpp"
 

@@ -9,10 +9,10 @@
 #include <catch2/catch.hpp>
 
 #include "agent/sync/https_transport.hpp"
-#include "central/gateway/attempts.hpp"
-#include "central/gateway/routes.hpp"
-#include "central/gateway/server.hpp"
-#include "central/trust/authority.hpp"
+#include "central/ingest/gateway/attempts.hpp"
+#include "central/ingest/gateway/routes.hpp"
+#include "central/ingest/gateway/server.hpp"
+#include "central/ingest/trust/authority.hpp"
 #include "common/error.hpp"
 #include "tests/support/fleet_keys.hpp"
 #include "tests/support/gateway.hpp"

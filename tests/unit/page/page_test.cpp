@@ -1,8 +1,8 @@
 // The pure parts of the page.
 #include <catch2/catch.hpp>
 
-#include "central/page/exports.hpp"
-#include "central/page/views.hpp"
+#include "central/web/exports.hpp"
+#include "central/web/views.hpp"
 
 namespace {
 

@@ -1,4 +1,4 @@
-#include "central/reconcile/account.hpp"
+#include "central/ingest/reconcile/account.hpp"
 
 #include <catch2/catch.hpp>
 #include <fmt/format.h>

@@ -1,9 +1,9 @@
 // The pure parts of a key conversion.
 #include <catch2/catch.hpp>
 
-#include "central/change/matrix.hpp"
-#include "central/rekey/plan.hpp"
-#include "central/rekey/retreat.hpp"
+#include "central/ops/change/matrix.hpp"
+#include "central/schema/rekey/plan.hpp"
+#include "central/schema/rekey/retreat.hpp"
 #include "common/error.hpp"
 #include "common/revision/file.hpp"
 

@@ -1,9 +1,9 @@
 // Who is served, refused or kept, and in which words.
 #include <catch2/catch.hpp>
 
-#include "central/compat/lock.hpp"
-#include "central/compat/words.hpp"
-#include "central/settle/statements.hpp"
+#include "central/db/compat/lock.hpp"
+#include "central/db/compat/words.hpp"
+#include "central/ingest/settle/statements.hpp"
 
 namespace tapline::compat {
 

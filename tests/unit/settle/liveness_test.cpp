@@ -1,4 +1,4 @@
-#include "central/fleet/liveness.hpp"
+#include "central/ingest/fleet/liveness.hpp"
 
 #include <catch2/catch.hpp>
 

@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "central/bar/fit.hpp"
+#include "central/db/settling_rules/fit.hpp"
 #include "common/error.hpp"
 
 namespace tapline::bar {

@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "central/settle/position.hpp"
+#include "central/ingest/settle/position.hpp"
 
 namespace tapline::settle {
 

@@ -1,0 +1,266 @@
+#include <set>
+#include <span>
+
+#include <strings.h>
+
+#include <fmt/format.h>
+
+#include "central/db/access/grants.hpp"
+#include "central/db/access/role.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "common/error.hpp"
+
+namespace tapline::access {
+
+namespace {
+
+/// What `serve` reads and writes beside the bar's tables: settling, hello, enrolling, renewing,
+/// /readyz, /metrics. Columns where a table holds more than that. A new statement of theirs needs
+/// its line here, and tests/e2e/gateway_role.py fails without it.
+struct Right {
+    const char* table;
+    const char* rights;
+};
+
+constexpr Right rights[] = {
+    {"tapline.alembic_version", "SELECT"},
+    {"tapline.revision_log", "SELECT"},
+    {"tapline.setting", "SELECT"},
+    {"tapline.hold", "SELECT (hold_id, reason, opened_at, ends_at, closed_at, spread_s)"},
+    {"tapline.controller", "SELECT, INSERT, UPDATE"},
+    {"tapline.controller_tap", "SELECT"},
+    {"tapline.controller_event", "INSERT (controller, action, who, detail)"},
+    {"tapline.certificate", "SELECT, INSERT, UPDATE (state, revoked_at, revoked_reason)"},
+    // The hash of a code is compared by the program, in constant time; it is no way to the code.
+    {"tapline.enrollment", "SELECT, UPDATE (attempts, used_at, used_key, fingerprint)"},
+    {"tapline.journal", "SELECT, INSERT, UPDATE"},
+    {"tapline.cursor", "SELECT, INSERT, UPDATE"},
+    {"tapline.journal_side", "SELECT, INSERT, UPDATE, DELETE"},
+    {"tapline.epoch_grant", "SELECT, INSERT, UPDATE (taken_at)"},
+    {"tapline.wire_window", "SELECT"},
+    {"tapline.journal_revision", "SELECT"},
+    {"tapline.journal_minimum", "SELECT"},
+    {"tapline.receipt", "SELECT, INSERT"},
+    {"tapline.quarantine", "SELECT, INSERT"},
+    {"tapline.quarantine_decision", "SELECT (journal_id, epoch, seq, row_hash, outcome)"},
+    {"tapline.release", "SELECT"},
+    {"tapline.sample", "SELECT, INSERT, UPDATE (raw, taken_at)"},
+    {"tapline.tap_keg_history", "SELECT"},
+    {"tapline.card_guest_history", "SELECT"},
+    {"tapline.price_history", "SELECT"},
+    {"tapline.settling_rules", "SELECT (place, name, body)"},
+};
+
+/// What the page reads, and what the verbs behind its forms write. It can't create an account, or
+/// remove a line of its record. tests/e2e/page_people.py runs every form as this role.
+constexpr Right page_rights[] = {
+    {"tapline.revision_log, tapline.setting, tapline.hold, tapline.backup", "SELECT"},
+    {"tapline.certificate, tapline.cursor, tapline.journal_side, tapline.epoch_grant", "SELECT"},
+    {"tapline.tap_keg_history, tapline.card_guest_history, tapline.price_history", "SELECT"},
+    {"tapline.settling_rules, tapline.page_account", "SELECT"},
+    // Locking a row needs UPDATE of some column.
+    {"tapline.controller", "SELECT, INSERT, UPDATE (status_at)"},
+    {"tapline.controller_tap, tapline.page_session", "SELECT, INSERT, DELETE"},
+    {"tapline.enrollment", "SELECT, INSERT, UPDATE (cancelled_at)"},
+    {"tapline.journal", "SELECT, UPDATE (last_release)"},
+    {"tapline.quarantine", "SELECT, UPDATE (code, detail, state), DELETE"},
+    {"tapline.receipt, tapline.quarantine_decision", "SELECT, INSERT"},
+    {"tapline.release, tapline.controller_event", "SELECT, INSERT"},
+    {"tapline.page_event", "SELECT, INSERT, UPDATE (outcome)"},
+    {"tapline.change_copy", "SELECT, INSERT, UPDATE"},
+};
+
+constexpr std::string_view columns_read_sql = R"sql(
+SELECT c.relnamespace::regnamespace::text, quote_ident(c.relname), string_agg(DISTINCT quote_ident(a.attname), ', ')
+FROM pg_rewrite r JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
+JOIN pg_class c ON d.refclassid = 'pg_class'::regclass AND c.oid = d.refobjid
+JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = d.refobjsubid
+WHERE r.ev_class = 'pg_temp.tapline_section'::regclass GROUP BY 1, 2 ORDER BY 1, 2
+)sql";
+// $1 a table -> the sequences that its defaults draw from. Identity columns need no privilege.
+constexpr std::string_view default_sequences_sql = R"sql(
+SELECT DISTINCT s.relnamespace::regnamespace::text || '.' || quote_ident(s.relname)
+FROM pg_attrdef a JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid
+JOIN pg_class s ON d.refclassid = 'pg_class'::regclass AND s.oid = d.refobjid AND s.relkind = 'S'
+WHERE a.adrelid = to_regclass($1) ORDER BY 1
+)sql";
+constexpr std::string_view has_page_sql = "SELECT to_regclass('tapline.page_account') IS NOT NULL";
+constexpr std::string_view version_table_sql =
+    "SELECT to_regclass('public.alembic_version') IS NOT NULL";
+// $1 role; whatever rules it was given rights by
+constexpr std::string_view granted_schemas_sql =
+    "SELECT DISTINCT c.relnamespace::regnamespace::text FROM pg_class c,"
+    " aclexplode(c.relacl) a WHERE a.grantee = $1::regrole";
+constexpr std::string_view kind_sql =
+    "SELECT kind FROM tapline.granted_role WHERE role = $1 AND kind <> $2";
+
+/// "till.pours" -> "till"
+std::string schema_of(const std::string& table) {
+    const auto dot = table.find('.');
+    return dot == std::string::npos ? "public" : table.substr(0, dot);
+}
+
+/// The role's own search_path needn't be that of whoever runs this.
+void refuse_without_schema(pg::Session& session, const std::string& table) {
+    const pg::Result found = session.query(
+        "SELECT to_regclass('public.' || $1) IS NOT NULL, to_regclass($1)::regclass::text,"
+        " (SELECT relnamespace::regnamespace::text FROM pg_class WHERE oid = to_regclass($1))",
+        table
+    );
+    if (found[0].boolean(0) || found[0].is_null(1)) {
+        return;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "no_schema_named",
+        fmt::format(
+            "the settling rules name the table {} without its schema, which is {}",
+            table,
+            found[0].text(2)
+        ),
+        fmt::format("write {}.{} everywhere in the rules", found[0].text(2), table)
+    );
+}
+
+void refuse_other_kind(pg::Session& session, const std::string& role, std::string_view kind) {
+    const pg::Result other = session.query(kind_sql, role, kind);
+    if (other.empty()) {
+        return;
+    }
+    if (other[0].text(0) != app_kind) {
+        throw Error(
+            ErrorKind::refused,
+            "role_in_use",
+            fmt::format("{} is already the role of the {}", role, other[0].text(0)),
+            "give the gateway and the page separate roles"
+        );
+    }
+    throw Error(
+        ErrorKind::refused,
+        "is_app_role",
+        fmt::format("{} has the rights of the bar's application", role),
+        "give `serve` a role of its own (CREATE ROLE tapline_gateway LOGIN PASSWORD '…'), or first "
+        "revoke the other privileges: grants --app-role ROLE --revoke"
+    );
+}
+
+/// The rules name only the rights of settling. PostgreSQL tells what another section reads: the
+/// columns on which a view of it depends. The view is rolled back.
+void add_rights_to_read(
+    pg::Session& session, const bar::Text& section, std::vector<bar::Right>& to
+) {
+    if (section.empty()) {
+        return;
+    }
+    const pg::Transaction undone(session);
+    session.query(
+        fmt::format("CREATE TEMP VIEW tapline_section AS SELECT FROM ({}\n) s", section.sql)
+    );
+    for (const pg::Row row : session.run(columns_read_sql)) {
+        to.push_back(
+            {fmt::format("{}.{}", row.text(0), row.text(1)),
+             fmt::format("SELECT ({})", row.text(2))}
+        );
+    }
+}
+
+void grant_on_their_table(
+    pg::Session& session,
+    const std::string& role,
+    const bar::Right& one,
+    std::vector<std::string>& out
+) {
+    const std::string table =
+        (one.table.find('.') == std::string::npos ? "public." : "") + one.table;
+    out.push_back(fmt::format("GRANT {} ON {} TO {}", one.right, table, role));
+    if (::strncasecmp(one.right.c_str(), "INSERT", 6) != 0) {
+        return;
+    }
+    for (const pg::Row row : session.query(default_sequences_sql, table)) {
+        out.push_back(fmt::format("GRANT USAGE ON SEQUENCE {} TO {}", row.text(0), role));
+    }
+}
+
+GrantPlan plan_settling_grants(
+    pg::Session& session,
+    const std::string& role,
+    bool revoke,
+    std::string_view kind,
+    std::span<const Right> ours
+) {
+    const Names names = check_role(session, role, kind);
+    refuse_other_kind(session, role, kind);
+    GrantPlan plan{role, kind, {}};
+    auto& out = plan.statements;
+    // Of a column alone is taken with it (PostgreSQL, REVOKE, Notes).
+    std::set<std::string> schemas{"public", "tapline"};
+    for (const pg::Row row : session.query(granted_schemas_sql, names.role)) {
+        schemas.emplace(row.text(0));
+    }
+    for (const auto& schema : schemas) {
+        out.push_back(
+            fmt::format("REVOKE ALL ON ALL TABLES IN SCHEMA {} FROM {}", schema, names.role)
+        );
+        out.push_back(
+            fmt::format("REVOKE ALL ON ALL SEQUENCES IN SCHEMA {} FROM {}", schema, names.role)
+        );
+        out.push_back(fmt::format("REVOKE ALL ON SCHEMA {} FROM {}", schema, names.role));
+    }
+    if (revoke) {
+        return plan;
+    }
+    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    std::vector<bar::Right> theirs = rules.rights;
+    if (kind == page_kind) {
+        add_rights_to_read(session, rules.pours, theirs);
+        add_rights_to_read(session, rules.on_tap, theirs);
+    }
+    schemas = {"public", "tapline"};
+    for (const auto& [table, right] : theirs) {
+        schemas.insert(schema_of(table));
+        if (table.find('.') == std::string::npos) {
+            refuse_without_schema(session, table);
+        }
+    }
+    out.push_back(fmt::format("REVOKE CREATE ON DATABASE {} FROM PUBLIC", names.database));
+    out.push_back(fmt::format("REVOKE CREATE ON DATABASE {} FROM {}", names.database, names.role));
+    out.push_back("REVOKE CREATE ON SCHEMA public FROM PUBLIC");
+    if (names.creates_roles) {
+        out.push_back(fmt::format("ALTER ROLE {} NOCREATEROLE", names.role));
+    }
+    for (const auto& schema : schemas) {
+        out.push_back(fmt::format("GRANT USAGE ON SCHEMA {} TO {}", schema, names.role));
+    }
+    // Tables of one's own may be nobody's revisions.
+    if (session.run(version_table_sql)[0].boolean(0)) {
+        out.push_back(fmt::format("GRANT SELECT ON public.alembic_version TO {}", names.role));
+    }
+    for (const auto& right : ours) {
+        out.push_back(fmt::format("GRANT {} ON {} TO {}", right.rights, right.table, names.role));
+    }
+    for (const bar::Right& one : theirs) {
+        grant_on_their_table(session, names.role, one, out);
+    }
+    return plan;
+}
+
+}  // namespace
+
+GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, bool revoke) {
+    return plan_settling_grants(session, role, revoke, gateway_kind, rights);
+}
+
+GrantPlan plan_page_grants(pg::Session& session, const std::string& role, bool revoke) {
+    GrantPlan plan = plan_settling_grants(session, role, revoke, page_kind, page_rights);
+    if (!revoke && !session.run(has_page_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "behind_head",
+            "this database lacks the revision t0009_page, which has the page's tables",
+            "run `tapline-central upgrade` first"
+        );
+    }
+    return plan;
+}
+
+}  // namespace tapline::access

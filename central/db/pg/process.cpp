@@ -1,0 +1,209 @@
+#include "central/db/pg/process.hpp"
+
+#include <cerrno>
+#include <charconv>
+#include <csignal>
+#include <cstdlib>
+#include <cstring>
+#include <fstream>
+#include <functional>
+
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "common/child.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::pg {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* account_name = "postgres";
+constexpr const char* debian_server_root = "/usr/lib/postgresql";
+
+/// Only calls that are safe between fork and exec in a program with threads.
+bool become(const Account& account) noexcept {
+    if (!account.switched) {
+        return true;
+    }
+    return setgroups(account.groups.size(), account.groups.data()) == 0 &&
+           setresgid(account.gid, account.gid, account.gid) == 0 &&
+           setresuid(account.uid, account.uid, account.uid) == 0;
+}
+
+pid_t fork_or_throw() {
+    const pid_t child = fork();
+    if (child < 0) {
+        throw Error(
+            ErrorKind::storage,
+            "spawn",
+            fmt::format("can't start another process: {}", std::strerror(errno)),
+            "free memory or raise the limit of processes"
+        );
+    }
+    return child;
+}
+
+int major_of(const fs::path& directory) noexcept {
+    const std::string name = directory.filename().string();
+    int major = -1;
+    const auto parsed = std::from_chars(name.data(), name.data() + name.size(), major);
+    return parsed.ec == std::errc{} ? major : -1;
+}
+
+bool has_programs(const fs::path& directory) {
+    return access((directory / "initdb").c_str(), X_OK) == 0 &&
+           access((directory / "postgres").c_str(), X_OK) == 0;
+}
+
+fs::path newest_installed() {
+    std::error_code ignored;
+    fs::path best;
+    int best_major = -1;
+    for (const fs::directory_entry& entry : fs::directory_iterator(debian_server_root, ignored)) {
+        const int major = major_of(entry.path());
+        if (major > best_major && has_programs(entry.path() / "bin")) {
+            best_major = major;
+            best = entry.path() / "bin";
+        }
+    }
+    return best;
+}
+
+fs::path on_path() {
+    const char* path = std::getenv("PATH");
+    for (const std::string& entry : split_at(path == nullptr ? "" : path, ':')) {
+        fs::path directory(entry);
+        if (directory.is_absolute() && has_programs(directory)) {
+            return directory;
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+Account postgres_account() {
+    Account account;
+    account.uid = geteuid();
+    account.gid = getegid();
+    if (account.uid != 0) {
+        return account;
+    }
+    const passwd* entry = getpwnam(account_name);
+    if (entry == nullptr || entry->pw_uid == 0) {
+        throw Error(
+            ErrorKind::refused,
+            "no_account",
+            "PostgreSQL doesn't run as root, and there is no account `postgres` to run it as",
+            "apt install postgresql, or run tapline-central as an ordinary user"
+        );
+    }
+    account = {entry->pw_uid, entry->pw_gid, {}, account_name, true};
+    int count = 64;
+    account.groups.resize(static_cast<std::size_t>(count));
+    if (getgrouplist(account_name, account.gid, account.groups.data(), &count) < 0) {
+        account.groups.resize(static_cast<std::size_t>(count));
+        getgrouplist(account_name, account.gid, account.groups.data(), &count);
+    }
+    account.groups.resize(static_cast<std::size_t>(count));
+    return account;
+}
+
+fs::path postgres_programs(const std::string& major) {
+    if (!major.empty()) {
+        fs::path wanted = fs::path(debian_server_root) / major / "bin";
+        if (has_programs(wanted)) {
+            return wanted;
+        }
+    }
+    fs::path found = major.empty() ? newest_installed() : fs::path();
+    if (found.empty()) {
+        found = on_path();
+    }
+    if (found.empty()) {
+        const std::string package = major.empty() ? "postgresql" : "postgresql-" + major;
+        throw Error(
+            ErrorKind::refused,
+            "no_postgresql",
+            fmt::format(
+                "PostgreSQL's programs are not installed ({}/*/bin, PATH)", debian_server_root
+            ),
+            fmt::format("apt install {}", package)
+        );
+    }
+    return found;
+}
+
+pid_t spawn(const Spawn& what, const Account& account) {
+    const char* log = what.log.empty() ? "/dev/null" : what.log.c_str();
+    ChildSetup setup;
+    setup.out = setup.err = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    setup.death_signal = what.death_signal;
+    setup.prepare = [&account] {
+        setsid();
+        // Sockets and lock files of ours must not live on in a server that outlives us.
+        for (int fd = STDERR_FILENO + 1; fd < 1024; ++fd) {
+            close(fd);
+        }
+        sigset_t none;
+        sigemptyset(&none);
+        sigprocmask(SIG_SETMASK, &none, nullptr);
+        return become(account) && chdir("/") == 0;
+    };
+    const pid_t child = start_child(what.arguments, setup);
+    if (setup.out >= 0) {
+        close(setup.out);
+    }
+    return child;
+}
+
+int run(const Spawn& what, const Account& account) {
+    return wait_for_child(spawn(what, account));
+}
+
+bool can_enter(const fs::path& directory, const Account& account) {
+    const std::string path = directory.string();
+    const pid_t child = fork_or_throw();
+    if (child == 0) {
+        _exit(become(account) && access(path.c_str(), X_OK) == 0 ? 0 : 1);
+    }
+    return wait_for_child(child) == 0;
+}
+
+std::vector<pid_t> processes_in(const fs::path& directory) {
+    std::vector<pid_t> found;
+    std::error_code ignored;
+    for (const fs::directory_entry& entry : fs::directory_iterator("/proc", ignored)) {
+        const int pid = major_of(entry.path());
+        std::error_code unreadable;
+        // A zombie has no working directory any more.
+        if (pid > 0 && fs::read_symlink(entry.path() / "cwd", unreadable) == directory) {
+            found.push_back(pid);
+        }
+    }
+    return found;
+}
+
+std::string tail(const fs::path& file, std::size_t bytes) {
+    std::ifstream in(file, std::ios::binary | std::ios::ate);
+    if (!in) {
+        return {};
+    }
+    const std::streamoff size = in.tellg();
+    const std::streamoff start =
+        std::max<std::streamoff>(0, size - static_cast<std::streamoff>(bytes));
+    std::string text(static_cast<std::size_t>(size - start), '\0');
+    in.seekg(start);
+    in.read(text.data(), static_cast<std::streamsize>(text.size()));
+    return text;
+}
+
+}  // namespace tapline::pg

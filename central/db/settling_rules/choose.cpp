@@ -1,0 +1,291 @@
+#include "central/db/settling_rules/choose.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/fit.hpp"
+#include "common/clock.hpp"
+#include "common/error.hpp"
+#include "common/spdlog.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::bar {
+
+namespace {
+
+/// With the schema's name, and without it where search_path has the table.
+constexpr std::string_view columns_sql = R"sql(
+SELECT schema.prefix || c.relname || '.' || a.attname, a.attnotnull AND NOT a.atthasdef AND a.attidentity = '',
+    has_column_privilege(c.oid, a.attnum, 'SELECT') IS TRUE, has_column_privilege(c.oid, a.attnum, 'INSERT') IS TRUE,
+    has_column_privilege(c.oid, a.attnum, 'UPDATE') IS TRUE
+FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+JOIN pg_namespace n ON n.oid = c.relnamespace AND n.nspname NOT IN ('pg_catalog', 'information_schema')
+CROSS JOIN LATERAL (
+    SELECT n.nspname || '.' AS prefix UNION ALL SELECT '' WHERE pg_table_is_visible(c.oid)) AS schema
+WHERE c.relkind IN ('r', 'p', 'v', 'f')
+)sql";
+
+// $1 table, $2 privilege, $3 column, '' for the whole table
+constexpr std::string_view missing_rights_sql = R"sql(
+SELECT current_user, i.privilege, i.relation || CASE i.col WHEN '' THEN '' ELSE '.' || i.col END
+FROM unnest($1::text[], $2::text[], $3::text[]) AS i(relation, privilege, col)
+WHERE NOT CASE i.col WHEN '' THEN has_table_privilege(i.relation, i.privilege)
+    ELSE has_column_privilege(i.relation, i.col, i.privilege) END
+LIMIT 1
+)sql";
+
+// $1 table, $2 column. A view or a foreign table has its indexes elsewhere.
+constexpr std::string_view unique_sql = R"sql(
+SELECT coalesce(c.relkind NOT IN ('r', 'p'), true) OR EXISTS (
+    SELECT FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[0]
+    WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indnkeyatts = 1
+    AND a.attname = $2)
+FROM (SELECT to_regclass($1) AS oid) t LEFT JOIN pg_class c ON c.oid = t.oid
+)sql";
+
+constexpr std::string_view ours_sql =
+    "SELECT to_regclass('tapline.price_history') IS NOT NULL, "
+    "to_regclass('tapline.settling_rules') IS NOT NULL";
+constexpr std::string_view stored_sql =
+    "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT 100";
+
+/// A few databases at a time; a program that goes through many starts again.
+constexpr std::size_t max_known = 64;
+/// Rules may be mended without an ALTER of the bar's tables.
+constexpr std::chrono::seconds looked_up_again{10};
+
+struct Entry {
+    const Rules* rules = nullptr;
+    std::string mark;
+    MonoTime since;
+};
+
+class Known {
+  public:
+    std::optional<Entry> find(const std::string& database) {
+        const std::lock_guard lock(mutex_);
+        const auto found = entries_.find(database);
+        const bool young =
+            found != entries_.end() && clock_.now_mono() - found->second.since < looked_up_again;
+        return young ? std::optional(found->second) : std::nullopt;
+    }
+
+    /// Returns whether these rules are new for the database.
+    bool keep(const std::string& database, const Rules& rules, const std::string& mark) {
+        const std::lock_guard lock(mutex_);
+        if (entries_.size() >= max_known) {
+            entries_.clear();
+        }
+        return std::exchange(entries_[database], {&rules, mark, clock_.now_mono()}).rules != &rules;
+    }
+
+    void forget() noexcept {
+        const std::lock_guard lock(mutex_);
+        entries_.clear();
+    }
+
+  private:
+    std::mutex mutex_;
+    SystemClock clock_;
+    std::map<std::string, Entry> entries_;  ///< by bar_mark's answer
+};
+
+Known& known() {
+    static Known one;
+    return one;
+}
+
+/// bar_mark says all of the bar's own tables, and of somebody else's only whose they are.
+std::string mark_for(pg::Session& session, const Rules& rules, const std::string& bars) {
+    return rules.mark.sql == bar_mark().sql ? bars
+                                            : std::string(session.exec(rules.mark)[0].text(0));
+}
+
+std::vector<const Rules*> candidates(pg::Session& session) {
+    const pg::Result ours = session.run(ours_sql);
+    const auto& built_in = ours[0].boolean(0) ? built_in_rules() : built_in_rules_without_prices();
+    std::vector<const Rules*> newest_first;
+    if (ours[0].boolean(1)) {
+        std::vector<StoredRules> stored;
+        for (const pg::Row row : session.run(stored_sql)) {
+            stored.push_back({std::string(row.text(0)), std::string(row.text(1))});
+        }
+        for (const Rules& rules : stored_rules(stored, built_in)) {
+            newest_first.insert(newest_first.begin(), &rules);
+        }
+    }
+    for (const Rules& rules : built_in) {
+        newest_first.push_back(&rules);
+    }
+    return newest_first;
+}
+
+Schema read_schema(pg::Session& session, const std::vector<const Rules*>& rules) {
+    Schema schema;
+    for (const pg::Row row : session.run(columns_sql)) {
+        schema.columns.emplace(row.text(0), row.boolean(1));
+        int column = 2;
+        for (const char* privilege : {"SELECT", "INSERT", "UPDATE"}) {
+            if (!row.boolean(column++)) {
+                schema.denied.insert(fmt::format("{} {}", privilege, row.text(0)));
+            }
+        }
+    }
+    for (const Rules* each : rules) {
+        if (!each->fits.empty() && !session.run(each->fits.sql)[0].boolean(0)) {
+            schema.unfit.insert(each->name);
+        }
+    }
+    return schema;
+}
+
+/// After the bar's own Alembic has made a table, nobody has given `serve` a right on it yet.
+void refuse_missing_rights(pg::Session& session, const Rules& rules) {
+    pg::ArrayBuilder tables, privileges, columns;
+    for (const Right& right : rules.rights) {
+        const ParsedRight parsed = parse_right(right);
+        for (const auto& column : parsed.columns) {
+            tables.text(right.table);
+            privileges.text(parsed.privilege);
+            columns.text(column);
+        }
+    }
+    const pg::Result missing = session.query(missing_rights_sql, tables, privileges, columns);
+    if (missing.empty()) {
+        return;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "missing_grants",
+        fmt::format(
+            "the role {} lacks the privilege {} on {}, which settling needs",
+            missing[0].text(0),
+            missing[0].text(1),
+            missing[0].text(2)
+        ),
+        fmt::format(
+            "as the database's owner, run `tapline-central grants --gateway-role {}`",
+            missing[0].text(0)
+        )
+    );
+}
+
+/// Somebody may have dropped it, or restored the tables without it: each pour would fail then.
+void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
+    const std::string column = id_column(rules);
+    const Target target = target_of(rules);
+    if (column.empty() || session.query(unique_sql, target.table, column)[0].boolean(0)) {
+        return;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "unknown_schema",
+        fmt::format(
+            "{}.{} has no unique index, which is needed to detect duplicate pours",
+            target.table,
+            column
+        ),
+        fmt::format(
+            "create it: CREATE UNIQUE INDEX CONCURRENTLY ON {} ({}). If two rows share an id, "
+            "PostgreSQL reports that id; correct those rows first",
+            target.table,
+            column
+        )
+    );
+}
+
+/// Sessions keep pointers into the rules that they ran, and callers compare rules by address. So
+/// each variant is stored once, for the life of the program.
+const Rules* adapt_to_database(pg::Session& session, const Rules& general, const Schema& schema) {
+    Rules rules = adapted(general, schema);
+    if (!rules.rounds_price.empty()) {
+        const pg::Result answer = session.run(rules.rounds_price.sql);
+        if (answer.rows() != 1 || answer.columns() != 1) {
+            refuse_text(rules.rounds_price, "the query must return one boolean");
+        }
+        rules.price_is_rounded = answer[0].boolean(0);
+    }
+    std::string variant = fmt::format(
+        "{};{};{}",
+        rules.price_is_rounded,
+        joined(rules.unfilled_columns),
+        joined(rules.denied_sections)
+    );
+    for (const Right& right : rules.rights) {
+        variant += fmt::format(";{} {}", right.table, right.right);
+    }
+    static std::mutex mutex;
+    static std::map<const Rules*, std::map<std::string, Rules>> variants;
+    const std::lock_guard lock(mutex);
+    return &variants[&general].try_emplace(std::move(variant), std::move(rules)).first->second;
+}
+
+void warn_of_limits(const Rules& rules) {
+    if (!rules.denied_sections.empty()) {
+        spdlog::warn(
+            "settle: this role lacks privileges for the sections {} of the settling rules, so they "
+            "are off; "
+            "as the database's owner, repeat `tapline-central grants` for this role",
+            joined(rules.denied_sections)
+        );
+    }
+    if (!rules.unfilled_columns.empty()) {
+        spdlog::warn(
+            "settle: no settling rules fill {}, so pours without a pending row go to quarantine",
+            joined(rules.unfilled_columns)
+        );
+    }
+}
+
+}  // namespace
+
+Situation look(pg::Session& session) {
+    auto rules = candidates(session);
+    auto schema = read_schema(session, rules);
+    if (const Rules* general = readable(rules, schema)) {
+        std::replace(
+            rules.begin(), rules.end(), general, adapt_to_database(session, *general, schema)
+        );
+    }
+    return {std::move(schema), std::move(rules)};
+}
+
+Chosen choose_rules(pg::Session& session) {
+    const std::string bars(session.exec(bar_mark())[0].text(0));
+    if (const auto entry = known().find(bars)) {
+        std::string mark = mark_for(session, *entry->rules, bars);
+        if (mark == entry->mark) {
+            return {entry->rules, std::move(mark)};
+        }
+    }
+    const Situation there = look(session);
+    auto fit = usable(there.rules, there.schema);
+    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+        throw Error(
+            ErrorKind::refused,
+            "unknown_schema",
+            *obstacle,
+            "docs/settling.md lists the schemas that this release supports"
+        );
+    }
+    const Rules* rules = std::get<const Rules*>(fit);
+    refuse_missing_rights(session, *rules);
+    refuse_without_unique_id(session, *rules);
+    std::string mark = mark_for(session, *rules, bars);
+    if (known().keep(bars, *rules, mark)) {
+        warn_of_limits(*rules);
+    }
+    return {rules, std::move(mark)};
+}
+
+void forget_rules() noexcept {
+    known().forget();
+}
+
+}  // namespace tapline::bar

@@ -1,0 +1,38 @@
+// Chooses the settling rules for the current schema. The bar's own Alembic may change the schema
+// while `serve` runs, without taking any of our locks.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "central/db/settling_rules/fit.hpp"
+#include "central/db/settling_rules/rules.hpp"
+
+namespace tapline::bar {
+
+/// The tables as they are, and the rules that may fit them, the newest first. The first rules whose
+/// needs are met are adapted to this database and role (fit.hpp).
+struct Situation {
+    Schema schema;
+    std::vector<const Rules*> rules;
+};
+
+[[nodiscard]] Situation look(pg::Session& session);
+
+struct Chosen {
+    const Rules* rules = nullptr;
+    /// Another text after each ALTER of the bar's tables. `facts` ends with the mark of the schema
+    /// that it read, and keeps the tables from being altered until the transaction ends: where that
+    /// is another mark, the rules are chosen again before anything is written.
+    std::string schema_mark;
+};
+
+/// From the catalog where the schema isn't known yet. Any thread. Throws Error{refused,
+/// "unknown_schema"}, which names the columns that are in the way, Error{refused,
+/// "missing_grants"}, and what the session throws.
+[[nodiscard]] Chosen choose_rules(pg::Session& session);
+
+/// The catalog is read again at the next call: a constraint may have changed, which no mark tells.
+void forget_rules() noexcept;
+
+}  // namespace tapline::bar

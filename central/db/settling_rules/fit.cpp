@@ -1,0 +1,168 @@
+#include "central/db/settling_rules/fit.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "common/strings.hpp"
+
+namespace tapline::bar {
+
+namespace {
+
+std::vector<std::string> lacking(const Rules& rules, const Schema& schema) {
+    std::vector<std::string> columns;
+    for (const auto& column : rules.needs) {
+        if (!schema.columns.contains(column)) {
+            columns.push_back(column);
+        }
+    }
+    return columns;
+}
+
+/// The same column in a schema that search_path hasn't got, for people; empty: there is none.
+std::string elsewhere(const std::vector<std::string>& missing, const Schema& schema) {
+    for (const std::string& column : missing) {
+        for (const auto& [name, needed] : schema.columns) {
+            if (name.ends_with("." + column)) {
+                return fmt::format("; {} exists, so name its schema in `Needs`", name);
+            }
+        }
+    }
+    return {};
+}
+
+/// Columns that refuse a row without a value, and get none.
+std::vector<std::string> unfilled(const Rules& rules, const Schema& schema) {
+    const Target target = target_of(rules);
+    const std::string prefix = target.table + ".";
+    std::vector<std::string> columns;
+    for (auto column = schema.columns.lower_bound(prefix);
+         column != schema.columns.end() && column->first.starts_with(prefix);
+         ++column) {
+        const auto name = column->first.substr(prefix.size());
+        if (column->second && !has_item(target.columns, name)) {
+            columns.push_back(column->first);
+        }
+    }
+    return columns;
+}
+
+enum class Availability { available, denied, missing };
+
+Availability availability(const Text& section, const Schema& schema) {
+    auto result = Availability::available;
+    for (const Right& use : section.uses) {
+        const ParsedRight parsed = parse_right(use);
+        for (const std::string& column : parsed.columns) {
+            const std::string name = use.table + "." + column;
+            if (!schema.columns.contains(name)) {
+                return Availability::missing;
+            }
+            if (schema.denied.contains(parsed.privilege + " " + name)) {
+                result = Availability::denied;
+            }
+        }
+    }
+    return result;
+}
+
+/// An obsolete column keeps its privilege while it exists, since stored rules may still read it.
+void remove_rights_on_dropped_columns(Rules& rules, const Schema& schema) {
+    std::vector<Right> remaining;
+    for (const Right& right : rules.rights) {
+        ParsedRight parsed = parse_right(right);
+        const auto dropped = std::erase_if(parsed.columns, [&](const std::string& column) {
+            const std::string name = right.table + "." + column;
+            return has_item(rules.no_longer_needs, name) && !schema.columns.contains(name);
+        });
+        if (dropped == 0) {
+            remaining.push_back(right);
+        } else if (!parsed.columns.empty()) {
+            remaining.push_back(
+                {right.table, fmt::format("{} ({})", parsed.privilege, joined(parsed.columns))}
+            );
+        }
+    }
+    rules.rights = std::move(remaining);
+}
+
+}  // namespace
+
+Rules adapted(Rules rules, const Schema& schema) {
+    remove_rights_on_dropped_columns(rules, schema);
+    for (Text* section : optional_sections(rules)) {
+        const Availability state = availability(*section, schema);
+        if (state == Availability::available) {
+            rules.rights.insert(rules.rights.end(), section->uses.begin(), section->uses.end());
+            continue;
+        }
+        if (state == Availability::denied) {
+            rules.denied_sections.push_back(section->name.substr(0, section->name.rfind(' ')));
+        }
+        *section = {};
+    }
+    if (!rules.fill.empty()) {
+        rules.unfilled_columns = unfilled(rules, schema);
+    }
+    return rules;
+}
+
+std::variant<const Rules*, std::string> usable(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+) {
+    const Rules* rules = readable(newest_first, schema);
+    if (rules != nullptr && !rules->fill.empty()) {
+        return rules;
+    }
+    return fitting(newest_first, schema);
+}
+
+const Rules* readable(const std::vector<const Rules*>& newest_first, const Schema& schema) {
+    const auto found =
+        std::find_if(newest_first.begin(), newest_first.end(), [&schema](const Rules* rules) {
+            return lacking(*rules, schema).empty() && !schema.unfit.contains(rules->name);
+        });
+    return found == newest_first.end() ? nullptr : *found;
+}
+
+const Text* fitting_proof(const std::vector<const Rules*>& newest_first, const Schema& schema) {
+    for (const Rules* rules : newest_first) {
+        if (!rules->proof.empty() && lacking(*rules, schema).empty()) {
+            return &rules->proof;
+        }
+    }
+    return nullptr;
+}
+
+std::variant<const Rules*, std::string> fitting(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+) {
+    std::vector<std::string> nearest;
+    for (const Rules* each : newest_first) {
+        const Rules& rules = *each;
+        auto missing = lacking(rules, schema);
+        if (missing.empty() && !schema.unfit.contains(rules.name)) {
+            const auto open = unfilled(rules, schema);
+            if (open.empty()) {
+                return each;
+            }
+            return fmt::format(
+                "no settling rules fill {}, which {} NOT NULL without a default",
+                joined(open),
+                open.size() == 1 ? "is" : "are"
+            );
+        }
+        if (!missing.empty() && (nearest.empty() || missing.size() < nearest.size())) {
+            nearest = std::move(missing);
+        }
+    }
+    return fmt::format(
+        "no settling rules fit the tables of this database: {} {} missing{}",
+        joined(nearest),
+        nearest.size() == 1 ? "is" : "are",
+        elsewhere(nearest, schema)
+    );
+}
+
+}  // namespace tapline::bar

@@ -1,0 +1,54 @@
+// Finds the rules that fit a live schema, and builds the error message if none do. Pure.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "central/db/settling_rules/rules.hpp"
+
+namespace tapline::bar {
+
+/// The tables that search_path finds, as far as rules name them.
+struct Schema {
+    /// "pours.pour_id"; true: an INSERT has to give it a value
+    std::map<std::string, bool, std::less<>> columns;
+    /// Rules whose own question was answered with no.
+    std::set<std::string, std::less<>> unfit;
+    /// "SELECT pours.keg_id": column privileges that the session's role lacks.
+    std::set<std::string, std::less<>> denied{};
+};
+
+/// The newest rules whose needs are met, or a sentence that names what is in the way: columns that
+/// nobody would fill, or that all rules lack. A schema that has grown past its rules is refused:
+/// older rules would book into it and leave out what the bar counts on.
+[[nodiscard]] std::variant<const Rules*, std::string> fitting(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+);
+
+/// As `fitting`, but also accepts rules that can only fill pending rows, because `book` leaves out
+/// a NOT NULL column.
+[[nodiscard]] std::variant<const Rules*, std::string> usable(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+);
+
+/// Returns `rules` as they apply to `schema`. Optional sections whose columns or privileges are
+/// missing are emptied, and the others add their privileges to `rights`.
+[[nodiscard]] Rules adapted(Rules rules, const Schema& schema);
+
+/// The newest rules whose needs are met: they read the tables, also where no pour can be settled
+/// into them. nullptr: there are none.
+[[nodiscard]] const Rules* readable(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+);
+
+/// The proof of the newest rules whose needs are met, whoever's rules settle: those that somebody
+/// brings can't leave it out. nullptr: there is none.
+[[nodiscard]] const Text* fitting_proof(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+);
+
+}  // namespace tapline::bar

@@ -1,0 +1,415 @@
+#include "central/db/settling_rules/rules.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/schema_mark.hpp"
+#include "central/db/settling_rules/words.hpp"
+#include "common/error.hpp"
+#include "common/revision/embedded.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::bar {
+
+std::span<const revision::EmbeddedFile> embedded_rules();
+
+namespace {
+
+constexpr std::string_view section_mark = "-- tapline: ";
+
+struct Section {
+    std::string_view name;
+    Text Rules::*text;
+    int parameters = 0;
+    int at_most = parameters;
+    bool optional = false;
+};
+
+constexpr std::array<Section, 32> sections{{
+    {"fits", &Rules::fits},
+    {"facts", &Rules::facts, 4},
+    {"spellings", &Rules::spellings, 1},
+    {"keg", &Rules::keg, 2},
+    {"lock visits", &Rules::lock_visits, 1},
+    {"open pours", &Rules::open_pours, 1},
+    {"book", &Rules::book, 13, 14},
+    {"fill", &Rules::fill, 13, 14},
+    {"lock payers", &Rules::lock_payers, 1},
+    {"charge", &Rules::charge, 2},
+    {"lock kegs", &Rules::lock_kegs, 1},
+    {"draw", &Rules::draw, 3},
+    {"empty taps", &Rules::empty_taps, 1},
+    {"idle taps", &Rules::idle_taps},
+    {"release", &Rules::release, 4},
+    {"proof", &Rules::proof, 1},
+    {"tell", &Rules::tell, 1, 2},
+    {"accounts", &Rules::accounts},
+    {"pours", &Rules::pours},
+    {"other changes", &Rules::changes},
+    {"beers", &Rules::beers},
+    {"correct", &Rules::correct, 6},
+    {"on tap", &Rules::on_tap},
+    {"authorisations", &Rules::authorisations, 1, 1, true},
+    {"reported flow", &Rules::reported_flow, 2, 2, true},
+    {"bookings", &Rules::bookings, 1, 1, true},
+    {"claim booking", &Rules::claim_booking, 3, 3, true},
+    {"correct booking", &Rules::correct_booking, 6, 6, true},
+    {"reject empty", &Rules::reject_empty, 1, 1, true},
+    {"backdate", &Rules::backdate, 2, 2, true},
+    {"rounds price", &Rules::rounds_price, 0, 0, true},
+    {"shifts", &Rules::shifts, 0, 0, true},
+}};
+
+[[noreturn]] void bad_rules(std::string_view file, const std::string& what) {
+    throw Error(
+        ErrorKind::data,
+        "bad_rules",
+        fmt::format("the settling rules in {}: {}", file, what),
+        "`tapline-central rules show bar_0001` has an example of each section"
+    );
+}
+
+/// What follows `key` in a line that begins with it, or an empty text.
+std::string_view value_of(std::string_view line, std::string_view key) {
+    return take_prefix(line, key) ? trimmed(line) : std::string_view();
+}
+
+const Rules& based_on(
+    const std::vector<Rules>& known, std::string_view name, std::string_view file
+) {
+    const auto found = std::find_if(known.begin(), known.end(), [name](const Rules& rules) {
+        return rules.name == name;
+    });
+    if (found == known.end()) {
+        bad_rules(file, fmt::format("no earlier file has the rules {}", name));
+    }
+    return *found;
+}
+
+Right read_right(std::string_view text) {
+    const auto space = std::min(text.find(' '), text.size());
+    return {std::string(text.substr(0, space)), std::string(trimmed(text.substr(space)))};
+}
+
+Rules read_header(std::string_view head, std::string_view file, const std::vector<Rules>& known) {
+    Rules rules;
+    std::string title;
+    std::vector<std::string> obsolete;
+    for (const std::string& untrimmed : split_at(head, '\n')) {
+        const auto line = trimmed(untrimmed);
+        if (const auto name = value_of(line, "-- Rules:"); !name.empty()) {
+            rules.name = name;
+        } else if (const auto base = value_of(line, "-- Based On:"); !base.empty()) {
+            // Whatever stands before this line is added to the base as well.
+            const Rules own = std::exchange(rules, based_on(known, base, file));
+            rules.name = own.name;
+            rules.needs.insert(rules.needs.end(), own.needs.begin(), own.needs.end());
+            rules.rights.insert(rules.rights.end(), own.rights.begin(), own.rights.end());
+            // What the base fits is told by its own question.
+            rules.fits = {};
+        } else if (const auto needs = value_of(line, "-- Needs:"); !needs.empty()) {
+            // Names are compared with the catalog's, which have no quotes.
+            std::string unquoted(needs);
+            std::erase(unquoted, '"');
+            const auto names = listed(unquoted);
+            rules.needs.insert(rules.needs.end(), names.begin(), names.end());
+        } else if (const auto right = value_of(line, "-- Right:"); !right.empty()) {
+            rules.rights.push_back(read_right(right));
+        } else if (const auto gone = value_of(line, "-- No Longer Needs:"); !gone.empty()) {
+            const auto names = listed(gone);
+            obsolete.insert(obsolete.end(), names.begin(), names.end());
+        } else if (title.empty()) {
+            title = value_of(line, "--");
+        }
+    }
+    rules.title = title;
+    for (const std::string& column : obsolete) {
+        std::erase(rules.needs, column);
+        rules.no_longer_needs.push_back(column);
+    }
+    if (rules.name.empty()) {
+        bad_rules(file, "the line `-- Rules: NAME` is missing");
+    }
+    return rules;
+}
+
+/// Sessions prepare a text once by its name, and rules may be mended under theirs.
+Text named(std::string_view section, std::string sql) {
+    auto name = fmt::format("{} {:016x}", section, std::hash<std::string>{}(sql));
+    return {std::move(name), std::move(sql)};
+}
+
+/// Returns the section that it has set.
+const Text* read_section(Rules& rules, std::string_view text, std::string_view file) {
+    const auto end = std::min(text.find('\n'), text.size());
+    const auto name = trimmed(text.substr(0, end));
+    const auto known = std::find_if(sections.begin(), sections.end(), [name](const Section& one) {
+        return one.name == name;
+    });
+    if (known == sections.end()) {
+        bad_rules(file, fmt::format("`{}` is not a known section", name));
+    }
+    std::string_view sql = trimmed(text.substr(end));
+    while (sql.ends_with(';')) {
+        sql = trimmed(sql.substr(0, sql.size() - 1));
+    }
+    Text& section = rules.*(known->text);
+    section = named(name, std::string(sql));
+    for (const std::string& line : split_at(sql, '\n')) {
+        const auto use = value_of(trimmed(line), "-- Uses:");
+        if (known->optional && !use.empty()) {
+            section.uses.push_back(read_right(use));
+        }
+    }
+    return &section;
+}
+
+/// Rules with their own way to find bookings or to end authorisations may have other keys or
+/// states, so they don't inherit the optional section that goes with the replaced one.
+void drop_outdated_sections(Rules& rules, const std::vector<const Text*>& own) {
+    for (const auto& [replaced, dependent] :
+         {std::pair{&rules.open_pours, &rules.bookings}, {&rules.release, &rules.authorisations}}) {
+        if (has_item(own, replaced) && !has_item(own, dependent)) {
+            *dependent = {};
+        }
+    }
+}
+
+/// `facts` tells which schema it has read.
+void add_mark(Rules& rules) {
+    if (rules.facts.sql.find(rules.mark.sql) == std::string::npos) {
+        rules.facts = named(
+            "facts",
+            fmt::format("SELECT f.*, ({}) FROM ({}\n) AS f", rules.mark.sql, rules.facts.sql)
+        );
+    }
+}
+
+/// "pours.pour_id" -> "pours", "till.pours.pour_id" -> "till.pours", each once.
+std::vector<std::string> tables_of(const std::vector<std::string>& columns) {
+    std::vector<std::string> tables;
+    for (const std::string& column : columns) {
+        const std::string table = column.substr(0, column.rfind('.'));
+        if (!has_item(tables, table)) {
+            tables.push_back(table);
+        }
+    }
+    return tables;
+}
+
+Text without_prices(const Text& text) {
+    constexpr std::string_view history = "tapline.price_history";
+    constexpr std::string_view nothing =
+        "(SELECT NULL::uuid AS beverage_id, now() AS changed_at, 0 AS change_id, 0 AS "
+        "old_price_per_liter"
+        " WHERE false)";
+    std::string sql = text.sql;
+    for (auto at = sql.find(history); at != std::string::npos; at = sql.find(history, at)) {
+        sql.replace(at, history.size(), nothing);
+    }
+    return named("today", std::move(sql));
+}
+
+Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
+    auto rest = file.body;
+    auto mark = std::min(rest.find(section_mark), rest.size());
+    Rules rules = read_header(rest.substr(0, mark), file.name, known);
+    std::vector<const Text*> own;
+    while (mark < rest.size()) {
+        rest.remove_prefix(mark + section_mark.size());
+        mark = std::min(rest.find(section_mark), rest.size());
+        own.push_back(read_section(rules, rest.substr(0, mark), file.name));
+    }
+    drop_outdated_sections(rules, own);
+    for (const auto& [name, text] :
+         {std::pair{"facts", &rules.facts},
+          {"book", &rules.book},
+          {"charge", &rules.charge},
+          {"draw", &rules.draw}}) {
+        if (text->empty()) {
+            bad_rules(file.name, fmt::format("the section `{}` is missing", name));
+        }
+    }
+    if (rules.mark.empty()) {
+        rules.mark = named("mark", schema_mark_sql(tables_of(rules.needs)));
+    }
+    return rules;
+}
+
+}  // namespace
+
+std::vector<Rules> read_rules(std::span<const RulesFile> files, const std::vector<Rules>& known) {
+    std::vector<Rules> all = known;
+    for (const auto& file : files) {
+        all.push_back(read_one(file, all));
+    }
+    all.erase(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(known.size()));
+    return all;
+}
+
+const Text& bar_mark() {
+    static const Text mark = named("mark", schema_mark_sql(bar_tables));
+    return mark;
+}
+
+const std::vector<Rules>& built_in_rules() {
+    static const std::vector<Rules> rules = [] {
+        std::vector<RulesFile> files;
+        for (const auto& file : embedded_rules()) {
+            files.push_back({file.name, file.body});
+        }
+        auto read = read_rules(files);
+        std::reverse(read.begin(), read.end());
+        for (Rules& one : read) {
+            one.mark = bar_mark();
+            add_mark(one);
+        }
+        return read;
+    }();
+    return rules;
+}
+
+std::string_view built_in_text(std::string_view name) {
+    const std::string line = fmt::format("-- Rules: {}\n", name);
+    for (const auto& file : embedded_rules()) {
+        if (file.body.find(line) != std::string_view::npos) {
+            return file.body;
+        }
+    }
+    return {};
+}
+
+void refuse_text(const Text& text, const std::string& what) {
+    throw Error(
+        ErrorKind::data,
+        "bad_rules",
+        fmt::format(
+            "section `{}` of the settling rules: {}",
+            text.name.substr(0, text.name.rfind(' ')),
+            what
+        ),
+        "`tapline-central rules check` tests the rules; docs/settling.md describes each column"
+    );
+}
+
+std::vector<const Text*> texts_of(const Rules& rules) {
+    std::vector<const Text*> texts;
+    for (const Section& section : sections) {
+        if (const Text& text = rules.*(section.text); !text.empty()) {
+            texts.push_back(&text);
+        }
+    }
+    return texts;
+}
+
+std::vector<Text*> optional_sections(Rules& rules) {
+    std::vector<Text*> texts;
+    for (const Section& section : sections) {
+        if (Text& text = rules.*(section.text); section.optional && !text.empty()) {
+            texts.push_back(&text);
+        }
+    }
+    return texts;
+}
+
+ParsedRight parse_right(const Right& right) {
+    const std::string_view text = right.right;
+    const auto open = std::min(text.find('('), text.size());
+    return {std::string(trimmed(text.substr(0, open))), listed(text.substr(open))};
+}
+
+std::string wrong_parameters(const Text& text, int found) {
+    const auto section = std::find_if(sections.begin(), sections.end(), [&text](const auto& one) {
+        return one.name == std::string_view(text.name).substr(0, text.name.rfind(' '));
+    });
+    if (section == sections.end() || (found >= section->parameters && found <= section->at_most)) {
+        return {};
+    }
+    return fmt::format(
+        "the section is given {} parameters, but its SQL uses {}; every parameter must appear in "
+        "the SQL, even an unused one",
+        section->parameters,
+        found
+    );
+}
+
+const std::vector<Rules>& built_in_rules_without_prices() {
+    static const std::vector<Rules> rules = [] {
+        auto copies = built_in_rules();
+        for (Rules& one : copies) {
+            one.facts = without_prices(one.facts);
+            one.keg = without_prices(one.keg);
+        }
+        return copies;
+    }();
+    return rules;
+}
+
+const std::vector<Rules>& stored_rules(
+    const std::vector<StoredRules>& stored, const std::vector<Rules>& built_in
+) {
+    static std::mutex mutex;
+    static std::map<std::string, std::vector<Rules>> read;
+    // Rules are based on others, so the same body may mean something else.
+    std::string key = built_in.front().facts.name;
+    std::vector<RulesFile> files;
+    for (const auto& each : stored) {
+        key += each.name + '\0' + each.body + '\0';
+        files.push_back({each.name, each.body});
+    }
+    const std::lock_guard lock(mutex);
+    const auto known = read.find(key);
+    if (known != read.end()) {
+        return known->second;
+    }
+    auto made = read_rules(files, built_in);
+    for (Rules& rules : made) {
+        add_mark(rules);
+    }
+    return read.emplace(std::move(key), std::move(made)).first->second;
+}
+
+std::string id_column(const Rules& rules) {
+    constexpr std::string_view conflict = "ON CONFLICT (";
+    constexpr std::string_view then = ") DO ";
+    const std::string& sql = rules.book.sql;
+    const auto begin = sql.find(conflict);
+    const auto end = sql.find(')', std::min(begin, sql.size()));
+    if (end == std::string::npos || sql.compare(end, then.size(), then) != 0) {
+        return {};
+    }
+    const std::string name = sql.substr(begin + conflict.size(), end - begin - conflict.size());
+    if (name.size() > 2 && name.front() == '"' && name.back() == '"') {
+        return name.substr(1, name.size() - 2);
+    }
+    const bool plain = std::all_of(name.begin(), name.end(), [](char c) {
+        return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_';
+    });
+    return plain ? lower_case(name) : std::string();
+}
+
+Target target_of(const Rules& rules) {
+    constexpr std::string_view insert = "INSERT INTO ";
+    const std::string_view sql = rules.book.sql;
+    const auto begin = sql.find(insert);
+    const auto open = sql.find('(', std::min(begin, sql.size()));
+    const auto close = sql.find(')', std::min(open, sql.size()));
+    // Without a list of columns, the first parenthesis belongs to the query.
+    if (close == std::string_view::npos ||
+        std::min(sql.find("SELECT ", begin), sql.find("select ", begin)) < open) {
+        bad_rules(rules.name, "`book` isn't an INSERT that names its columns");
+    }
+    const auto from = begin + insert.size();
+    std::string_view table = trimmed(sql.substr(from, open - from));
+    take_prefix(table, "public.");
+    return {std::string(table), listed(sql.substr(open + 1, close - open - 1))};
+}
+
+}  // namespace tapline::bar

@@ -1,0 +1,168 @@
+// Settling rules are the SQL with which settling reads and writes the bar's tables, one set per
+// version of the bar's schema. The rest of central accesses these tables only through the rules.
+// They are in migrations/postgres/rules, and one file may inherit the rules of another.
+#pragma once
+
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+
+namespace tapline::bar {
+
+/// A right that `serve` needs on a table: "SELECT (pour_id, client_tx_id)".
+struct Right {
+    std::string table;
+    std::string right;
+};
+
+/// One SQL text. A session that has run it looks at it again, so it must outlive the session.
+struct Text {
+    std::string name;  ///< unique per text
+    std::string sql;   ///< empty: these rules have no use for it
+    /// The `Uses` lines of an optional section. Without one of them the section is switched off.
+    std::vector<Right> uses{};
+
+    operator pg::Statement() const noexcept {
+        return {name, sql};
+    }  // NOLINT(google-explicit-constructor)
+
+    [[nodiscard]] bool empty() const noexcept { return sql.empty(); }
+};
+
+/// Texts that a schema has no use for are empty. Parameters and columns stand in the files, at the
+/// oldest rules that have the text.
+struct Rules {
+    std::string name;   ///< "bar_0004"
+    std::string title;  ///< what is new in this shape, for people
+    std::vector<std::string>
+        needs;  ///< "pours.sync_status", "till.pours.id": without one of them these rules don't fit
+    std::vector<Right> rights;
+    std::vector<std::string> no_longer_needs;  ///< columns of the base rules that may be gone
+    Text fits;  ///< a question whose answer is true where these rules fit; beside `needs`
+    Text mark;  ///< another text after each ALTER of the tables; `facts` ends with it
+
+    Text facts;        ///< of a pour: its card, payer, tap, keg, price and visit
+    Text spellings;    ///< cards that are written otherwise than the tap reads them
+    Text keg;          ///< that an operator names instead of the tap's
+    Text lock_visits;  ///< before anything is looked up that a visit's lock protects
+    Text open_pours;  ///< rows of pours that wait for a pour, or were booked by hand instead of one
+    Text book;        ///< new rows of pours
+    Text fill;        ///< rows of pours that were waiting
+    Text lock_payers;  ///< in one order
+    Text charge;       ///< money from those who pay
+    Text lock_kegs;    ///< in one order; tells what is in them
+    Text draw;         ///< millilitres out of kegs
+    Text empty_taps;   ///< those of kegs that are empty now
+    Text idle_taps;    ///< whose authorisations come to no pour any more
+    Text release;      ///< visits and taps that are free again
+    Text proof;        ///< what is wrong with pours that were settled by way of trial
+    Text tell;         ///< whom else the bar tells of a paid pour
+
+    Text accounts;  ///< for `reconcile`, as those below: balances and kegs
+    Text pours;     ///< rows of pours, whoever wrote them
+    Text changes;   ///< what else the bar's programs changed in balances and kegs
+    Text beers;     ///< what a litre costs
+    Text correct;   ///< books what pours cost too much or too little
+
+    Text on_tap;  ///< for the page: the keg on each tap
+
+    // Optional sections, which apply only where their `Uses` lines are met.
+    Text authorisations;   ///< pending rows and locks at some taps
+    Text reported_flow;    ///< flow that a tap reported, and whose journal row hasn't arrived
+    Text bookings;         ///< details of rows that staff booked by hand
+    Text claim_booking;    ///< gives a booking the id of its pour
+    Text correct_booking;  ///< replaces the booked volume and amount with the pour's
+    Text reject_empty;     ///< marks sessions of 0 ml as no sale
+    Text backdate;         ///< moves late pours into their own shift
+    Text rounds_price;     ///< asks whether the price per ml is rounded before it is charged
+    Text shifts;           ///< for `reconcile`: closed shifts and their Z reports
+
+    // These describe one database and role, and are set by `look` (choose.hpp).
+    bool price_is_rounded = false;
+    /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
+    std::vector<std::string> unfilled_columns;
+    std::vector<std::string> denied_sections;  ///< switched off only for lack of a privilege
+};
+
+/// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.
+struct ParsedRight {
+    std::string privilege;
+    std::vector<std::string> columns;
+};
+
+[[nodiscard]] ParsedRight parse_right(const Right& right);
+
+/// The optional sections that `rules` have.
+[[nodiscard]] std::vector<Text*> optional_sections(Rules& rules);
+
+/// The mark of rules for the bar's own revisions, and of those based on them.
+[[nodiscard]] const Text& bar_mark();
+
+/// The newest first. Made once; lives as long as the program.
+[[nodiscard]] const std::vector<Rules>& built_in_rules();
+/// For a database from before t0008, which keeps no history of prices: today's are charged.
+[[nodiscard]] const std::vector<Rules>& built_in_rules_without_prices();
+
+/// The text of built-in rules as their file has it; empty: there are none of that name.
+[[nodiscard]] std::string_view built_in_text(std::string_view name);
+
+struct RulesFile {
+    std::string_view name;
+    std::string_view body;
+};
+
+/// files: in the order of what they are based on, which may be among `known`. -> in the same order.
+/// Throws Error{data, "bad_rules"}.
+[[nodiscard]] std::vector<Rules> read_rules(
+    std::span<const RulesFile> files, const std::vector<Rules>& known = {}
+);
+
+/// Of tapline.settling_rules: what revisions of the bar have brought, the oldest first. The same
+/// texts give the same rules, which live as long as the program. Throws Error{data, "bad_rules"}.
+struct StoredRules {
+    std::string name;
+    std::string body;
+};
+
+[[nodiscard]] const std::vector<Rules>& stored_rules(
+    const std::vector<StoredRules>& stored, const std::vector<Rules>& built_in
+);
+
+/// Throws Error{data, "bad_rules"}, which stops settling and blames no pour.
+[[noreturn]] void refuse_text(const Text& text, const std::string& what);
+
+/// What a text gives. Throws as refuse_text where it has another number of columns.
+template <typename... Values>
+[[nodiscard]] pg::Result ask(
+    pg::Session& session, const Text& text, int columns, Values&... parameters
+) {
+    pg::Result result = session.exec(text, parameters...);
+    if (result.columns() != columns) {
+        refuse_text(text, "it gives another number of columns");
+    }
+    return result;
+}
+
+/// Those that aren't empty; each name begins with that of its section.
+[[nodiscard]] std::vector<const Text*> texts_of(const Rules& rules);
+
+/// found: parameters that the SQL has. -> what is wrong with that; empty: nothing
+[[nodiscard]] std::string wrong_parameters(const Text& text, int found);
+
+/// The columns that `book` fills of the table that pours go into. Throws Error{data, "bad_rules"}
+/// when it isn't an INSERT with named columns.
+struct Target {
+    std::string table;
+    std::vector<std::string> columns;
+};
+
+[[nodiscard]] Target target_of(const Rules& rules);
+
+/// The column of the pour's id, where ON CONFLICT of `book` names one column alone, without a
+/// WHERE.
+[[nodiscard]] std::string id_column(const Rules& rules);
+
+}  // namespace tapline::bar

@@ -1,0 +1,38 @@
+#include "central/db/settling_rules/schema_mark.hpp"
+
+#include <fmt/format.h>
+
+#include "common/strings.hpp"
+
+namespace tapline::bar {
+
+namespace {
+
+/// What to_regclass reads: an identifier in its own quotes, with its schema's or without, as a text
+/// in quotes.
+std::string quoted(const std::string& table) {
+    std::vector<std::string> parts = split_at(table, '.');
+    for (std::string& part : parts) {
+        part = in_marks(part, '"');
+    }
+    return in_marks(joined(parts, "."), '\'');
+}
+
+}  // namespace
+
+std::string schema_mark_sql(const std::vector<std::string>& tables) {
+    std::string list;
+    for (const std::string& table : tables) {
+        list += fmt::format("{}to_regclass({})", list.empty() ? "" : ", ", quoted(table));
+    }
+    return fmt::format(
+        "SELECT current_database() || ' ' || current_user"
+        " || coalesce(string_agg(' ' || c.oid || ':' || c.xmin || ':' ||"
+        " (SELECT sum(a.xmin::text::bigint) FROM pg_attribute a"
+        "  WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped), '' ORDER BY c.oid),"
+        " '') FROM pg_class c WHERE c.oid = ANY (ARRAY[{}]::oid[])",
+        list
+    );
+}
+
+}  // namespace tapline::bar

@@ -1,0 +1,7 @@
+add_subdirectory(trust)
+add_subdirectory(settle)
+add_subdirectory(hold)
+add_subdirectory(reconcile)
+add_subdirectory(fleet)
+add_subdirectory(offline)
+add_subdirectory(gateway)

@@ -1,0 +1,46 @@
+// What the operator's actions on a controller have in common.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "central/db/pg/session.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+
+namespace tapline::fleet {
+
+inline constexpr std::string_view lock_controller_sql =
+    "SELECT status FROM tapline.controller WHERE name = $1 FOR UPDATE";
+inline constexpr std::string_view note_event_sql =
+    "INSERT INTO tapline.controller_event (controller, action, who, detail) "
+    "VALUES ($1, $2, $3, $4)";
+
+/// The controller's status. `sql` selects it by name and locks the row.
+/// Error{usage, "unknown_controller"}.
+inline std::string lock_controller(
+    pg::Session& session, const std::string& name, std::string_view sql = lock_controller_sql
+) {
+    const auto found = session.query(sql, name);
+    if (found.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_controller",
+            "there is no controller " + printable(name, 80),
+            "`tapline-central controllers list` lists the controllers"
+        );
+    }
+    return std::string(found[0].text(0));
+}
+
+inline void note_controller_event(
+    pg::Session& session,
+    const std::string& name,
+    const char* action,
+    const std::string& who,
+    const std::string& detail
+) {
+    session.query(note_event_sql, name, action, who, printable(detail, 1'000));
+}
+
+}  // namespace tapline::fleet

@@ -1,0 +1,40 @@
+#include "central/ingest/fleet/findings.hpp"
+
+#include <chrono>
+
+namespace tapline::fleet {
+
+namespace {
+
+constexpr std::chrono::milliseconds findings_lock_timeout{200};
+constexpr std::chrono::milliseconds findings_statement_timeout{2'000};
+
+constexpr std::string_view keeps_findings_sql =
+    "SELECT to_regclass('tapline.page_account') IS NOT NULL";
+
+// A check that failed last time too keeps its `since`, although its figures may have changed.
+constexpr std::string_view note_findings_sql = R"sql(
+UPDATE tapline.controller c SET examined_at = now(), findings = (
+    SELECT jsonb_agg(n || jsonb_build_object('since', coalesce((
+        SELECT o -> 'since' FROM jsonb_array_elements(c.findings) o
+        WHERE o -> 'check' = n -> 'check' AND o -> 'subject' = n -> 'subject' LIMIT 1), to_jsonb(now()))) ORDER BY place)
+    FROM jsonb_array_elements($2::jsonb -> 'findings') WITH ORDINALITY AS sent (n, place))
+WHERE c.name = $1 RETURNING true
+)sql";
+
+}  // namespace
+
+bool note_findings(
+    pg::Session& session, const std::string& controller, const wire::Findings& findings
+) {
+    // The next report replaces a lost one, so this waits for neither disk nor standby.
+    pg::Transaction transaction(session, "SET LOCAL synchronous_commit = off");
+    session.set_local_timeouts(findings_lock_timeout, findings_statement_timeout);
+    const bool stored =
+        session.run(keeps_findings_sql)[0].boolean(0) &&
+        !session.query(note_findings_sql, controller, wire::encode(findings)).empty();
+    transaction.commit();
+    return stored;
+}
+
+}  // namespace tapline::fleet

@@ -1,0 +1,16 @@
+// Keeps what a device last found wrong with itself, for the page.
+#pragma once
+
+#include <string>
+
+#include "central/db/pg/session.hpp"
+#include "common/wire_findings.hpp"
+
+namespace tapline::fleet {
+
+/// Replaces the earlier ones. false: the controller is unknown, or the database lacks t0009_page.
+[[nodiscard]] bool note_findings(
+    pg::Session& session, const std::string& controller, const wire::Findings& findings
+);
+
+}  // namespace tapline::fleet

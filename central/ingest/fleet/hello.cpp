@@ -1,0 +1,227 @@
+#include "central/ingest/fleet/hello.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "central/ingest/fleet/compat.hpp"
+#include "central/ingest/fleet/registry.hpp"
+#include "central/ingest/fleet/showing.hpp"
+#include "central/ingest/fleet/silence.hpp"
+#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/problems.hpp"
+#include "central/ingest/settle/rows.hpp"
+#include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/stored_hash.hpp"
+#include "common/clock.hpp"
+#include "common/error.hpp"
+#include "common/hex.hpp"
+#include "common/log.hpp"
+
+namespace tapline::fleet {
+
+namespace {
+
+constexpr std::size_t max_name_bytes = 100;
+constexpr std::size_t max_note_bytes = 200;
+constexpr std::chrono::milliseconds hello_lock_timeout{1'000};
+constexpr std::chrono::milliseconds hello_statement_timeout{10'000};
+
+// A controller that nobody enrolled is "loopback": until certificates exist only this machine
+// reaches central at all.
+// -> its version until now, because a subquery doesn't see what its own statement writes
+constexpr pg::Statement note_controller{
+    "hello_ctl",
+    "INSERT INTO tapline.controller AS c (name, status, agent_version)"
+    " VALUES ($1::text, 'loopback', $2::text)"
+    " ON CONFLICT (name) DO UPDATE SET last_seen = now(), agent_version = excluded.agent_version"
+    " RETURNING (SELECT o.agent_version FROM tapline.controller o WHERE o.name = $1::text)"};
+
+// -> whose journal it is; no row: it is new
+constexpr pg::Statement find_journal{
+    "hello_journal",
+    "SELECT j.controller FROM tapline.journal j WHERE j.journal_id = $1::uuid FOR NO KEY UPDATE"};
+
+// A centre restored from a backup may have forgotten releases that the agent has written down:
+// their ids aren't given again.
+constexpr pg::Statement note_journal{
+    "hello_report",
+    "UPDATE tapline.journal SET fingerprint = $2::text, revision = $3::text,"
+    " oldest_unacked_revision = $4::text, max_seq = $5::bigint, depth = $6::bigint,"
+    " free_bytes = $7::bigint, reported_at = now(),"
+    " shape_since = CASE WHEN revision IS NOT DISTINCT FROM $3::text"
+    "  AND oldest_unacked_revision IS NOT DISTINCT FROM $4::text THEN shape_since ELSE now() END,"
+    " last_release = greatest(last_release, least($8::bigint, 9007199254740992))"
+    " WHERE journal_id = $1::uuid"};
+
+constexpr pg::Statement find_cursor{
+    "hello_cursor",
+    "SELECT c.cursor, c.hash, c.prunable_through,"
+    " (SELECT v.version_num FROM tapline.alembic_version v ORDER BY v.version_num LIMIT 1),"
+    " tapline.hold_reason(), tapline.release_wait_s(c.journal_id),"
+    // Unknown before the first ANALYZE, which fifty journals bring about.
+    " (SELECT CASE WHEN t.reltuples < 0 THEN (SELECT count(*) FROM tapline.journal)"
+    "  ELSE t.reltuples::bigint END FROM pg_class t WHERE t.oid = 'tapline.journal'::regclass)"
+    " FROM tapline.cursor c WHERE c.journal_id = $1::uuid AND c.epoch = $2::bigint"};
+
+constexpr pg::Statement find_own_taps{
+    "hello_taps",
+    "SELECT t.tap_id FROM tapline.controller_tap t WHERE t.controller = $1::text ORDER BY "
+    "t.tap_id"};
+
+wire::Problem unknown_epoch(const wire::Hello& hello) {
+    wire::Problem problem;
+    problem.status = 409;
+    problem.code = "unknown_epoch";
+    problem.title = "Central never granted this epoch";
+    problem.detail = fmt::format("journal {}, epoch {}", hello.journal_id, hello.epoch);
+    problem.action = "fork";
+    return problem;
+}
+
+std::optional<wire::Problem> check_hello(const std::string& controller, const wire::Hello& hello) {
+    const bool named = !controller.empty() && controller.size() <= max_name_bytes &&
+                       printable(controller) == controller;
+    const bool sane = hello.epoch >= 1 && hello.max_seq >= 0 && hello.acked_through >= 0;
+    if (!named || !is_uuid(hello.journal_id) || !sane) {
+        return settle::problems::bad_request(
+            "bad_hello", "the controller's name, the journal's id, its epoch or a seq isn't valid"
+        );
+    }
+    return std::nullopt;
+}
+
+/// The controller's name when the journal belongs to somebody else.
+bool is_foreign(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
+    const auto known = session.exec(find_journal, hello.journal_id);
+    if (!known.empty()) {
+        return known[0].text(0) != controller;
+    }
+    register_journal(session, controller, hello.journal_id, hello.epoch);
+    const auto made = session.exec(find_journal, hello.journal_id);
+    return made.empty() || made[0].text(0) != controller;
+}
+
+void note_agent(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
+    const std::string reported = printable(hello.agent_version, max_note_bytes);
+    const auto noted = session.exec(note_controller, controller, reported);
+    const auto before = noted[0].optional_text(0);
+    if (before && !before->empty() && !reported.empty() && *before != reported) {
+        note_agent_change(session, controller, *before, reported);
+    }
+}
+
+void note_report(pg::Session& session, const wire::Hello& hello) {
+    session.exec(
+        note_journal,
+        hello.journal_id,
+        printable(hello.fingerprint, max_note_bytes),
+        printable(hello.revision, max_note_bytes),
+        printable(hello.oldest_unacked_revision, max_note_bytes),
+        hello.max_seq,
+        hello.depth,
+        hello.free_bytes,
+        hello.released_through
+    );
+}
+
+bool forked(const wire::Hello& hello, const wire::HelloReply& reply) {
+    const bool same_place = hello.acked_through == reply.cursor;
+    return hello.max_seq < reply.cursor || (same_place && hello.acked_hash != reply.hash_at_cursor);
+}
+
+/// Over how long so many journals come back: as they are let in.
+std::int64_t return_s(std::int64_t journals, std::int64_t journals_per_s) {
+    constexpr std::int64_t unlimited_per_s = 50;
+    constexpr std::int64_t longest_s = 120;
+    return std::min(journals / (journals_per_s > 0 ? journals_per_s : unlimited_per_s), longest_s);
+}
+
+HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64_t journals_per_s) {
+    const auto cursor = session.exec(find_cursor, hello.journal_id, hello.epoch);
+    if (cursor.empty()) {
+        return unknown_epoch(hello);
+    }
+    const auto row = cursor[0];
+    wire::HelloReply reply;
+    reply.cursor = row.integer(0);
+    reply.hash_at_cursor = settle::hash_in(row, 1);
+    reply.prunable_through = row.integer(2);
+    reply.central_revision = row.text(3);
+    if (const auto reason = row.optional_text(4)) {
+        reply.directives.hold = true;
+        reply.directives.hold_reason = *reason;
+    } else if (const std::int64_t wait_s = row.integer(5); wait_s > 0) {
+        // The backlog of a hold comes back in waves; a beginning is asked for when its turn comes.
+        reply.directives.hold = true;
+        reply.directives.hold_reason =
+            fmt::format("the hold is over; this device may resume in {} s", wait_s);
+        reply.directives.heartbeat_s = std::min(reply.directives.heartbeat_s, wait_s);
+    }
+    reply.directives.return_s = return_s(row.integer(6), journals_per_s);
+    if (forked(hello, reply)) {
+        return settle::problems::fork(reply.cursor);
+    }
+    for (const auto released : session.exec(
+             settle::sql::find_released, hello.journal_id, hello.epoch, hello.released_through
+         )) {
+        reply.released.push_back(
+            {released.integer(0), released.integer(1), std::string(released.text(2))}
+        );
+    }
+    const SystemClock clock;
+    reply.server_utc_ms = clock.now_utc().time_since_epoch().count();
+    return reply;
+}
+
+}  // namespace
+
+HelloOutcome hello(
+    pg::Session& session,
+    const std::string& controller,
+    const wire::Hello& hello,
+    std::int64_t journals_per_s
+) {
+    if (auto problem = check_hello(controller, hello)) {
+        return std::move(*problem);
+    }
+    // The cursor that it tells counts as an ack.
+    pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
+    session.set_local_timeouts(hello_lock_timeout, hello_statement_timeout);
+    if (!share_contract_lock(session)) {
+        return settle::problems::try_later(
+            "being_changed", "a contract migration is being applied"
+        );
+    }
+    note_agent(session, controller, hello);
+    if (is_foreign(session, controller, hello)) {
+        note_foreign(session, controller, hello);
+        transaction.commit();
+        return settle::problems::foreign_journal(hello.journal_id);
+    }
+    auto refused = check_side(session, controller, hello);
+    // What a side says that an operator didn't choose isn't the journal's state.
+    if (!refused || refused->code != "epoch_closed") {
+        note_report(session, hello);
+    }
+    auto compatible = judge(session, controller, hello);
+    if (compatible.refused) {
+        transaction.commit();
+        return std::move(*compatible.refused);
+    }
+    auto outcome =
+        refused ? HelloOutcome(std::move(*refused)) : reply_to(session, hello, journals_per_s);
+    if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
+        reply->journal_minimum = std::move(compatible.journal_minimum);
+        for (const auto row : session.exec(find_own_taps, controller)) {
+            reply->taps.push_back(row.integer(0));
+        }
+    }
+    transaction.commit();
+    return outcome;
+}
+
+}  // namespace tapline::fleet

@@ -1,0 +1,475 @@
+#include "central/ingest/offline/rules_trial.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/reconcile/books.hpp"
+#include "central/ingest/settle/facts.hpp"
+#include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/rows.hpp"
+#include "common/clock.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+
+namespace tapline::offline {
+
+namespace {
+
+using settle::Charge;
+using settle::Facts;
+using settle::money_text;
+using settle::SettleRow;
+
+constexpr const char* trial_controller = "tapline-trial";
+constexpr std::string_view unknown_card = "no such card";
+constexpr std::int64_t unknown_tap = 32'767;
+constexpr std::string_view reads_rows_sql = "SELECT has_table_privilege($1::text, 'SELECT')";
+constexpr std::string_view ids_sql =
+    "SELECT gen_random_uuid(), gen_random_uuid(), gen_random_uuid(), gen_random_uuid(),"
+    " to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS.MS\"Z\"')";
+// What the bar's triggers see of a settling transaction (t0003, note_balance).
+constexpr std::string_view settling_sql = "SET LOCAL tapline.settling = 'on'";
+constexpr std::string_view parameters_sql =
+    "SELECT cardinality(parameter_types) FROM pg_prepared_statements WHERE name = 'tapline_trial'";
+// $1 a table; rows that this transaction has put into it. A partitioned one counts none.
+constexpr std::string_view inserted_sql =
+    "SELECT coalesce(pg_stat_get_xact_tuples_inserted(to_regclass($1)), 0)";
+
+std::int64_t now_ms() {
+    return system_clock().now_utc().time_since_epoch().count();
+}
+
+/// Pours of now, as a tap would write them: two that are settled, and one that only asks what the
+/// tables say then.
+wire::Batch batch_of(pg::Session& session, const TrialPour& pour) {
+    const pg::Result ids = session.run(ids_sql);
+    wire::Batch batch;
+    batch.journal_id = ids[0].text(0);
+    batch.revision = "j0001";
+    batch.first_seq = 1;
+    for (const int id : {1, 2, 3}) {
+        RawPour row;
+        row.seq = ++batch.last_seq;
+        row.columns = {
+            {"card_uid", Text{pour.card_uid}},
+            {"client_tx_id", Text{std::string(ids[0].text(id))}},
+            {"duration_ms", std::int64_t{0}},
+            {"recorded_at", Text{std::string(ids[0].text(4))}},
+            {"tail_volume_ml", std::int64_t{0}},
+            {"tap_id", pour.tap_id},
+            {"volume_ml", pour.volume_ml}};
+        batch.hash = next_hash(batch.hash, row);
+        batch.rows.push_back(std::move(row));
+    }
+    batch.boots.push_back({"trial", 1, true, {}});
+    batch.clock = {now_ms(), "trial"};
+    return batch;
+}
+
+std::vector<SettleRow> rows_of(const settle::Prepared& prepared) {
+    std::vector<SettleRow> rows(prepared.rows.size());
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        rows[i].journal_id = &prepared.batch.journal_id;
+        rows[i].epoch = prepared.batch.epoch;
+        rows[i].revision = &prepared.batch.revision;
+        rows[i].raw = &prepared.batch.rows[i];
+        rows[i].hash = &prepared.rows[i].hash;
+        rows[i].pour = &prepared.rows[i].pour;
+        rows[i].time = &prepared.rows[i].time;
+    }
+    return rows;
+}
+
+/// Each alone, so that a mistake is told with its section.
+void check_texts(pg::Session& session, const bar::Rules& rules, Trial& trial) {
+    for (const bar::Text* text : bar::texts_of(rules)) {
+        const auto section = text->name.substr(0, text->name.rfind(' '));
+        pg::Savepoint savepoint(session);
+        try {
+            session.run("PREPARE tapline_trial AS " + text->sql);
+            const auto parameters = static_cast<int>(session.run(parameters_sql)[0].integer(0));
+            session.run("DEALLOCATE tapline_trial");
+            if (const auto wrong = bar::wrong_parameters(*text, parameters); !wrong.empty()) {
+                trial.faults.push_back(fmt::format("section `{}`: {}", section, wrong));
+            }
+        } catch (const Error& error) {
+            if (error.kind() == ErrorKind::unreachable) {
+                throw;
+            }
+            trial.faults.push_back(fmt::format("section `{}`: {}", section, error.what()));
+        }
+    }
+}
+
+std::int64_t inserted(pg::Session& session, const bar::Rules& rules) {
+    return session.query(inserted_sql, bar::target_of(rules).table)[0].integer(0);
+}
+
+/// Measured flow adds up to more than a keg should hold, so its last pours take it below zero.
+void check_empty_keg(
+    pg::Session& session, const bar::Rules& rules, const settle::Keg& keg, Trial& trial
+) {
+    const pg::Savepoint savepoint(session);
+    pg::ArrayBuilder kegs, volumes, times;
+    kegs.text(keg.keg_id);
+    volumes.integer(std::max<std::int64_t>(keg.volume_ml, 0) + 1);
+    times.timestamp_us(now_ms() * 1'000);
+    try {
+        session.exec(rules.draw, kegs, volumes, times);
+    } catch (const Error& error) {
+        if (error.sqlstate() != "23514") {  // check_violation
+            throw;
+        }
+        trial.seen.push_back(fmt::format(
+            "note: a keg's volume can't be negative here, so the last pours of each keg will wait "
+            "in quarantine: {}",
+            error.what()
+        ));
+    }
+}
+
+/// How `facts` gives a pour back that `book` has just written.
+std::string mixed_up(const CleanPour& pour, const settle::ExistingPour& existing) {
+    if (existing.volume_ml != pour.volume_ml) {
+        return fmt::format(
+            "the pour has {} ml, but is read back with {}: volumes must be kept to the millilitre",
+            pour.volume_ml,
+            existing.volume_ml
+        );
+    }
+    if (existing.tap_id != pour.tap_id) {
+        return fmt::format(
+            "the pour has tap {}, but is read back with tap {}", pour.tap_id, existing.tap_id
+        );
+    }
+    return fmt::format(
+        "the pour has card {}, but is read back with card {}", pour.card_uid, existing.card_uid
+    );
+}
+
+void tell_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
+    if (!facts.card_uid) {
+        trial.faults.push_back(fmt::format("`facts` finds no card {}", pour.card_uid));
+    } else if (!facts.holder) {
+        trial.faults.push_back(
+            fmt::format("`facts` finds no paying account for card {}", pour.card_uid)
+        );
+    } else {
+        trial.seen.push_back(fmt::format(
+            "card {}: account {} pays, and its balance is {}",
+            *facts.card_uid,
+            facts.holder->guest_id,
+            money_text(facts.holder->balance_cents)
+        ));
+    }
+    if (!facts.tap_status) {
+        trial.faults.push_back(fmt::format("`facts` finds no tap {}", pour.tap_id));
+    } else if (!facts.keg) {
+        trial.faults.push_back(fmt::format(
+            "`facts` finds no {} on tap {}",
+            facts.keg_has_no_price ? "price for the keg" : "keg",
+            pour.tap_id
+        ));
+    } else {
+        trial.seen.push_back(fmt::format(
+            "tap {}: keg {} with {} ml, at {} a litre",
+            pour.tap_id,
+            facts.keg->keg_id,
+            facts.keg->volume_ml,
+            money_text(facts.keg->price_cents_per_liter)
+        ));
+    }
+}
+
+/// What the tables must say after two pours, by the same question that settling asks.
+void compare(
+    const std::vector<SettleRow>& rows,
+    const Facts& before,
+    const std::vector<Facts>& after,
+    Trial& trial
+) {
+    std::int64_t cents = 0;
+    std::int64_t volume_ml = 0;
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        const auto& charge = std::get<Charge>(*rows[i].decision);
+        cents += charge.amount_cents;
+        volume_ml += charge.volume_ml;
+        if (!after[i].existing) {
+            trial.faults.emplace_back(
+                "`facts` doesn't find a pour by its id after `book` wrote it: it would be charged "
+                "twice"
+            );
+            return;
+        }
+        const auto same =
+            settle::compare_existing(std::get<CleanPour>(*rows[i].pour), *after[i].existing);
+        if (std::holds_alternative<Rejection>(same)) {
+            trial.faults.push_back(
+                "`book` or `facts` mixes up columns: " +
+                mixed_up(std::get<CleanPour>(*rows[i].pour), *after[i].existing)
+            );
+        } else if (after[i].existing->pour_id != rows[i].pour_id) {
+            trial.faults.push_back(fmt::format(
+                "`book` returns the key {} for the pour, but `facts` returns {}",
+                rows[i].pour_id,
+                after[i].existing->pour_id
+            ));
+        }
+    }
+    const Facts& now = after.back();
+    if (!now.holder || now.holder->balance_cents != before.holder->balance_cents - cents) {
+        trial.faults.push_back(fmt::format(
+            "two pours cost {}, and `charge` changed the balance from {} to {}, which should be {}",
+            money_text(cents),
+            money_text(before.holder->balance_cents),
+            now.holder ? money_text(now.holder->balance_cents) : "nothing",
+            money_text(before.holder->balance_cents - cents)
+        ));
+    }
+    if (now.keg && now.keg->keg_id == before.keg->keg_id &&
+        now.keg->volume_ml != before.keg->volume_ml - volume_ml) {
+        trial.faults.push_back(fmt::format(
+            "two pours were {} ml, and `draw` changed the keg from {} ml to {} ml, which should be "
+            "{}",
+            volume_ml,
+            before.keg->volume_ml,
+            now.keg->volume_ml,
+            before.keg->volume_ml - volume_ml
+        ));
+    }
+    if (trial.faults.empty()) {
+        trial.seen.push_back(fmt::format(
+            "two pours of {} ml cost {}. Their keys are {} and {}. The balance is now {}, and the "
+            "keg has {} ml left",
+            volume_ml / 2,
+            money_text(cents),
+            rows[0].pour_id,
+            rows[1].pour_id,
+            money_text(now.holder->balance_cents),
+            before.keg->volume_ml - volume_ml
+        ));
+    }
+}
+
+/// A join that finds two would let the order of the rows say who pays.
+void check_one_row_each(
+    pg::Session& session, const bar::Rules& rules, const std::vector<SettleRow>& rows, Trial& trial
+) {
+    pg::ArrayBuilder ids, cards, taps, times;
+    for (const SettleRow& row : rows) {
+        const auto& pour = std::get<CleanPour>(*row.pour);
+        ids.text(pour.client_tx_id);
+        cards.text(pour.card_uid);
+        taps.integer(pour.tap_id);
+        times.timestamp_us(row.time->assignment_us());
+    }
+    const int found = session.exec(rules.facts, ids, cards, taps, times).rows();
+    if (found != static_cast<int>(rows.size())) {
+        trial.faults.push_back(fmt::format(
+            "`facts` gives {} rows for {} pours: a JOIN finds several cards, taps or kegs, or "
+            "leaves one out",
+            found,
+            rows.size()
+        ));
+    }
+}
+
+/// A row that an inner JOIN drops would blame the card, also when the tap or its keg is missing.
+void check_unknown_ones(
+    pg::Session& session, const bar::Rules& rules, const TrialPour& pour, Trial& trial
+) {
+    pg::ArrayBuilder ids, cards, taps, times;
+    for (const bool card_is_known : {false, true}) {
+        ids.text(std::string_view(trial_controller));
+        cards.text(card_is_known ? pour.card_uid : std::string(unknown_card));
+        taps.integer(card_is_known ? unknown_tap : pour.tap_id);
+        times.timestamp_us(now_ms() * 1'000);
+    }
+    if (session.exec(rules.facts, ids, cards, taps, times).rows() < 2) {
+        trial.faults.emplace_back(
+            "`facts` gives no row for a pour whose card or tap is unknown: use LEFT JOIN for every "
+            "table, and no WHERE"
+        );
+    }
+}
+
+/// The role of `serve` may settle pours, but may not read whole rows or run `pours`.
+bool reads_whole_rows(pg::Session& session, const bar::Rules& rules) {
+    return session.query(reads_rows_sql, bar::target_of(rules).table)[0].boolean(0);
+}
+
+/// What nobody but its owner can judge. The column of the id is the one that ON CONFLICT names.
+void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& pour, Trial& trial) {
+    if (rules.book.sql.find("ON CONFLICT") == std::string::npos) {
+        trial.faults.emplace_back(
+            "`book` has no ON CONFLICT (column of the pour's id) DO NOTHING: a pour that arrives "
+            "twice at the same time would fail"
+        );
+        return;
+    }
+    const std::string column = bar::id_column(rules);
+    if (column.empty()) {
+        return;
+    }
+    const pg::Result found = session.query(
+        fmt::format(
+            "SELECT to_json(t)::text FROM {} t WHERE t.\"{}\" = $1",
+            bar::target_of(rules).table,
+            column
+        ),
+        pour.client_tx_id
+    );
+    for (const pg::Row row : found) {
+        trial.seen.push_back(fmt::format("the row of the first pour: {}", row.text(0)));
+    }
+}
+
+std::string fault_of_pours(const reconcile::Books& books, const SettleRow& row) {
+    const auto& charge = std::get<Charge>(*row.decision);
+    const pg::Result found = books.query(
+        "SELECT p.tap_id IS NOT DISTINCT FROM $2::int AND p.guest_id IS NOT DISTINCT FROM $3::key"
+        " AND coalesce(p.keg_id, $4::key) = $4::key AND p.volume_ml = $5::int"
+        " AND p.amount * 100 = $6::bigint FROM bar_pours p WHERE p.pour_id = $1::key",
+        row.pour_id,
+        std::get<CleanPour>(*row.pour).tap_id,
+        charge.guest_id,
+        charge.keg_id,
+        charge.volume_ml,
+        charge.amount_cents
+    );
+    if (found.empty()) {
+        return "`pours` doesn't return a pour that `book` has written";
+    }
+    if (found[0].boolean(0)) {
+        return {};
+    }
+    return fmt::format(
+        "`pours` should give tap {}, payer {}, keg {}, {} ml and {} for a test pour, but doesn't. "
+        "Either `book` writes other values, or `pours` mixes up its columns: key, tap, payer, keg, "
+        "ml, money, when it was poured, when the row was made",
+        std::get<CleanPour>(*row.pour).tap_id,
+        charge.guest_id,
+        charge.keg_id,
+        charge.volume_ml,
+        money_text(charge.amount_cents)
+    );
+}
+
+/// What `reconcile` would say of them.
+void check_pours_section(
+    pg::Session& session, const bar::Rules& rules, const std::vector<SettleRow>& rows, Trial& trial
+) {
+    if (rules.pours.empty()) {
+        return;
+    }
+    try {
+        for (const SettleRow& row : rows) {
+            const std::string fault = fault_of_pours(reconcile::Books(session), row);
+            if (!fault.empty()) {
+                trial.faults.emplace_back(fault);
+                return;
+            }
+        }
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        trial.faults.push_back(fmt::format("section `pours`: {}", error.what()));
+    }
+}
+
+bool all_charged(const std::vector<SettleRow>& rows, Trial& trial) {
+    for (const SettleRow& row : rows) {
+        if (const auto* rejection = std::get_if<Rejection>(&*row.decision)) {
+            trial.faults.push_back(fmt::format("{}: {}", rejection->code, rejection->detail));
+            return false;
+        }
+        if (!std::holds_alternative<Charge>(*row.decision)) {
+            trial.faults.emplace_back(
+                "`book` inserts a pour but doesn't return it, so nobody would be charged: "
+                "RETURNING must give the pour's id first, and then its key"
+            );
+            return false;
+        }
+    }
+    return true;
+}
+
+void settle_twice(
+    pg::Session& session, const TrialPour& pour, const settle::Prepared& prepared, Trial& trial
+) {
+    const std::vector<SettleRow> all = rows_of(prepared);
+    check_one_row_each(session, *bar::choose_rules(session).rules, all, trial);
+    if (!trial.faults.empty()) {
+        return;
+    }
+    const Facts before = settle::find_facts(session, all).facts.back();
+    tell_facts(pour, before, trial);
+    check_unknown_ones(session, *bar::choose_rules(session).rules, pour, trial);
+    if (!trial.faults.empty()) {
+        return;
+    }
+    session.run(settling_sql);
+    std::vector<SettleRow> rows(all.begin(), all.end() - 1);
+    const bar::Rules& rules_used = *bar::choose_rules(session).rules;
+    const std::int64_t there = inserted(session, rules_used);
+    settle::settle_rows(session, rows, {});
+    if (!all_charged(rows, trial)) {
+        return;
+    }
+    const std::int64_t written = inserted(session, rules_used) - there;
+    if (written > static_cast<std::int64_t>(rows.size())) {
+        trial.faults.push_back(fmt::format(
+            "`book` wrote {} for two pours into {}",
+            counted(written, "row"),
+            bar::target_of(rules_used).table
+        ));
+    }
+    compare(rows, before, settle::find_facts(session, all).facts, trial);
+    const bool reads = reads_whole_rows(session, rules_used);
+    if (trial.faults.empty() && reads) {
+        check_pours_section(session, rules_used, rows, trial);
+    }
+    if (trial.faults.empty() && reads) {
+        show_row(session, rules_used, std::get<CleanPour>(*rows[0].pour), trial);
+    }
+    if (trial.faults.empty()) {
+        check_empty_keg(session, rules_used, *before.keg, trial);
+    }
+}
+
+}  // namespace
+
+Trial try_rules(pg::Session& session, const TrialPour& pour) {
+    Trial trial;
+    const pg::Savepoint savepoint(session);
+    try {
+        bar::forget_rules();
+        const bar::Rules& rules = *bar::choose_rules(session).rules;
+        trial.rules = rules.name;
+        check_texts(session, rules, trial);
+        if (!trial.faults.empty()) {
+            return trial;
+        }
+        const auto prepared =
+            settle::prepare(trial_controller, batch_of(session, pour), now_ms() * 1'000);
+        if (const auto* problem = std::get_if<wire::Problem>(&prepared)) {
+            trial.faults.push_back(problem->detail);
+            return trial;
+        }
+        settle_twice(session, pour, std::get<settle::Prepared>(prepared), trial);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        trial.faults.emplace_back(error.what());
+    }
+    return trial;
+}
+
+}  // namespace tapline::offline

@@ -1,0 +1,107 @@
+#include "central/ingest/reconcile/books.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::reconcile {
+
+namespace {
+
+// Keys of the bar are uuids beside its own revisions, and texts beside tables of somebody's own.
+constexpr std::string_view key_type_sql =
+    "SELECT format_type(a.atttypid, NULL) FROM pg_attribute a"
+    " WHERE a.attrelid = 'tapline.receipt'::regclass AND a.attname = 'pour_id'";
+
+struct Table {
+    bar::Text bar::Rules::*text;
+    std::string_view name;
+    std::string_view columns;  ///< as the rules give them, with their types
+};
+
+constexpr Table tables[] = {
+    {&bar::Rules::accounts,
+     "bar_accounts (subject, id, name, value)",
+     "f.a::text, f.b::key, f.c::text, f.d::bigint FROM ({}\n) AS f (a, b, c, d)"},
+    {&bar::Rules::pours,
+     "bar_pours (pour_id, tap_id, guest_id, keg_id, volume_ml, amount, poured_at, created_at)",
+     "f.a::key, f.b::int, f.c::key, f.d::key, f.e::int, f.f::numeric, f.g::timestamptz, "
+     "f.h::timestamptz FROM ({}\n) AS f (a, b, c, d, e, f, g, h)"},
+    {&bar::Rules::changes,
+     "bar_changes (subject, account, id, kind, changed_at, effect)",
+     "f.a::text, f.b::key, f.c::key, f.d::text, f.e::timestamptz, f.f::bigint FROM ({}\n) AS f (a, "
+     "b, c, d, e, f)"},
+    {&bar::Rules::beers,
+     "bar_beers (keg_id, beverage_id, name, price_per_liter)",
+     "f.a::key, f.b::key, f.c::text, f.d::numeric FROM ({}\n) AS f (a, b, c, d)"},
+    {&bar::Rules::shifts,
+     "bar_shifts (shift_id, opened_at, closed_at, reported_at)",
+     "f.a::text, f.b::timestamptz, f.c::timestamptz, f.d::timestamptz FROM ({}\n) AS f (a, b, c, "
+     "d)"},
+};
+
+const bar::Rules& rules_of(pg::Session& session) {
+    const bar::Situation there = bar::look(session);
+    const bar::Rules* rules = bar::readable(there.rules, there.schema);
+    if (rules == nullptr) {
+        throw Error(
+            ErrorKind::refused,
+            "unknown_schema",
+            "`reconcile` can't read the tables of this database: no settling rules fit them",
+            "`tapline-central rules list` says why; check which database DATABASE_URL names"
+        );
+    }
+    if (rules->pours.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "own_tables",
+            fmt::format(
+                "`reconcile` can't read the pours of this database: its settling rules {} have no "
+                "section `pours`",
+                rules->name
+            ),
+            "docs/settling.md describes that section; add it to the rules"
+        );
+    }
+    return *rules;
+}
+
+/// `key` stands for the type of the bar's keys.
+std::string typed(std::string text, const std::string& key) {
+    constexpr std::string_view cast = "::key";
+    for (auto at = text.find(cast); at != std::string::npos; at = text.find(cast, at)) {
+        text.replace(at, cast.size(), "::" + key);
+    }
+    return text;
+}
+
+}  // namespace
+
+Books::Books(pg::Session& session)
+    : session_(&session),
+      rules_(&rules_of(session)),
+      key_(session.run(key_type_sql)[0].text(0)),
+      has_accounts_(key_ == "uuid" && !rules_->accounts.empty() && !rules_->changes.empty()) {
+    for (const Table& table : tables) {
+        if (const bar::Text& text = rules_->*(table.text); !text.empty()) {
+            tables_ += fmt::format(
+                "{}{} AS NOT MATERIALIZED (SELECT {})",
+                tables_.empty() ? "WITH " : ",\n",
+                table.name,
+                fmt::format(fmt::runtime(typed(std::string(table.columns), key_)), text.sql)
+            );
+        }
+    }
+}
+
+std::string Books::with_tables(std::string_view sql) const {
+    sql.remove_prefix(std::min(sql.find_first_not_of(" \n"), sql.size()));
+    const bool has_with = take_prefix(sql, "WITH ");
+    return fmt::format("{}{}{}", tables_, has_with ? ",\n" : "\n", typed(std::string(sql), key_));
+}
+
+}  // namespace tapline::reconcile

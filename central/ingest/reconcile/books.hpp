@@ -1,0 +1,51 @@
+// The bar's tables as `reconcile` sees them: by the settling rules that fit them, so that no other
+// file here names one. A query reads them as tables with fixed columns:
+//
+//     bar_accounts (subject, id, name, value)     guests and kegs; whole cents and ml
+//     bar_pours    (pour_id, tap_id, guest_id, keg_id, volume_ml, amount, poured_at, created_at)
+//     bar_changes  (subject, account, id, kind, changed_at, effect)    without a pour; cents and ml
+//                                                                      with their sign
+//     bar_beers    (keg_id, beverage_id, name, price_per_liter)
+//     bar_shifts   (shift_id, opened_at, closed_at, reported_at)    closed ones; time of Z report
+//
+// and writes the type of the bar's keys as `key`: $1::key.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
+
+namespace tapline::reconcile {
+
+class Books {
+  public:
+    /// session must outlive it. Throws Error{refused, "unknown_schema"} where no rules fit, and
+    /// Error{refused, "own_tables"} where those that do can't show their pours.
+    explicit Books(pg::Session& session);
+
+    template <typename... Args>
+    [[nodiscard]] pg::Result query(std::string_view sql, Args&&... args) const {
+        return session_->query(with_tables(sql), std::forward<Args>(args)...);
+    }
+
+    /// False: the bar's own tables, of which nobody writes down what changes a balance.
+    [[nodiscard]] bool has_accounts() const noexcept { return has_accounts_; }
+
+    [[nodiscard]] const bar::Rules& rules() const noexcept { return *rules_; }
+
+    [[nodiscard]] pg::Session& session() const noexcept { return *session_; }
+
+  private:
+    [[nodiscard]] std::string with_tables(std::string_view sql) const;
+
+    pg::Session* session_;
+    const bar::Rules* rules_ = nullptr;
+    std::string key_;     ///< "uuid"
+    std::string tables_;  ///< the beginning of each query
+    bool has_accounts_ = false;
+};
+
+}  // namespace tapline::reconcile

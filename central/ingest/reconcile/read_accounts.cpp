@@ -1,0 +1,272 @@
+#include "central/ingest/reconcile/read_accounts.hpp"
+
+#include <map>
+
+#include "common/error.hpp"
+
+namespace tapline::reconcile {
+
+namespace {
+
+constexpr std::string_view has_balances_sql =
+    "SELECT to_regclass('tapline.balance_change') IS NOT NULL";
+
+// $1 the account's key or NULL, $2 'guest' or 'keg'. A pour of ours is one with a receipt; where it
+// stands now doesn't matter.
+constexpr std::string_view accounts_sql = R"sql(
+WITH opening AS (
+    SELECT DISTINCT ON (b.subject_id) b.subject_id, b.new_value, b.began_at
+    FROM tapline.balance_change b
+    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::key IS NULL OR b.subject_id = $1::key)
+    ORDER BY b.subject_id, b.change_id DESC),
+change AS (
+    SELECT c.account, sum(c.effect) AS value, count(*) AS many
+    FROM bar_changes c JOIN opening o ON o.subject_id = c.account
+    WHERE c.subject = $2::text AND c.changed_at > o.began_at GROUP BY c.account),
+settled AS (
+    SELECT o.subject_id AS account, count(*) AS many,
+        sum(CASE $2::text WHEN 'guest' THEN r.amount * 100 ELSE r.volume_ml END) AS value
+    FROM tapline.receipt r
+    JOIN opening o ON o.subject_id = CASE $2::text WHEN 'guest' THEN r.guest_id ELSE r.keg_id END
+    WHERE r.settled_at > o.began_at GROUP BY o.subject_id),
+own AS (
+    SELECT o.subject_id AS account, count(*) AS many,
+        sum(CASE $2::text WHEN 'guest' THEN p.amount * 100 ELSE p.volume_ml END) AS value
+    FROM bar_pours p
+    JOIN opening o ON o.subject_id = CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END
+    WHERE p.created_at > o.began_at AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)
+    GROUP BY o.subject_id)
+SELECT a.id, a.name, (o.new_value * CASE $2::text WHEN 'guest' THEN 100 ELSE 1 END)::bigint,
+    to_char(o.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+    coalesce(c.value, 0)::bigint, coalesce(c.many, 0),
+    coalesce(s.value, 0)::bigint, coalesce(s.many, 0),
+    coalesce(w.value, 0)::bigint, coalesce(w.many, 0), a.value
+FROM bar_accounts a
+LEFT JOIN opening o ON o.subject_id = a.id
+LEFT JOIN change c ON c.account = a.id
+LEFT JOIN settled s ON s.account = a.id
+LEFT JOIN own w ON w.account = a.id
+WHERE a.subject = $2::text AND ($1::key IS NULL OR a.id = $1::key)
+ORDER BY a.id
+)sql";
+
+// $1 the account's key or NULL, $2 'guest' or 'keg'. The documents of transactions that inserted an
+// account and then updated it, each with the opening and the sum of those updates.
+constexpr std::string_view first_documents_sql = R"sql(
+WITH opening AS (
+    SELECT DISTINCT ON (b.subject_id) b.subject_id, b.change_id, b.new_value, b.began_at
+    FROM tapline.balance_change b
+    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::key IS NULL OR b.subject_id = $1::key)
+    ORDER BY b.subject_id, b.change_id DESC),
+updated AS (
+    SELECT o.subject_id, o.began_at, o.new_value, sum(b.new_value - b.old_value) AS moved
+    FROM opening o JOIN tapline.balance_change b
+        ON b.subject_id = o.subject_id AND b.change_id > o.change_id AND b.began_at = o.began_at
+    WHERE b.subject = $2::text GROUP BY o.subject_id, o.began_at, o.new_value)
+SELECT d.subject_id, (d.new_value * unit.factor)::bigint, (d.moved * unit.factor)::bigint, d.id, d.kind,
+    to_char(d.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), d.effect
+FROM (
+    SELECT u.subject_id, u.began_at, u.new_value, u.moved, c.id, c.kind, c.effect
+    FROM updated u JOIN bar_changes c ON c.account = u.subject_id AND c.changed_at = u.began_at
+    WHERE c.subject = $2::text
+    UNION ALL
+    SELECT u.subject_id, u.began_at, u.new_value, u.moved, p.pour_id, 'pour',
+        CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
+    FROM updated u JOIN bar_pours p
+        ON u.subject_id = CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END AND p.created_at = u.began_at
+    WHERE NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)) AS d,
+    (SELECT CASE $2::text WHEN 'guest' THEN 100 ELSE 1 END AS factor) AS unit
+ORDER BY d.subject_id, d.id
+)sql";
+
+// $1 subject_id, $2 factor: cents of a balance, millilitres as they are
+constexpr std::string_view updates_sql = R"sql(
+SELECT b.change_id, to_char(b.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+    to_char(b.changed_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+    b.role, b.application, (b.old_value * $2::int)::bigint, (b.new_value * $2::int)::bigint
+FROM tapline.balance_change b
+WHERE b.subject_id = $1::key AND b.kind = 'update' AND b.change_id > (
+    SELECT max(o.change_id) FROM tapline.balance_change o
+    WHERE o.subject_id = $1::key AND o.kind = 'opening')
+ORDER BY b.change_id
+)sql";
+
+// $1 the account's key, $2 'guest' or 'keg', $3 the opening
+constexpr std::string_view documents_sql = R"sql(
+SELECT d.id, d.kind, to_char(d.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), d.effect
+FROM (
+    SELECT c.id, c.kind, c.changed_at AS at, c.effect FROM bar_changes c
+    WHERE c.subject = $2::text AND c.account = $1::key
+    UNION ALL
+    SELECT p.pour_id, 'pour', p.created_at, CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
+    FROM bar_pours p
+    WHERE CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END = $1::key
+    AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)) AS d
+WHERE d.at > $3::timestamptz ORDER BY d.at, d.id
+)sql";
+
+// $1 guest_id or NULL, $2 keg_id or NULL, $3 the opening
+constexpr std::string_view receipts_sql = R"sql(
+SELECT r.pour_id, r.journal_id, r.epoch, r.seq,
+    to_char(r.settled_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+    CASE WHEN $1::key IS NULL THEN r.volume_ml ELSE (r.amount * 100)::bigint END
+FROM tapline.receipt r
+WHERE (r.guest_id = $1::key OR r.keg_id = $2::key) AND r.settled_at > $3::timestamptz
+ORDER BY r.settled_at, r.journal_id, r.epoch, r.seq
+)sql";
+
+const char* word(Subject subject) {
+    return subject == Subject::guest ? "guest" : "keg";
+}
+
+Account read_account(Subject subject, const pg::Row& row) {
+    Account account;
+    account.subject = subject;
+    account.id = row.text(0);
+    account.name = row.text(1);
+    account.opening = row.optional_integer(2);
+    account.opened_at = row.text(3);
+    account.changes = row.integer(4);
+    account.change_count = row.integer(5);
+    account.receipts = row.integer(6);
+    account.receipt_count = row.integer(7);
+    account.own_pours = row.integer(8);
+    account.own_pour_count = row.integer(9);
+    account.actual = row.integer(10);
+    return account;
+}
+
+/// The transaction that inserted an account. Its documents have the time of the opening, so only
+/// their amounts tell whether they are in the inserted value or were booked by an update.
+struct FirstTransaction {
+    std::int64_t opening = 0;
+    std::int64_t moved = 0;  ///< by its updates
+    std::vector<Document> documents;
+
+    /// Those that aren't part of the opening.
+    [[nodiscard]] std::vector<Document> booked() const {
+        constexpr std::size_t most_searched = 12;
+        std::int64_t total = 0;
+        for (const Document& document : documents) {
+            total += document.effect;
+        }
+        if (opening == 0 || total == moved) {
+            return documents;
+        }
+        const unsigned subsets = documents.size() <= most_searched ? 1U << documents.size() : 0;
+        for (unsigned subset = 0; subset < subsets; ++subset) {
+            std::vector<Document> chosen;
+            std::int64_t sum = 0;
+            for (std::size_t i = 0; i < documents.size(); ++i) {
+                if (((subset >> i) & 1U) != 0) {
+                    chosen.push_back(documents[i]);
+                    sum += documents[i].effect;
+                }
+            }
+            if (sum == moved) {
+                return chosen;
+            }
+        }
+        return total == opening ? std::vector<Document>() : documents;
+    }
+};
+
+/// By account; only of those that were updated in that transaction.
+std::map<std::string, FirstTransaction> read_first_transactions(
+    const Books& books, Subject subject, const std::optional<std::string>& id
+) {
+    std::map<std::string, FirstTransaction> all;
+    for (const pg::Row row : books.query(first_documents_sql, id, word(subject))) {
+        FirstTransaction& first = all[std::string(row.text(0))];
+        first.opening = row.integer(1);
+        first.moved = row.integer(2);
+        first.documents.push_back(
+            {std::string(row.text(3)),
+             std::string(row.text(4)),
+             std::string(row.text(5)),
+             row.integer(6)}
+        );
+    }
+    return all;
+}
+
+void add_document(Account& account, const Document& document) {
+    if (document.kind == "pour") {
+        account.own_pours -= document.effect;
+        ++account.own_pour_count;
+    } else {
+        account.changes += document.effect;
+        ++account.change_count;
+    }
+}
+
+}  // namespace
+
+void must_have_balances(pg::Session& session) {
+    if (!session.run(has_balances_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "behind_head",
+            "this database keeps no record of balances: schema tapline is behind t0003",
+            "check which database DATABASE_URL names; if it is the right one, run "
+            "`tapline-central upgrade`"
+        );
+    }
+}
+
+std::vector<Account> read_accounts(
+    const Books& books, Subject subject, const std::optional<std::string>& id
+) {
+    std::vector<Account> accounts;
+    auto first = read_first_transactions(books, subject, id);
+    for (const pg::Row row : books.query(accounts_sql, id, word(subject))) {
+        Account& account = accounts.emplace_back(read_account(subject, row));
+        for (const Document& document : first[account.id].booked()) {
+            add_document(account, document);
+        }
+    }
+    return accounts;
+}
+
+Trail read_trail(const Books& books, const Account& account) {
+    Trail trail;
+    const bool guest = account.subject == Subject::guest;
+    for (const pg::Row row : books.query(updates_sql, account.id, guest ? 100 : 1)) {
+        Update update;
+        update.change_id = row.integer(0);
+        update.began_at = row.text(1);
+        update.changed_at = row.text(2);
+        update.role = row.text(3);
+        update.application = row.text(4);
+        update.old_value = row.integer(5);
+        update.new_value = row.integer(6);
+        trail.updates.push_back(std::move(update));
+    }
+    trail.documents =
+        read_first_transactions(books, account.subject, account.id)[account.id].booked();
+    for (const pg::Row row :
+         books.query(documents_sql, account.id, word(account.subject), account.opened_at)) {
+        trail.documents.push_back(
+            {std::string(row.text(0)),
+             std::string(row.text(1)),
+             std::string(row.text(2)),
+             row.integer(3)}
+        );
+    }
+    std::optional<std::string> guest_id;
+    std::optional<std::string> keg_id;
+    (guest ? guest_id : keg_id) = account.id;
+    for (const pg::Row row : books.query(receipts_sql, guest_id, keg_id, account.opened_at)) {
+        trail.receipts.push_back(
+            {std::string(row.text(0)),
+             std::string(row.text(1)),
+             row.integer(2),
+             row.integer(3),
+             std::string(row.text(4)),
+             row.integer(5)}
+        );
+    }
+    return trail;
+}
+
+}  // namespace tapline::reconcile

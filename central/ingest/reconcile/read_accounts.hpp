@@ -1,0 +1,26 @@
+// Accounts and their trails as the database has them. Blocking; run all of it in one REPEATABLE
+// READ transaction, so that every figure is of one moment.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "central/ingest/reconcile/account.hpp"
+#include "central/ingest/reconcile/books.hpp"
+
+namespace tapline::reconcile {
+
+/// Throws Error{refused, "behind_head"} on a database without t0003.
+void must_have_balances(pg::Session& session);
+
+/// All of one kind, or the one with this id (empty when there is none); books must have accounts.
+/// Reads every receipt once: there is no index by guest or keg, which settling would have to fill
+/// for every pour.
+[[nodiscard]] std::vector<Account> read_accounts(
+    const Books& books, Subject subject, const std::optional<std::string>& id
+);
+
+/// Of one account since its opening.
+[[nodiscard]] Trail read_trail(const Books& books, const Account& account);
+
+}  // namespace tapline::reconcile

@@ -1,0 +1,443 @@
+#include "central/ingest/settle/charge.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <string_view>
+#include <unordered_map>
+#include <unordered_set>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/ingest/settle/bookings.hpp"
+#include "central/ingest/settle/claims.hpp"
+#include "central/ingest/settle/facts.hpp"
+#include "central/ingest/settle/pour_ids.hpp"
+#include "central/ingest/settle/statements.hpp"
+#include "common/clock.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/json_text.hpp"
+#include "common/test_hook.hpp"
+
+namespace tapline::settle {
+
+namespace {
+
+using Charged = std::vector<SettleRow*>;
+
+const CleanPour& pour_of(const SettleRow& row) {
+    return std::get<CleanPour>(*row.pour);
+}
+
+const Charge& charge_of(const SettleRow& row) {
+    return std::get<Charge>(*row.decision);
+}
+
+/// Two instances insert in one order, so they wait for each other's ids instead of deadlocking.
+void sort_by_id(Charged& charged) {
+    std::stable_sort(
+        charged.begin(),
+        charged.end(),
+        [](const SettleRow* left, const SettleRow* right) {
+            return pour_of(*left).client_tx_id < pour_of(*right).client_tx_id;
+        }
+    );
+}
+
+/// Columns that somebody added to the journal, by name. What JSON can't hold is null.
+std::string added_columns(const RawPour& row) {
+    nlohmann::json columns = nlohmann::json::object();
+    for (const Column& column : row.more) {
+        nlohmann::json& value = columns[column.name];
+        if (const auto* whole = std::get_if<std::int64_t>(&column.value)) {
+            value = *whole;
+        } else if (const auto* real = std::get_if<double>(&column.value)) {
+            value = *real;
+        } else if (const auto* text = std::get_if<Text>(&column.value)) {
+            const bool storable =
+                is_valid_utf8(text->bytes) && text->bytes.find('\0') == std::string::npos;
+            value = storable ? nlohmann::json(text->bytes) : nlohmann::json();
+        }
+    }
+    return json_text(columns);
+}
+
+/// The arrays of `book` and `fill`.
+pg::Result write_pours(
+    pg::Session& session, const bar::Rules& rules, const bar::Text& text, const Charged& charged
+) {
+    const bool has_short_ids = !rules.lock_visits.empty();
+    pg::ArrayBuilder pour_ids, ids, guests, cards, taps, kegs, volumes, amounts, prices, times;
+    pg::ArrayBuilder visits, short_ids, durations, added;
+    // PostgreSQL takes no parameter that a text doesn't name.
+    const bool names_added = text.sql.find("$14") != std::string::npos;
+    for (const auto* row : charged) {
+        const auto& pour = pour_of(*row);
+        const auto& charge = charge_of(*row);
+        pour_ids.text(row->pour_id);
+        ids.text(pour.client_tx_id);
+        guests.text(charge.guest_id);
+        cards.text(charge.card_uid);
+        taps.integer(pour.tap_id);
+        kegs.text(charge.keg_id);
+        volumes.integer(charge.volume_ml);
+        amounts.text(money_text(charge.amount_cents));
+        prices.text(price_per_ml_text(charge.price_cents_per_liter));
+        times.timestamp_us(row->time->poured_us);
+        charge.visit_id ? visits.text(*charge.visit_id) : visits.null();
+        has_short_ids ? short_ids.text(short_id_of(pour)) : short_ids.null();
+        durations.integer(duration_ms_of(pour));
+        if (names_added) {
+            added.text(added_columns(*row->raw));
+        }
+    }
+    pg::Params params;
+    for (pg::ArrayBuilder* each :
+         {&pour_ids,
+          &ids,
+          &guests,
+          &cards,
+          &taps,
+          &kegs,
+          &volumes,
+          &amounts,
+          &prices,
+          &times,
+          &visits,
+          &short_ids,
+          &durations}) {
+        params.add(*each);
+    }
+    if (names_added) {
+        params.add(added);
+    }
+    return session.exec_prepared(text, params);
+}
+
+/// For tables that number their pours themselves: `book` tells client_tx_id and key of each.
+Charged take_their_keys(const pg::Result& inserted, const Charged& charged) {
+    std::unordered_map<std::string_view, std::string_view> keys;
+    for (const auto row : inserted) {
+        keys.emplace(row.text(0), row.text(1));
+    }
+    Charged left_out;
+    for (auto* row : charged) {
+        const auto key = keys.extract(std::string_view(pour_of(*row).client_tx_id));
+        if (key.empty()) {
+            left_out.push_back(row);
+        } else {
+            row->pour_id = key.mapped();
+        }
+    }
+    return left_out;
+}
+
+/// The ones that didn't get in: somebody was faster, or an id stands twice among ours.
+Charged insert_pours(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
+    const auto inserted = write_pours(session, rules, rules.book, charged);
+    if (inserted.columns() == 2) {
+        return take_their_keys(inserted, charged);
+    }
+    if (inserted.columns() != 1) {
+        bar::refuse_text(
+            rules.book, "the statement must end with RETURNING and return the key of each pour"
+        );
+    }
+    Charged left_out;
+    if (inserted.rows() == static_cast<int>(charged.size())) {
+        return left_out;
+    }
+    std::unordered_set<std::string_view> done;
+    for (const auto row : inserted) {
+        done.insert(row.text(0));
+    }
+    for (auto* row : charged) {
+        if (!done.contains(row->pour_id)) {
+            left_out.push_back(row);
+        }
+    }
+    return left_out;
+}
+
+[[noreturn]] void swallowed(const std::string& what) {
+    throw Error(
+        ErrorKind::pg,
+        "swallowed",
+        what + ": its SQL is wrong, or a trigger, rule or policy of the bar interferes",
+        "look at the triggers, rules and policies of that table, then retry the pour",
+        "P0002"  // no_data_found
+    );
+}
+
+/// PostgreSQL calls it a success when a BEFORE trigger returns NULL or a policy hides the row.
+void must_have_changed(const pg::Result& result, std::size_t expected, std::string_view what) {
+    if (result.affected() != static_cast<std::int64_t>(expected)) {
+        swallowed(fmt::format(
+            "the update of {} changed {} instead of {}",
+            what,
+            counted(result.affected(), "row"),
+            expected
+        ));
+    }
+}
+
+/// Sets the decision of those that pours has already; the others are returned.
+Charged compare_left_out(pg::Session& session, const bar::Rules& rules, const Charged& left_out) {
+    std::vector<std::string_view> ids;
+    for (const auto* row : left_out) {
+        ids.push_back(pour_of(*row).client_tx_id);
+    }
+    const auto existing = find_pours(session, rules, ids);
+    Charged absent;
+    for (auto* row : left_out) {
+        const auto found = existing.find(pour_of(*row).client_tx_id);
+        if (found == existing.end()) {
+            absent.push_back(row);
+            continue;
+        }
+        row->decision = compare_existing(pour_of(*row), found->second);
+        row->pour_id.clear();
+    }
+    return absent;
+}
+
+/// Into the rows that authorisations have made.
+void fill_pours(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
+    if (charged.empty()) {
+        return;
+    }
+    const auto filled = write_pours(session, rules, rules.fill, charged);
+    if (filled.affected() != static_cast<std::int64_t>(charged.size())) {
+        throw Error(
+            ErrorKind::pg,
+            "authorisation_gone",
+            "another program changed the pending row in the table pours while its pour was being "
+            "settled",
+            "no action is needed: the pour is sent again",
+            "40001"
+        );
+    }
+}
+
+/// All that are new; the others have got their decision.
+void insert_or_compare(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
+    if (charged.empty()) {
+        return;
+    }
+    auto left_out = insert_pours(session, rules, charged);
+    // The second round: the pour that was in the way was deleted between two statements.
+    for (int round = 0; round < 2 && !left_out.empty(); ++round) {
+        const auto absent = compare_left_out(session, rules, left_out);
+        left_out = absent.empty() ? absent : insert_pours(session, rules, absent);
+    }
+    if (!left_out.empty() && !compare_left_out(session, rules, left_out).empty()) {
+        swallowed("an insert into pours stored no row");
+    }
+}
+
+void insert_receipts(pg::Session& session, const Charged& charged) {
+    pg::ArrayBuilder pour_ids, journals, epochs, seqs, revisions, hashes, guests, kegs, volumes;
+    pg::ArrayBuilder amounts, prices, flags, qualities, recorded, corrected;
+    for (const auto* row : charged) {
+        const auto& charge = charge_of(*row);
+        pour_ids.text(row->pour_id);
+        journals.plain(*row->journal_id);
+        epochs.integer(row->epoch);
+        seqs.integer(row->raw->seq);
+        revisions.text(*row->revision);
+        hashes.bytes(hash_bytes(*row->hash));
+        guests.text(charge.guest_id);
+        kegs.text(charge.keg_id);
+        volumes.integer(charge.volume_ml);
+        amounts.text(money_text(charge.amount_cents));
+        prices.text(money_text(charge.price_cents_per_liter));
+        flags.integer(charge.flags);
+        qualities.text(to_string(row->time->quality));
+        recorded.timestamp_us(row->time->recorded_us);
+        corrected.timestamp_us(row->time->corrected_us);
+    }
+    session.exec(
+        sql::insert_receipts,
+        pour_ids,
+        journals,
+        epochs,
+        seqs,
+        revisions,
+        hashes,
+        guests,
+        kegs,
+        volumes,
+        amounts,
+        prices,
+        flags,
+        qualities,
+        recorded,
+        corrected
+    );
+}
+
+void tell_bar(pg::Session& session, const bar::Text& tell, const Charged& charged) {
+    pg::ArrayBuilder paid, tails;
+    for (const auto* row : charged) {
+        paid.text(row->pour_id);
+        tails.integer(pour_of(*row).tail_volume_ml);
+    }
+    // PostgreSQL takes no parameter that a text doesn't name.
+    if (tell.sql.find("$2") == std::string::npos) {
+        session.exec(tell, paid);
+    } else {
+        session.exec(tell, paid, tails);
+    }
+}
+
+void backdate_late_pours(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
+    if (rules.backdate.empty() || charged.empty()) {
+        return;
+    }
+    pg::ArrayBuilder pour_ids, times;
+    for (const auto* row : charged) {
+        pour_ids.text(row->pour_id);
+        times.timestamp_us(row->authorised_us ? row->authorised_us : row->time->assignment_us());
+    }
+    session.exec(rules.backdate, pour_ids, times);
+}
+
+/// Removes from `charged` the sessions of 0 ml that this bar doesn't count as sales.
+void reject_empty_sessions(pg::Session& session, const bar::Rules& rules, Charged& charged) {
+    pg::ArrayBuilder pour_ids;
+    for (const auto* row : charged) {
+        if (charge_of(*row).volume_ml == 0 && charge_of(*row).amount_cents == 0) {
+            pour_ids.text(row->pour_id);
+        }
+    }
+    if (pour_ids.empty() || rules.reject_empty.empty()) {
+        return;
+    }
+    std::unordered_set<std::string> rejected;
+    for (const auto row : bar::ask(session, rules.reject_empty, 1, pour_ids)) {
+        rejected.emplace(row.text(0));
+    }
+    std::erase_if(charged, [&](const SettleRow* row) { return rejected.contains(row->pour_id); });
+}
+
+std::map<std::string, Draw> draws_of(const Charged& charged) {
+    std::map<std::string, Draw> draws;
+    for (const auto* row : charged) {
+        const auto& charge = charge_of(*row);
+        if (charge.volume_ml == 0) {
+            continue;
+        }
+        auto [draw, fresh] = draws.try_emplace(charge.keg_id, Draw{0, row->time->poured_us});
+        draw->second.volume_ml += charge.volume_ml;
+        draw->second.last_us = std::max(draw->second.last_us, row->time->poured_us);
+    }
+    return draws;
+}
+
+std::map<std::string, std::int64_t> sums_cents(const Charged& charged) {
+    std::map<std::string, std::int64_t> sums;
+    for (const auto* row : charged) {
+        if (const auto& charge = charge_of(*row); charge.amount_cents != 0) {
+            sums[charge.guest_id] += charge.amount_cents;
+        }
+    }
+    return sums;
+}
+
+}  // namespace
+
+void draw_kegs(
+    pg::Session& session, const bar::Rules& rules, const std::map<std::string, Draw>& draws
+) {
+    if (draws.empty()) {
+        return;
+    }
+    pg::ArrayBuilder kegs, volumes, times;
+    for (const auto& [keg_id, draw] : draws) {
+        kegs.text(keg_id);
+        volumes.integer(draw.volume_ml);
+        times.timestamp_us(draw.last_us);
+    }
+    pg::ArrayBuilder emptied;
+    const auto locked =
+        rules.lock_kegs.empty() ? pg::Result() : bar::ask(session, rules.lock_kegs, 3, kegs);
+    for (const auto row : locked) {
+        const auto left_ml = row.integer(2) - draws.at(std::string(row.text(0))).volume_ml;
+        if (left_ml <= 0 && row.text(1) != "empty") {
+            emptied.text(row.text(0));
+        }
+    }
+    const auto drawn = session.exec(rules.draw, kegs, volumes, times);
+    must_have_changed(drawn, draws.size(), "kegs (section `draw` of the settling rules)");
+    if (!emptied.empty() && !rules.empty_taps.empty()) {
+        session.exec(rules.empty_taps, emptied);
+    }
+}
+
+void charge_guests(
+    pg::Session& session, const bar::Rules& rules, const std::map<std::string, std::int64_t>& cents
+) {
+    if (cents.empty()) {
+        return;
+    }
+    pg::ArrayBuilder guests, amounts;
+    for (const auto& [guest_id, sum] : cents) {
+        guests.text(guest_id);
+        amounts.text(money_text(sum));
+    }
+    if (!rules.lock_payers.empty()) {
+        session.exec(rules.lock_payers, guests);
+    }
+    const auto updated = session.exec(rules.charge, guests, amounts);
+    must_have_changed(updated, cents.size(), "guests (section `charge` of the settling rules)");
+}
+
+void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow>& rows) {
+    Charged charged;
+    for (auto& row : rows) {
+        if (std::holds_alternative<Charge>(*row.decision)) {
+            charged.push_back(&row);
+        }
+    }
+    if (charged.empty()) {
+        return;
+    }
+    sort_by_id(charged);
+    Charged authorised, fresh;
+    for (auto* row : charged) {
+        if (row->claims_booking) {
+            correct_booking(session, rules, row->pour_id, charge_of(*row));
+        } else {
+            (row->authorised ? authorised : fresh).push_back(row);
+        }
+    }
+    const SystemClock clock;
+    auto pour_ids = new_pour_ids(fresh.size(), clock.now_utc().time_since_epoch().count());
+    for (std::size_t i = 0; i < fresh.size(); ++i) {
+        fresh[i]->pour_id = std::move(pour_ids[i]);
+    }
+    fill_pours(session, rules, authorised);
+    insert_or_compare(session, rules, fresh);
+    std::erase_if(charged, [](const SettleRow* row) {
+        return !std::holds_alternative<Charge>(*row->decision);
+    });
+    test_stop_at("settle.inserted");
+    if (charged.empty()) {
+        return;
+    }
+    insert_receipts(session, charged);
+    draw_kegs(session, rules, draws_of(charged));
+    charge_guests(session, rules, sums_cents(charged));
+    // A corrected booking keeps its date, and the backend has already reported it to the till.
+    std::erase_if(charged, [](const SettleRow* row) { return row->claims_booking; });
+    backdate_late_pours(session, rules, charged);
+    reject_empty_sessions(session, rules, charged);
+    if (!rules.tell.empty() && !charged.empty()) {
+        tell_bar(session, rules.tell, charged);
+    }
+    test_stop_at("settle.charged");
+}
+
+}  // namespace tapline::settle

@@ -1,0 +1,35 @@
+// The writing half of settling: pours, receipts, kegs, guests.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/settle/rows.hpp"
+
+namespace tapline::settle {
+
+/// Writes every row whose decision is a Charge. One whose id somebody else has put into `pours`
+/// meanwhile, or that stands twice among the rows, becomes a Duplicate or a conflict instead.
+void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow>& rows);
+
+struct Draw {
+    std::int64_t volume_ml = 0;
+    std::int64_t last_us = 0;  ///< the last pour from this keg
+};
+
+/// By keg_id. One that is empty then is marked so, and its tap. Throws Error{pg, "swallowed"} when
+/// something of the bar keeps a keg from changing.
+void draw_kegs(
+    pg::Session& session, const bar::Rules& rules, const std::map<std::string, Draw>& draws
+);
+
+/// Cents to take, by guest_id. Throws as draw_kegs.
+void charge_guests(
+    pg::Session& session, const bar::Rules& rules, const std::map<std::string, std::int64_t>& cents
+);
+
+}  // namespace tapline::settle

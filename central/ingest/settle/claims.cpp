@@ -1,0 +1,126 @@
+#include "central/ingest/settle/claims.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <set>
+
+#include "central/db/pg/array.hpp"
+#include "common/clock.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::settle {
+
+namespace {
+
+constexpr std::size_t short_id_length = 8;
+/// Half of the last decimal of a price per ml.
+constexpr std::int64_t max_rounding_cents_per_liter = 5;
+
+/// Whether the row's price was set for this pour, and not for an earlier or a later one.
+bool was_priced_for(const OpenPour& row, const TapSession& pour, bool fills_row) {
+    if (!pour.started_us || !pour.ended_us) {
+        return fills_row && row.priced_us <= row.authorised_us;
+    }
+    return row.priced_us <= (*pour.started_us + *pour.ended_us) / 2 &&
+           (fills_row || row.priced_us >= *pour.started_us - clocks_differ_us);
+}
+
+}  // namespace
+
+std::optional<std::int64_t> OpenPours::authorised_price(
+    const TapSession& pour, std::int64_t list_cents_per_liter, const OpenPour* filled
+) const {
+    for (const OpenPour& row : pours_) {
+        if (row.by_hand || row.tap_id != pour.tap_id || row.visit_id != pour.visit_id ||
+            row.price_cents_per_liter <= 0) {
+            continue;
+        }
+        // If it is the list price as the bar rounded it, it holds for each pour.
+        if (was_priced_for(row, pour, &row == filled) ||
+            std::abs(row.price_cents_per_liter - list_cents_per_liter) <=
+                max_rounding_cents_per_liter) {
+            return row.price_cents_per_liter;
+        }
+    }
+    return std::nullopt;
+}
+
+OpenPour* OpenPours::waiting(
+    std::string_view visit_id, std::int64_t tap_id, std::int64_t ended_us
+) {
+    const auto found = std::find_if(pours_.begin(), pours_.end(), [&](const OpenPour& pour) {
+        return !pour.by_hand && !pour.taken && pour.visit_id == visit_id && pour.tap_id == tap_id &&
+               pour.authorised_us <= ended_us + clocks_differ_us;
+    });
+    return found == pours_.end() ? nullptr : &*found;
+}
+
+OpenPours open_pours(
+    pg::Session& session, const bar::Rules& rules, const std::vector<Facts>& facts
+) {
+    std::set<std::string_view> ids;
+    for (const auto& fact : facts) {
+        if (fact.visit_id && !fact.existing) {
+            ids.insert(*fact.visit_id);
+        }
+    }
+    if (ids.empty() || rules.lock_visits.empty()) {
+        return {};
+    }
+    pg::ArrayBuilder visits;
+    for (const auto id : ids) {
+        visits.text(id);
+    }
+    session.exec(rules.lock_visits, visits);
+    if (rules.open_pours.empty()) {
+        return {};
+    }
+    std::vector<OpenPour> pours;
+    const pg::Result found = session.exec(rules.open_pours, visits);
+    if (found.columns() != 7 && found.columns() != 8) {
+        bar::refuse_text(rules.open_pours, "the query must return 7 or 8 columns");
+    }
+    for (const auto row : found) {
+        OpenPour& pour = pours.emplace_back();
+        pour.pour_id = row.text(0);
+        pour.visit_id = row.text(1);
+        pour.tap_id = row.integer(2);
+        pour.by_hand = row.boolean(3);
+        pour.short_id = row.text(4);
+        pour.price_cents_per_liter = row.integer(5);
+        pour.authorised_us = row.integer(6);
+        pour.priced_us = row.integer(found.columns() - 1);
+    }
+    return OpenPours(std::move(pours));
+}
+
+std::optional<std::int64_t> ended_us(const CleanPour& pour, const PourTime& time) {
+    const std::int64_t length_us = duration_ms_of(pour).value_or(0) * 1'000;
+    if (const auto started_us = time.assignment_us()) {
+        return *started_us + length_us;
+    }
+    // A clock that was never set is behind; one that is ahead says nothing.
+    const auto now_us =
+        std::chrono::microseconds(system_clock().now_utc().time_since_epoch()).count();
+    const bool behind = time.recorded_us && *time.recorded_us + length_us <= now_us;
+    return behind ? std::optional(*time.recorded_us + length_us) : std::nullopt;
+}
+
+std::optional<std::int64_t> duration_ms_of(const CleanPour& pour) {
+    constexpr std::int64_t day_ms = 86'400'000;
+    if (pour.duration_ms || !pour.start_us || !pour.end_us) {
+        return pour.duration_ms;
+    }
+    const std::int64_t between_ms = (*pour.end_us - *pour.start_us) / 1'000;
+    return between_ms >= 0 && between_ms <= day_ms ? std::optional(between_ms) : std::nullopt;
+}
+
+std::string short_id_of(const CleanPour& pour) {
+    if (pour.short_id && !pour.short_id->empty() && pour.short_id->size() <= short_id_length) {
+        return *pour.short_id;
+    }
+    return upper_case(pour.client_tx_id.substr(0, short_id_length));
+}
+
+}  // namespace tapline::settle

@@ -1,0 +1,37 @@
+// What PostgreSQL knows about the ids, cards and taps of some rows.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
+#include "central/ingest/settle/rows.hpp"
+
+namespace tapline::settle {
+
+struct FoundFacts {
+    const bar::Rules* rules = nullptr;  ///< for the schema as it stays until the transaction ends
+    std::vector<Facts> facts;           ///< one per row, in order
+};
+
+/// Rows that the validator refused are looked up as far as they can be read. Throws as
+/// bar::choose_rules.
+[[nodiscard]] FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows);
+
+/// What the bar's pours have under these client_tx_ids, which outlive the answer.
+[[nodiscard]] std::unordered_map<std::string_view, ExistingPour> find_pours(
+    pg::Session& session, const bar::Rules& rules, const std::vector<std::string_view>& ids
+);
+
+/// Card and tap of a row that the validator refused, if they can be read and looked up: its visit
+/// is found by them.
+[[nodiscard]] std::optional<CleanPour> place_of_refused(const SettleRow& row);
+
+/// The card, tap and volume that a refused row names, as far as they can be read; for comparing it
+/// with a pour of the same id. nullopt when one of them is missing or mistyped.
+[[nodiscard]] std::optional<CleanPour> readable_part(const RawPour& raw);
+
+}  // namespace tapline::settle

@@ -1,0 +1,20 @@
+// Handles rows that are resent in another epoch of their journal, because of an older card image, a
+// clone or an underestimated common point. They keep their first outcome.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/ingest/settle/rows.hpp"
+
+namespace tapline::settle {
+
+/// One entry per row; nullopt: never seen. Known by its row hash, which covers all rows before it.
+/// Duplicate: it has a receipt, or an operator settled it from quarantine. Rejection: it is in
+/// quarantine, with that code. Asks PostgreSQL only for rows with many_epochs.
+[[nodiscard]] std::vector<std::optional<Decision>> find_settled_before(
+    pg::Session& session, const std::vector<SettleRow>& rows
+);
+
+}  // namespace tapline::settle

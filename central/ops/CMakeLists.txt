@@ -1,0 +1,3 @@
+add_subdirectory(backup)
+add_subdirectory(change)
+add_subdirectory(setup)

@@ -1,0 +1,95 @@
+#include "central/ops/backup/properties.hpp"
+
+#include <fmt/format.h>
+
+#include "common/error.hpp"
+
+namespace tapline::backup {
+
+namespace {
+
+/// No database is called so: a name never has a line break that somebody typed.
+constexpr std::string_view any_name = "tapline\nthis";
+
+// Lists of names are kept as they were written; every other value is one literal (pg_dumpall does
+// the same, makeAlterConfigCommand).
+constexpr std::string_view settings_sql = R"sql(
+SELECT format('ALTER %s SET %I = ', CASE WHEN s.setrole = 0 THEN format('DATABASE %I', $2::text)
+        ELSE format('ROLE %I IN DATABASE %I', r.rolname, $2::text) END, split_part(setting, '=', 1))
+    || CASE WHEN split_part(setting, '=', 1) IN ('search_path', 'temp_tablespaces',
+            'session_preload_libraries', 'local_preload_libraries')
+        -- An empty list is stored as "", which SQL doesn't accept as a name.
+        THEN coalesce(nullif(substr(setting, strpos(setting, '=') + 1), '""'), quote_literal(''))
+        ELSE format('%L', substr(setting, strpos(setting, '=') + 1)) END
+FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase AND d.datname = $1
+LEFT JOIN pg_roles r ON r.oid = s.setrole, unnest(s.setconfig) AS setting
+-- A superuser's to set; an adopted database has it in tapline.setting.
+WHERE setting NOT LIKE 'tapline.environment=%' OR (SELECT rolsuper FROM pg_roles WHERE rolname = current_user)
+)sql";
+constexpr std::string_view rights_sql = R"sql(
+SELECT format('REVOKE ALL ON DATABASE %I FROM PUBLIC', $2::text)
+FROM pg_database WHERE datname = $1 AND datacl IS NOT NULL
+UNION ALL
+SELECT format('GRANT %s ON DATABASE %I TO %s%s', a.privilege_type, $2::text,
+    CASE WHEN a.grantee = 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(a.grantee)) END,
+    CASE WHEN a.is_grantable THEN ' WITH GRANT OPTION' ELSE '' END)
+FROM pg_database d, aclexplode(d.datacl) a WHERE d.datname = $1 AND a.grantee <> d.datdba
+)sql";
+constexpr std::string_view rest_sql = R"sql(
+SELECT format('COMMENT ON DATABASE %I IS %L', $2::text, shobj_description(oid, 'pg_database'))
+FROM pg_database WHERE datname = $1
+UNION ALL
+SELECT format('ALTER DATABASE %I CONNECTION LIMIT %s', $2::text, datconnlimit)
+FROM pg_database WHERE datname = $1
+UNION ALL
+SELECT format('ALTER DATABASE %I OWNER TO %I', $2::text, pg_get_userbyid(datdba))
+FROM pg_database WHERE datname = $1
+)sql";
+
+std::string quoted(pg::Session& session, const std::string& name) {
+    return std::string(session.query("SELECT format('%I', $1::text)", name)[0].text(0));
+}
+
+}  // namespace
+
+std::vector<std::string> read_properties(
+    pg::Session& session, const std::string& of, const std::string& to
+) {
+    std::vector<std::string> all;
+    for (const std::string_view sql : {settings_sql, rights_sql, rest_sql}) {
+        const pg::Result statements = session.query(sql, of, to);
+        for (const pg::Row statement : statements) {
+            all.emplace_back(statement.text(0));
+        }
+    }
+    return all;
+}
+
+std::vector<std::string> read_properties(pg::Session& session) {
+    const std::string own(session.run("SELECT current_database()")[0].text(0));
+    return read_properties(session, own, std::string(any_name));
+}
+
+std::vector<std::string> apply_properties(
+    pg::Session& session, const std::vector<std::string>& kept, const std::string& to
+) {
+    const std::string mark = fmt::format("\"{}\"", any_name);
+    const std::string name = quoted(session, to);
+    std::vector<std::string> refused;
+    for (std::string statement : kept) {
+        if (const std::size_t at = statement.find(mark); at != std::string::npos) {
+            statement.replace(at, mark.size(), name);
+        }
+        try {
+            session.run(statement);
+        } catch (const Error& error) {
+            if (error.kind() == ErrorKind::unreachable) {
+                throw;
+            }
+            refused.push_back(fmt::format("{} ({})", statement, error.what()));
+        }
+    }
+    return refused;
+}
+
+}  // namespace tapline::backup

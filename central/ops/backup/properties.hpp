@@ -1,0 +1,25 @@
+// Database properties that a dump omits: settings, privileges, owner, comment and connection limit.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+
+namespace tapline::backup {
+
+/// Of the database `of`, as statements that give them to `to`. Both are on the session's server, or
+/// will be.
+[[nodiscard]] std::vector<std::string> read_properties(
+    pg::Session& session, const std::string& of, const std::string& to
+);
+
+/// As a manifest keeps them: whatever name the restored database gets.
+[[nodiscard]] std::vector<std::string> read_properties(pg::Session& session);
+/// Those of a manifest, for `to`. Returns what this server refused, one line each: another server
+/// may lack a role.
+[[nodiscard]] std::vector<std::string> apply_properties(
+    pg::Session& session, const std::vector<std::string>& kept, const std::string& to
+);
+
+}  // namespace tapline::backup

@@ -1,0 +1,233 @@
+#include "central/ops/backup/restore.hpp"
+
+#include <fmt/format.h>
+
+#include "central/db/pg/programs.hpp"
+#include "central/ingest/fleet/backups.hpp"
+#include "central/ops/backup/sums.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/schema/catalog/compare.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/snapshot_file.hpp"
+#include "common/clock.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/plain_io.hpp"
+#include "common/strings.hpp"
+#include "common/test_hook.hpp"
+
+namespace tapline::backup {
+
+namespace {
+
+constexpr std::string_view begin_sql =
+    "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0";
+constexpr std::size_t shown = 5;
+/// A standby takes no word: its primary has to be told (`backup mark-verified`).
+constexpr std::string_view notes_backups_sql =
+    "SELECT to_regclass('tapline.backup') IS NOT NULL AND NOT pg_is_in_recovery()";
+
+catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
+    const auto file = store.catalog(manifest.id);
+    return catalog::parse_snapshot(file_text(file), file.string());
+}
+
+[[noreturn]] void differs(const Manifest& manifest, const std::vector<std::string>& lines) {
+    throw Error(
+        ErrorKind::data,
+        "backup_differs",
+        fmt::format(
+            "backup {}, once restored, differs from the original database: {}",
+            manifest.id,
+            first_few(lines, shown, "; ")
+        ),
+        "don't rely on this backup; take another one. This can happen if the schema was changed "
+        "while the backup was taken"
+    );
+}
+
+}  // namespace
+
+std::unique_ptr<catalog::ScratchDatabase> make_trial_database(
+    const TrialPlace& place, const Manifest& manifest
+) {
+    constexpr std::string_view unknown_locale = "42809";
+    const auto make = [&place](const std::string& locale) {
+        auto copy = std::make_unique<catalog::ScratchDatabase>(
+            place.server, catalog::scratch_restored, locale
+        );
+        if (!place.owner.empty()) {
+            pg::Session session(place.server);
+            const pg::Result alter = session.query(
+                "SELECT format('ALTER DATABASE %I OWNER TO %I', $1::text, $2::text)",
+                copy->name(),
+                place.owner
+            );
+            session.run(alter[0].text(0));
+        }
+        return copy;
+    };
+    try {
+        return make(manifest.locale);
+    } catch (const Error& error) {
+        if (place.purpose != Purpose::elsewhere || error.sqlstate() != unknown_locale) {
+            throw;
+        }
+    }
+    // "ENCODING 'UTF8' LC_COLLATE …". What is a letter stays so: a CHECK may ask.
+    const std::string encoding = manifest.locale.substr(0, manifest.locale.find(" LC_"));
+    const bool utf8 = encoding.find("UTF8") != std::string::npos;
+    return make(encoding + (utf8 ? " LC_COLLATE 'C' LC_CTYPE 'C.UTF-8'" : " LOCALE 'C'"));
+}
+
+std::chrono::milliseconds restore_into(
+    const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
+) {
+    const auto begun = std::chrono::steady_clock::now();
+    if (file_digest(store.dump(manifest.id)) != manifest.sha256) {
+        throw Error(
+            ErrorKind::data,
+            "backup_damaged",
+            fmt::format(
+                "{} has changed since the backup wrote it", store.dump(manifest.id).string()
+            ),
+            "use another backup, and check the disk that stores this one"
+        );
+    }
+    int server_major = 0;
+    bool pooled = false;
+    {
+        const pg::Session session(work.connect);
+        pooled = session.is_pooled();
+        server_major = session.server_version() / 10'000;
+    }
+    const auto programs = pg::client_programs(server_major, true);
+    Child child = pg::client_child(programs / "pg_restore", work.connect);
+    // A copy that a power cut takes is made anew. PgBouncer refuses connections with options.
+    if (!pooled) {
+        child.environment.emplace("PGOPTIONS", "-c synchronous_commit=off");
+    }
+    child.arguments.insert(
+        child.arguments.end(),
+        {"--exit-on-error",
+         fmt::format("--jobs={}", std::max(jobs, 1)),
+         store.dump(manifest.id).string()}
+    );
+    if (purpose != Purpose::use) {
+        // It would keep the trial's database from being dropped.
+        child.arguments.emplace_back("--no-subscriptions");
+    }
+    if (purpose == Purpose::elsewhere) {
+        child.arguments.emplace_back("--no-tablespaces");
+    }
+    std::int64_t rows = 0;
+    for (const auto& [name, sum] : manifest.tables) {
+        rows += sum.rows;
+    }
+    test_stop_at("backup.restore");
+    run_watched(work, child, rows, "pg_restore");
+    // Every new database has one, and a dump doesn't say that it was dropped.
+    if (!schema_of(store, manifest).catalog.objects.contains("schema public")) {
+        pg::Session session(work.connect);
+        session.run("DROP SCHEMA IF EXISTS public");
+    }
+    return std::chrono::duration_cast<std::chrono::milliseconds>(
+        std::chrono::steady_clock::now() - begun
+    );
+}
+
+void require_equal(
+    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Purpose purpose
+) {
+    pg::Session session(copy);
+    pg::Transaction transaction(session, begin_sql);
+    const bool same_major = session.server_version() / 10'000 == manifest.server_major;
+    std::vector<std::string> lines = differences(manifest.tables, read_sums(session), same_major);
+    transaction.rollback();
+    catalog::Snapshot expected = schema_of(store, manifest);
+    if (purpose == Purpose::elsewhere) {
+        for (auto& [name, object] : expected.catalog.objects) {
+            object.attributes.erase("tablespace");
+        }
+    }
+    for (const catalog::Finding& finding :
+         catalog::compare(expected.catalog, catalog::read_catalog(copy))) {
+        const bool left_out =
+            purpose != Purpose::use && finding.object.starts_with("subscription ");
+        if (!left_out) {
+            lines.push_back(fmt::format("{} {}", finding.object, catalog::to_string(finding.change))
+            );
+        }
+    }
+    if (!lines.empty()) {
+        differs(manifest, lines);
+    }
+}
+
+std::string restore_as(
+    const Store& store,
+    const Manifest& manifest,
+    const Work& work,
+    int jobs,
+    const std::string& name
+) {
+    pg::Session session(work.connect);
+    if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", name).empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "database_exists",
+            fmt::format("the database {} already exists", printable(name, 63)),
+            "nothing was changed; choose another name"
+        );
+    }
+    catalog::ScratchDatabase copy(work.connect, catalog::scratch_restored, manifest.locale);
+    Work there = work;
+    there.connect.url = copy.connect().url;
+    restore_into(store, manifest, there, jobs, Purpose::use);
+    require_equal(store, manifest, there.connect, Purpose::use);
+    const pg::Result rename = session.query(
+        "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)", copy.name(), name
+    );
+    session.run(rename[0].text(0));
+    copy.release();
+    return name;
+}
+
+void note_verified(
+    const Store& store, Manifest& manifest, const pg::ConnectOptions& home, const std::string& who
+) {
+    manifest.verified_at = format_utc(system_clock().now_utc());
+    manifest.verified_by = who;
+    test_stop_at("backup.verified");
+    store.write(manifest);
+    pg::Session session(home);
+    const bool known =
+        session.run(notes_backups_sql)[0].boolean(0) &&
+        !session.query("SELECT 1 FROM tapline.backup WHERE backup_id = $1", manifest.id).empty();
+    if (known) {
+        static_cast<void>(fleet::mark_backup_verified(session, manifest.id, who));
+    }
+}
+
+Manifest verify(
+    const Store& store,
+    Manifest manifest,
+    const Work& work,
+    const TrialPlace& place,
+    int jobs,
+    const std::string& who
+) {
+    const auto copy = make_trial_database(place, manifest);
+    Work there = work;
+    there.connect = copy->connect();
+    manifest.restore_ms = restore_into(store, manifest, there, jobs, place.purpose).count();
+    if (work.say) {
+        work.say("comparing rows, checksums and schema");
+    }
+    require_equal(store, manifest, there.connect, place.purpose);
+    note_verified(store, manifest, work.connect, who);
+    return manifest;
+}
+
+}  // namespace tapline::backup

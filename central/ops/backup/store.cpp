@@ -1,0 +1,170 @@
+#include "central/ops/backup/store.hpp"
+
+#include <charconv>
+#include <functional>
+#include <map>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/secret_file.hpp"
+
+namespace tapline::backup {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr std::chrono::hours kept_for_a_change{24 * 365};
+constexpr std::chrono::hours left_alone{24};
+
+std::optional<int> digits(const std::string& text, std::size_t at, std::size_t count) {
+    int number = 0;
+    const char* begin = text.data() + at;
+    const auto [end, failure] = std::from_chars(begin, begin + count, number);
+    return failure == std::errc{} && end == begin + count ? std::optional(number) : std::nullopt;
+}
+
+}  // namespace
+
+std::optional<std::chrono::sys_seconds> begun_at(const std::string& id) {
+    using namespace std::chrono;
+    if (id.size() < 15 || id[8] != 'T') {
+        return std::nullopt;
+    }
+    const auto y = digits(id, 0, 4);
+    const auto mo = digits(id, 4, 2);
+    const auto d = digits(id, 6, 2);
+    const auto h = digits(id, 9, 2);
+    const auto mi = digits(id, 11, 2);
+    const auto s = digits(id, 13, 2);
+    if (!y || !mo || !d || !h || !mi || !s) {
+        return std::nullopt;
+    }
+    const year_month_day date{
+        year(*y), month(static_cast<unsigned>(*mo)), day(static_cast<unsigned>(*d))};
+    return date.ok()
+               ? std::optional<sys_seconds>(sys_days(date) + hours(*h) + minutes(*mi) + seconds(*s))
+               : std::nullopt;
+}
+
+Store::Store(const fs::path& directory) : directory_(fs::absolute(directory)) {
+    if (!fs::exists(directory_)) {
+        make_secret_directory(directory_);
+        give_to_directory_owner(directory_);
+    }
+}
+
+fs::path Store::dump(const std::string& id) const {
+    return directory_ / (id + ".dump");
+}
+
+fs::path Store::catalog(const std::string& id) const {
+    return directory_ / (id + ".catalog.json");
+}
+
+void Store::write(const Manifest& manifest) const {
+    const fs::path file = directory_ / (manifest.id + ".json");
+    write_secret_file(file, manifest_text(manifest));
+    for (const fs::path& each : {dump(manifest.id), catalog(manifest.id), file}) {
+        give_to_directory_owner(each);
+    }
+}
+
+Manifest Store::read(const std::string& id) const {
+    const fs::path file = directory_ / (id + ".json");
+    const auto text =
+        begun_at(id) && id.find('/') == std::string::npos ? read_small_file(file) : std::nullopt;
+    if (!text) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_backup",
+            fmt::format("there is no backup {} in {}", printable(id, 80), directory_.string()),
+            "`tapline-central backup list` lists the backups"
+        );
+    }
+    return parse_manifest(*text, file.string());
+}
+
+std::vector<Manifest> Store::list(std::vector<std::string>* unreadable) const {
+    // An id is exact to a second, then random: of two in one second, the later dump is the newer.
+    using Age = std::tuple<std::chrono::sys_seconds, fs::file_time_type, std::string>;
+    std::map<Age, Manifest, std::greater<>> by_age;
+    for (const fs::path& path : list_directory(directory_)) {
+        const std::string name = path.filename().string();
+        const std::string id = name.substr(0, name.find('.'));
+        const auto begun = begun_at(id);
+        if (name != id + ".json" || !begun) {
+            continue;
+        }
+        try {
+            std::error_code gone;
+            by_age.emplace(Age(*begun, fs::last_write_time(dump(id), gone), id), read(id));
+        } catch (const Error& failure) {
+            if (unreadable != nullptr) {
+                unreadable->emplace_back(failure.what());
+            }
+        }
+    }
+    std::vector<Manifest> found;
+    for (auto& [age, manifest] : by_age) {
+        found.push_back(std::move(manifest));
+    }
+    return found;
+}
+
+std::optional<Manifest> Store::newest_verified(
+    const std::string& cluster, const std::string& database, const std::optional<std::string>& heads
+) const {
+    for (Manifest& each : list()) {
+        std::error_code gone;
+        if (each.cluster == cluster && each.database == database && !each.verified_at.empty() &&
+            (!heads || each.heads == *heads) &&
+            static_cast<std::int64_t>(fs::file_size(dump(each.id), gone)) == each.bytes) {
+            return std::move(each);
+        }
+    }
+    return std::nullopt;
+}
+
+void Store::remove(const std::string& id) const {
+    fs::remove(directory_ / (id + ".json"));
+    fs::remove(dump(id));
+    fs::remove(catalog(id));
+}
+
+void Store::sweep() const {
+    for (const fs::directory_entry& entry : fs::directory_iterator(directory_)) {
+        const std::string name = entry.path().filename().string();
+        const std::string id = name.substr(0, name.find('.'));
+        std::error_code gone;
+        const auto written = fs::last_write_time(entry.path(), gone);
+        const bool old = !gone && fs::file_time_type::clock::now() - written > left_alone;
+        if (old && begun_at(id) && !fs::exists(directory_ / (id + ".json"))) {
+            fs::remove(entry.path(), gone);
+        }
+    }
+}
+
+std::vector<std::string> expired(
+    const std::vector<Manifest>& all, const Retention& retention, std::chrono::sys_seconds now
+) {
+    std::map<std::pair<std::string, std::string>, std::size_t> verified;
+    std::vector<std::string> ids;
+    for (const Manifest& each : all) {
+        const bool is_verified = !each.verified_at.empty();
+        const bool needed =
+            is_verified && verified[{each.cluster, each.database}]++ < retention.least;
+        const auto keep =
+            each.change.empty() ? retention.keep : std::max(retention.keep, kept_for_a_change);
+        const auto begun = begun_at(each.id);
+        if (!needed && begun && now - *begun > keep) {
+            ids.push_back(each.id);
+        }
+    }
+    return ids;
+}
+
+}  // namespace tapline::backup

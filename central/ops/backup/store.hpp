@@ -1,0 +1,63 @@
+// The directory with backups: <id>.dump (pg_dump's custom format), <id>.catalog.json (the schema
+// when it was taken), <id>.json (manifest.hpp). Mode 0700: it holds what guests drank.
+#pragma once
+
+#include <chrono>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/ops/backup/manifest.hpp"
+
+namespace tapline::backup {
+
+class Store {
+  public:
+    /// Makes the directory where it is missing. Throws as make_secret_directory.
+    explicit Store(const std::filesystem::path& directory);
+
+    [[nodiscard]] std::filesystem::path dump(const std::string& id) const;
+    [[nodiscard]] std::filesystem::path catalog(const std::string& id) const;
+
+    /// Puts the manifest in place, whole and synced: from now on it is a backup.
+    void write(const Manifest& manifest) const;
+    /// Throws Error{usage, "unknown_backup"}; as parse_manifest.
+    [[nodiscard]] Manifest read(const std::string& id) const;
+    /// The newest first. One that can't be read is left out and told to `unreadable`.
+    [[nodiscard]] std::vector<Manifest> list(std::vector<std::string>* unreadable = nullptr) const;
+    /// Of that database, verified, the newest; nullopt: none. heads: taken where it was at these.
+    [[nodiscard]] std::optional<Manifest> newest_verified(
+        const std::string& cluster,
+        const std::string& database,
+        const std::optional<std::string>& heads = std::nullopt
+    ) const;
+
+    /// The manifest first: a kill between leaves files that count as no backup.
+    void remove(const std::string& id) const;
+    /// What killed runs left: parts of dumps, and dumps without a manifest, that nobody has written
+    /// to for a day.
+    void sweep() const;
+
+    [[nodiscard]] const std::filesystem::path& directory() const noexcept { return directory_; }
+
+  private:
+    std::filesystem::path directory_;
+};
+
+struct Retention {
+    std::chrono::hours keep{24 * 30};
+    /// The newest verified ones of each database stay whatever their age.
+    std::size_t least = 3;
+};
+
+/// Ids that may go. now: ISO 8601, UTC. all: as Store::list gives them. Those that were taken
+/// inside a change stay for a year: they are its way back and its evidence. Pure.
+[[nodiscard]] std::vector<std::string> expired(
+    const std::vector<Manifest>& all, const Retention& retention, std::chrono::sys_seconds now
+);
+
+/// Seconds of "20261120T031500-9f3c2a10"; nullopt: no id.
+[[nodiscard]] std::optional<std::chrono::sys_seconds> begun_at(const std::string& id);
+
+}  // namespace tapline::backup

@@ -1,0 +1,30 @@
+// Takes a backup in pg_dump's custom format and, from the same snapshot, records the values that a
+// restored copy must match.
+#pragma once
+
+#include <string>
+
+#include "central/ops/backup/store.hpp"
+#include "central/ops/backup/work.hpp"
+
+namespace tapline::backup {
+
+struct TakeOptions {
+    std::string who;
+    std::string change;  ///< taken inside this change; empty: by itself
+    std::string note;
+};
+
+/// The bar goes on meanwhile; DDL waits for the end. The cursors of all journals are written down
+/// first (central/ingest/fleet/backups.hpp), so that verifying it lets devices prune; a database that
+/// tapline hasn't adopted has none. A kill leaves files that count as no backup. Throws as
+/// run_watched and pg::Session.
+[[nodiscard]] Manifest take(const Store& store, const Work& work, const TakeOptions& options);
+
+/// Manifest::heads, as they are now.
+[[nodiscard]] std::string heads_of(pg::Session& session);
+
+/// SHA-256, hex. Throws Error{storage, "read_file"}.
+[[nodiscard]] std::string file_digest(const std::filesystem::path& file);
+
+}  // namespace tapline::backup

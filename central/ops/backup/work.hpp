@@ -1,0 +1,28 @@
+// Progress monitoring shared by taking and restoring a backup.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <future>
+#include <string>
+
+#include "central/db/pg/session.hpp"
+#include "common/child.hpp"
+
+namespace tapline::backup {
+
+struct Work {
+    pg::ConnectOptions connect;  ///< the database; it needs no more than CONNECT
+    std::function<void(const std::string& line)> say;  ///< for people; may be empty
+    const std::atomic<bool>* stop = nullptr;           ///< set: end soon, leaving nothing half done
+};
+
+/// Ends the program if it must (PostgreSQL's own, on work.connect) and tells how far it is, from
+/// what the server says of its COPYs. total: rows to be expected; 0: nobody knows. doing: "dump".
+/// Throws Error{refused, "stopped"}; Error{storage_full, "disk_full"}; Error{pg, "program_failed"}
+/// with the program's last words.
+void run_watched(
+    const Work& work, const Child& child, std::int64_t total, const std::string& doing
+);
+
+}  // namespace tapline::backup

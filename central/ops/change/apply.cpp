@@ -1,0 +1,183 @@
+#include "central/ops/change/apply.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/approve.hpp"
+#include "central/ops/change/review.hpp"
+#include "central/ops/change/standing.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+bool is_same_plan(const Plan& left, const Plan& right) {
+    return left.digest == right.digest && left.heads_text == right.heads_text &&
+           left.environment == right.environment && left.files == right.files &&
+           left.findings == right.findings && left.window.from == right.window.from &&
+           left.window.until == right.window.until;
+}
+
+Record plan_or_resume(const Site& site, PlanRequest request) {
+    const std::string& directory = site.settings.directory;
+    pg::Session session(site.connect);
+    const std::optional<Change> open = find_open_change(session, directory);
+    if (open && open->planned().title == printable(request.title)) {
+        if (open->state >= State::running) {
+            return {directory, open->id, change_author()};
+        }
+        request.replaces = open->id;
+    }
+    // This refuses if another change is open.
+    const Planned planned = make_plan(site.connect, site.settings, directory, request);
+    if (open) {
+        Record earlier(directory, open->id, change_author());
+        if (is_same_plan(open->planned(), planned.plan)) {
+            return earlier;
+        }
+        earlier.add("abandoned", {{"reason", "the plan is out of date and is replaced"}});
+    }
+    return record_plan(site.connect, site.settings, directory, planned);
+}
+
+class ApplySequence {
+  public:
+    ApplySequence(const Site& site, const ApplyRequest& request)
+        : site_(site),
+          request_(request),
+          lock_(site.settings.directory, request.command, change_author().who),
+          record_(plan_or_resume(site, request.plan)),
+          set_(files_to_run(recorded().planned())) {}
+
+    ApplyResult run() {
+        check_gates();
+        // A backup can take an hour, so obstacles that it can't remove are reported first.
+        if (auto obstacles = failed_except({"backup", "rehearsal", "growth", "roles"});
+            !obstacles.empty()) {
+            return {ApplyOutcome::gate_failed, recorded(), std::move(obstacles)};
+        }
+        const bool needs_rehearsal = has_failed("rehearsal") || has_failed("growth");
+        if (needs_rehearsal || has_failed("backup")) {
+            take_verified_backup();
+        }
+        if (needs_rehearsal) {
+            request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
+            if (!rehearse_on_backup(site_, record_, request_.open_scratch_server).passed) {
+                return {ApplyOutcome::rehearsal_failed, recorded(), {}};
+            }
+        }
+        const DatabaseLock database_lock(site_.connect);
+        check_gates();
+        if (!failed_.empty()) {
+            const bool only_roles = failed_except({"roles"}).empty();
+            return {
+                only_roles ? ApplyOutcome::needs_approval : ApplyOutcome::gate_failed,
+                recorded(),
+                failed_};
+        }
+        request_.confirm(recorded(), summary());
+        approve_vacant_roles();
+        request_.on_stage("running " + record_.id());
+        const bool closed = run_confirmed(site_, request_.run, record_, set_, lock_).closed;
+        return {closed ? ApplyOutcome::closed : ApplyOutcome::run_failed, recorded(), {}};
+    }
+
+  private:
+    [[nodiscard]] Change recorded() const { return fold(record_.id(), record_.events()); }
+
+    /// The change as it will be after the confirmation. Nobody approves before seeing the summary.
+    [[nodiscard]] Change as_confirmed() const {
+        Change change = recorded();
+        if (site_.settings.one_person) {
+            for (const std::string& role : change.missing_roles()) {
+                change.people[role] = {change_author().who, ""};
+            }
+        }
+        return change;
+    }
+
+    void check_gates() {
+        const Change change = as_confirmed();
+        const std::chrono::minutes hold(request_.run.hold.minutes);
+        failed_ = measure_gates({site_, change, set_, hold, request_.run.hold_all});
+        std::erase_if(failed_, [](const Gate& gate) { return gate.open; });
+    }
+
+    [[nodiscard]] bool has_failed(const std::string& gate) const {
+        return std::ranges::count(failed_, gate, &Gate::name) > 0;
+    }
+
+    [[nodiscard]] std::vector<Gate> failed_except(const std::vector<std::string>& names) const {
+        std::vector<Gate> gates = failed_;
+        std::erase_if(gates, [&names](const Gate& gate) { return has_item(names, gate.name); });
+        return gates;
+    }
+
+    void take_verified_backup() const {
+        request_.on_stage("taking and verifying a backup");
+        const backup::Store store(site_.backups);
+        const ScratchServer server = request_.open_scratch_server();
+        const std::string who = revision::who();
+        const auto manifest = backup::take(store, site_.work, {who, "", "before " + record_.id()});
+        static_cast<void>(
+            backup::verify(store, manifest, site_.work, server.place, site_.restore_jobs, who)
+        );
+    }
+
+    [[nodiscard]] std::string summary() const {
+        const Change change = as_confirmed();
+        const Plan& plan = change.planned();
+        return fmt::format(
+            "{} \"{}\" {} {} ({})\n{}{}{}every gate is open; the verified backup is in {}\n",
+            change.id,
+            plan.title,
+            change.state < State::running ? "will run on" : "will resume on",
+            plan.database,
+            plan.environment,
+            review_text(record_, change),
+            window_text(plan),
+            contacts_text(site_.settings),
+            site_.backups.string()
+        );
+    }
+
+    void approve_vacant_roles() {
+        const Change change = recorded();
+        for (const std::string& role : change.missing_roles()) {
+            check_approval(change, role, change_author().who, site_.settings);
+            approve(record_, change, role);
+        }
+    }
+
+    const Site& site_;
+    const ApplyRequest& request_;
+    Lock lock_;
+    Record record_;
+    revision::LineageSet set_;
+    std::vector<Gate> failed_;
+};
+
+}  // namespace
+
+std::optional<Change> find_open_change(pg::Session& session, const std::string& directory) {
+    const DatabaseIdentity database = identify(session);
+    Plan plan;
+    plan.cluster = database.cluster;
+    plan.database = database.name;
+    for (Change& change : changes_of_database(directory, plan)) {
+        if (!is_over(change.state)) {
+            return std::move(change);
+        }
+    }
+    return std::nullopt;
+}
+
+ApplyResult apply_change(const Site& site, const ApplyRequest& request) {
+    return ApplySequence(site, request).run();
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,22 @@
+// Approving a change, for the verb and for the page.
+#pragma once
+
+#include <string>
+
+#include "central/ops/change/change.hpp"
+#include "central/ops/change/settings.hpp"
+
+namespace tapline::change {
+
+/// Error{refused, "wrong_state"} once it has begun or is over.
+void require_waiting(const Change& found);
+
+/// Error{refused, "wrong_state" | "own_review" | "not_rehearsed"}.
+void check_approval(
+    const Change& found, const std::string& role, const std::string& who, const Settings& settings
+);
+
+/// Records that the author of `record` takes the role. Call it with the Lock, after check_approval.
+void approve(Record& record, const Change& found, const std::string& role);
+
+}  // namespace tapline::change

@@ -1,0 +1,41 @@
+// Gates are the preconditions for running a change. Every gate is checked and reported.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "central/ops/change/planned.hpp"
+#include "central/ops/change/site.hpp"
+
+namespace tapline::change {
+
+struct Gate {
+    std::string name;
+    bool open = false;
+    std::string measured;
+    std::string how;  ///< to open it; empty while it is
+};
+
+struct GateInput {
+    const Site& site;
+    const Change& change;
+    const revision::LineageSet& set;
+    std::chrono::seconds hold{};  ///< how long central will take no pours
+    bool hold_all = false;        ///< as in MigrateOptions
+};
+
+/// Which commit ran must be known afterwards. directory: empty for the built-in revisions.
+[[nodiscard]] Gate files_gate(const std::string& directory);
+
+/// Every reason why this role couldn't roll back by restore, as failures of the gate `sessions`.
+[[nodiscard]] std::vector<Gate> restore_obstacles(
+    pg::Session& session, const pg::ConnectOptions& connect
+);
+
+/// All of them, in order. Asks the database; changes nothing. Throws as pg::Session.
+[[nodiscard]] std::vector<Gate> measure_gates(const GateInput& input);
+
+[[nodiscard]] Json gates_json(const std::vector<Gate>& gates);
+[[nodiscard]] std::string gates_text(const std::vector<Gate>& gates);
+
+}  // namespace tapline::change

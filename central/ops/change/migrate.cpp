@@ -1,0 +1,492 @@
+#include "central/ops/change/migrate.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "central/db/access/environment.hpp"
+#include "central/db/pg/row_copy.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/cancel.hpp"
+#include "central/ops/change/carry.hpp"
+#include "central/ops/change/notice.hpp"
+#include "central/ops/change/others.hpp"
+#include "central/ops/change/phase_watch.hpp"
+#include "central/ops/change/restore.hpp"
+#include "central/ops/change/steps.hpp"
+#include "central/ops/change/watch.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+using revision::LineageSet;
+
+namespace {
+
+class Migration final : private revision::Company {
+  public:
+    Migration(
+        const Site& site, const MigrateOptions& options, Record& record, const LineageSet& set
+    )
+        : site_(site),
+          options_(options),
+          record_(record),
+          set_(set),
+          change_(fold(record.id(), record.events())),
+          settings_(change_.planned().settings),
+          run_(site.run),
+          watch_(site, record) {
+        run_.table_lock_wait = options.lock_wait;
+    }
+
+    /// false: it failed, and the record says how.
+    bool go() {
+        try {
+            if (!change_.planned().conversion.empty()) {
+                phases_.emplace(site_, record_);
+            }
+            if (!apply() || !watch_on()) {
+                notify(site_.settings, record_, "failed", change_now().failure);
+                return false;
+            }
+            record_.add("closed", {{"heads", heads_now(set_, run_.connect)}});
+            drop_old_copy();
+            announce(run_.connect, record_);
+            notify(site_.settings, record_, "finished");
+            return true;
+        } catch (const Error& error) {
+            hold_.reset();
+            fail(phases_ ? phases_->objection().value_or(error) : error);
+            obey_watch();
+            return false;
+        }
+    }
+
+  private:
+    [[nodiscard]] Change change_now() const { return fold(record_.id(), record_.events()); }
+
+    void obey_watch() {
+        try {
+            if (phases_) {
+                phases_->react(options_.lock_wait);
+            }
+        } catch (const Error& error) {
+            fail(error);
+        }
+    }
+
+    /// Of a way back that was refused before this run.
+    void drop_old_copy() {
+        try {
+            pg::Session session(run_.connect);
+            drop_copy(session, copy_name(change_));
+        } catch (const Error& error) {
+            std::cerr << fmt::format(
+                "{} is kept and uses disk space: {}\n",
+                copy_name(change_),
+                without_rows(error.what())
+            );
+        }
+    }
+
+    void say(const std::string& line) const {
+        if (run_.say) {
+            run_.say(line);
+        }
+    }
+
+    /// For reading whole tables. Parallel workers would take the cores that settling needs.
+    [[nodiscard]] pg::Session scanning_session() const {
+        pg::Session session(run_.connect);
+        if (!hold_) {
+            session.run("SET max_parallel_workers_per_gather = 0");
+        }
+        return session;
+    }
+
+    void hold_taps() {
+        if (!hold_) {
+            hold_.emplace(run_.connect, record_, settings_.freeze_role, options_.hold);
+            say(hold_->is_held() ? "taps are on hold and keep their pours" : no_holds_yet);
+        }
+    }
+
+    void serve_taps() {
+        if (hold_) {
+            const bool was_held = hold_->is_held();
+            hold_->release();
+            hold_.reset();
+            if (was_held) {
+                say("the hold has ended");
+            }
+        } else {
+            end_hold(run_.connect, "change " + change_.id);  // of a run that was killed
+        }
+    }
+
+    [[nodiscard]] bool has_one_hold() const {
+        return options_.hold_all || change_.planned().outside_hold.empty();
+    }
+
+    /// At the first statement of each piece of a revision that has batch steps.
+    void tell_of_piece(const revision::StatementProgress& progress) {
+        constexpr std::string_view name_sql =
+            "SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = "
+            "to_regclass($1)";
+        in_pieces_ = true;
+        const revision::Section& up = progress.revision.upgrade;
+        const auto batch =
+            std::ranges::find(up.batches, progress.statement, &revision::BatchStep::statement);
+        if (batch == up.batches.end()) {
+            if (hold_) {
+                others_->in_pieces();
+            }
+            return;
+        }
+        // Who sets freeze_role relies on nobody else writing, so a rollback has to ask first.
+        if (hold_ || settings_.freeze_role.empty()) {
+            for (const pg::Row table : pg::Session(run_.connect).query(name_sql, batch->table)) {
+                others_->in_pieces(std::string(table.text(0)));
+            }
+        }
+    }
+
+    void end_piece() {
+        if (std::exchange(in_pieces_, false)) {
+            pg::Session session = scanning_session();
+            others_->look_at_new(session);
+        }
+    }
+
+    /// The runner announces a step before it asks for the step's first piece. That line waits until
+    /// the hold has been opened or ended, or the step would seem to run on the wrong side of it.
+    void relay(const std::string& line) {
+        announce_step();
+        if (line.starts_with("upgrade ")) {
+            unannounced_ = line;
+        } else {
+            say(line);
+        }
+    }
+
+    void announce_step() {
+        if (!unannounced_.empty()) {
+            say(std::exchange(unannounced_, {}));
+        }
+    }
+
+    bool before_piece(const std::string& step, std::size_t statement) override {
+        const bool served = arrange_hold(step, statement);
+        announce_step();
+        return served;
+    }
+
+    /// -> taps are served while this piece runs
+    bool arrange_hold(const std::string& step, std::size_t statement) {
+        if (phases_) {
+            return !has_one_hold();
+        }
+        end_piece();
+        if (has_one_hold() || !is_outside_hold(change_.planned(), step, statement)) {
+            hold_taps();
+            return false;
+        }
+        if (!is_at_the_start()) {
+            give_grants(change_.planned(), run_.connect);
+        }
+        serve_taps();
+        return true;
+    }
+
+    void after_page(std::chrono::microseconds took) override { watch_.rest_after(took, run_.stop); }
+
+    void before_last_pages() override {
+        if (!phases_) {  // a conversion's triggers fill the new rows
+            hold_taps();
+        }
+    }
+
+    /// The backup, the steps and the checks.
+    bool apply() {
+        const bool from_the_start = is_at_the_start();
+        const bool pours_may_come =
+            from_the_start || (!has_one_hold() && change_.planned().kept_in_hold.empty());
+        if (options_.hold_all || !change_.planned().backup_outside_hold || !pours_may_come) {
+            hold_taps();
+        } else {
+            serve_taps();
+        }
+        OthersWatch others = watch_others(from_the_start);
+        // A rollback needs the first one, and a dump for each resumed fill would only slow
+        // settling.
+        if (from_the_start || has_one_hold()) {
+            take_backup(from_the_start);
+        }
+        std::optional<Error> failure;
+        bool good = false;
+        try {
+            run_steps(others);
+            if (phases_) {
+                phases_->look_at_everything();
+            }
+            give_grants(change_.planned(), run_.connect);
+            if (!has_one_hold()) {
+                serve_taps();  // the checks read the large tables once more
+            }
+            good = check();
+        } catch (const Error& caught) {
+            announce_step();
+            failure = caught;
+        }
+        note_rows(others);
+        serve_taps();
+        if (failure) {
+            throw Error(*failure);
+        }
+        return good;
+    }
+
+    /// What was there when the taps came back: a way back compares with it.
+    void note_rows(OthersWatch& others) {
+        const Json columns = change_now().columns;
+        if (columns.is_null()) {
+            return;
+        }
+        try {
+            pg::Session session = scanning_session();
+            const pg::Transaction one_moment(
+                session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"
+            );
+            const Fingerprint rows = others.look_at_all(session, columns.get<Columns>());
+            record_.add(
+                "left",
+                {{"rows", rows},
+                 {"snapshot", pg::snapshot_of(session)},
+                 {"others_wrote", others.wrote()}}
+            );
+        } catch (const Error& error) {
+            std::cerr << fmt::format(
+                "the rows' checksums couldn't be recorded: {}\n", without_rows(error.what())
+            );
+        }
+    }
+
+    /// false: it isn't as good as it was, and a person decides.
+    bool watch_on() {
+        if (options_.watch.count() == 0) {
+            return true;
+        }
+        if (phases_) {
+            phases_->watch(options_.watch);
+            return true;
+        }
+        const Judgement seen = watch_.watch(options_.watch, run_.stop);
+        if (seen.advice < Advice::ask) {
+            return true;
+        }
+        record_.add(
+            "failed",
+            {{"code", seen.advice == Advice::recover ? "recover_now" : "decide"},
+             {"message",
+              fmt::format(
+                  "{}: {}",
+                  seen.advice == Advice::recover ? "roll it back now" : "decide",
+                  joined(seen.reasons, "; ")
+              )}}
+        );
+        return false;
+    }
+
+    /// A later run begins between two steps: nobody wants to go back there.
+    bool is_at_the_start() {
+        pg::Session session(run_.connect);
+        return half_done_step(session).empty() &&
+               backup::heads_of(session) == change_.planned().heads_text;
+    }
+
+    OthersWatch watch_others(bool from_the_start) {
+        pg::Session session = scanning_session();
+        const bool goes_on = !from_the_start && !change_.columns.is_null();
+        OthersWatch others(
+            change_.planned().writes,
+            goes_on ? change_.columns.get<Columns>() : read_columns(session),
+            goes_on ? record_.events() : std::vector<Event>{}
+        );
+        others.look(session);
+        return others;
+    }
+
+    void take_backup(bool from_the_start) {
+        say(from_the_start ? "taking the backup for a rollback"
+                           : "taking a backup of the current state; a rollback uses the backup of "
+                             "the first run");
+        const backup::Store store(site_.backups);
+        pg::Session session = scanning_session();
+        const Columns columns = read_columns(session);
+        const auto rows = from_the_start ? fingerprint(session, columns) : Fingerprint();
+        const backup::Manifest made = backup::take(
+            store, site_.work, {revision::who(), record_.id(), change_.planned().title}
+        );
+        record_.add(
+            "backup",
+            {{"backup", made.id},
+             {"sha256", made.sha256},
+             {"took_ms", made.took_ms},
+             {"from_the_start", from_the_start},
+             {"columns", columns},
+             {"rows", rows},
+             {"settling", watch_.baseline()},
+             {"directory", store.directory().string()}}
+        );
+    }
+
+    /// Also called inside the steps, because the first one may create the table of settings.
+    void record_mode(pg::Session& session) const {
+        if (change_.planned().keeps_alembic) {
+            revision::set_keeps_alembic(session, true);
+        }
+    }
+
+    void run_steps(OthersWatch& others) {
+        revision::RunOptions run = run_;
+        run.company = this;
+        run.say = [this](const std::string& line) { relay(line); };
+        run.stop = phases_ ? &phases_->halt() : run_.stop;
+        others_ = &others;
+        if (has_one_hold()) {
+            hold_taps();
+        }
+        write_stamp(change_.planned(), set_, run_);
+        {
+            pg::Session session = scanning_session();
+            others.look(session);
+            record_mode(session);
+        }
+        run.inside = [&](pg::Session& session, const std::string& step, bool done) {
+            if (done) {
+                record_mode(session);
+            }
+            if (hold_) {  // outside the hold it is a VALIDATE, which writes no rows
+                others.inside(session, step, done);
+            }
+        };
+        std::string current;
+        run.progress = [&](const revision::StatementProgress& progress) {
+            if (progress.revision.id != current) {
+                current = progress.revision.id;
+                const auto lock = phases_ ? std::unique_lock(phases_->record_mutex())
+                                          : std::unique_lock<std::mutex>();
+                record_.add("step", {{"id", current}, {"statements", progress.statements}});
+            }
+            if (phases_) {
+                return;
+            }
+            if (!progress.revision.upgrade.batches.empty() && !in_pieces_) {
+                tell_of_piece(progress);
+            }
+            if (hourly_.is_due()) {
+                notify(
+                    site_.settings,
+                    record_,
+                    "progress",
+                    fmt::format("{}, statement {}", current, progress.statement + 1)
+                );
+            }
+        };
+        // Under the runner's lock: nobody else's step has come between.
+        run.gate = [&](const revision::AppliedHeads& heads, const auto&) {
+            if (!steps_to_do(change_.planned(), set_, heads)) {
+                refuse_other_plan(change_);
+            }
+        };
+        revision::Runner runner(set_, run);
+        const revision::RunReport report = [&] {
+            const CancelOnStop cancel(run_.connect, runner.session().backend_pid(), *run.stop);
+            const std::jthread watching = phases_ ? phases_->beside_steps() : std::jthread();
+            return runner.upgrade(change_.planned().target);
+        }();
+        announce_step();
+        end_piece();
+        Json steps = Json::array();
+        for (const auto& step : report.steps) {
+            steps.push_back({{"id", step.id}, {"ms", step.duration.count()}});
+        }
+        record_.add("migrated", {{"steps", steps}, {"heads", report.heads}});
+        // An adopted database says from now on what it is, in its backups too.
+        static_cast<void>(access::set_environment(
+            runner.session(), access::environment_of(runner.session()).environment
+        ));
+    }
+
+    bool check() {
+        const auto drift = drift_of(set_, change_.planned(), run_.connect);
+        auto asked = settings_.smoke;
+        std::erase_if(asked, [this](const std::string& statement) {
+            return has_item(options_.despite, statement);
+        });
+        const auto smoke = smoke_failures(asked, run_.connect);
+        const Judgement health = watch_.look();
+        const bool sound = health.advice < Advice::recover;
+        record_.add(
+            "checked",
+            {{"drift", drift},
+             {"smoke", smoke},
+             {"health", health.reasons},
+             {"despite", options_.despite}}
+        );
+        if (drift.empty() && smoke.empty() && sound) {
+            return true;
+        }
+        record_.add(
+            "failed",
+            {{"code", "checks"},
+             {"message",
+              "every step ran, but afterwards: " + (!drift.empty()   ? drift.front()
+                                                    : !smoke.empty() ? smoke.front()
+                                                                     : health.reasons.front())}}
+        );
+        return false;
+    }
+
+    void fail(const Error& error) {
+        record_.add(
+            "failed",
+            {{"code", error.code()},
+             {"sqlstate", error.sqlstate()},
+             {"message", without_rows(error.what())},
+             {"hint", without_rows(error.hint())}}
+        );
+        site_.tell(error);
+        notify(site_.settings, record_, "failed", without_rows(error.what()));
+    }
+
+    const Site& site_;
+    const MigrateOptions& options_;
+    Record& record_;
+    const LineageSet& set_;
+    Change change_;
+    const PlannedSettings& settings_;  ///< as they were approved
+    revision::RunOptions run_;
+    ChangeWatch watch_;
+    std::optional<PhaseWatch> phases_;  ///< of a key conversion
+    Hourly hourly_;
+    OthersWatch* others_ = nullptr;  ///< while the steps run
+    bool in_pieces_ = false;
+    std::string unannounced_;  ///< see relay()
+    std::optional<ChangeHold> hold_;
+};
+
+}  // namespace
+
+bool migrate(
+    const Site& site, const MigrateOptions& options, Record& record, const LineageSet& set
+) {
+    return Migration(site, options, record, set).go();
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,27 @@
+// Runs a confirmed change: backup, hold, steps, checks, and monitoring afterwards.
+#pragma once
+
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "central/ops/change/held_taps.hpp"
+#include "central/ops/change/planned.hpp"
+#include "central/ops/change/site.hpp"
+
+namespace tapline::change {
+
+struct MigrateOptions {
+    HoldTimes hold;
+    std::chrono::seconds lock_wait{120};
+    std::chrono::seconds watch{0};     ///< how long the bar is monitored before it is closed
+    std::vector<std::string> despite;  ///< smoke checks that may fail
+    bool hold_all = false;             ///< the backup and the long statements run in the hold, too
+};
+
+/// false: it failed, and the record says how. Taps are served again either way.
+[[nodiscard]] bool migrate(
+    const Site& site, const MigrateOptions& options, Record& record, const revision::LineageSet& set
+);
+
+}  // namespace tapline::change

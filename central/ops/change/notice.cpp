@@ -1,0 +1,127 @@
+#include "central/ops/change/notice.hpp"
+
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "central/ops/change/web.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/json_text.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+const std::map<std::string, std::string>& default_texts() {
+    static const std::map<std::string, std::string> texts{
+        {"planned", "{change} is planned for {database}: {title}. {detail}"},
+        {"ahead", "{change} begins within a week on {database}: {title}. {detail}"},
+        {"watch", "Monitoring of {change} on {database} reports {detail}"},
+        {"soon", "{change} begins within a day on {database}: {title}. {detail}"},
+        {"started",
+         "{change} has begun on {database}: {title}. Taps keep pouring. During a hold, their pours "
+         "wait on the devices."},
+        {"progress", "{change} is running on {database}: {detail}"},
+        {"finished", "{change} is done on {database}: {title}"},
+        {"failed", "{change} FAILED on {database}: {detail}"},
+        {"recovered", "{change} was rolled back, {database} is as it was before: {detail}"}};
+    return texts;
+}
+
+/// Its path is the secret.
+std::string host_of(const std::string& url) {
+    const std::size_t start = url.find("//");
+    std::string rest = start == std::string::npos ? url : url.substr(start + 2);
+    rest = rest.substr(0, rest.find_first_of("/?#"));
+    return rest.substr(rest.rfind('@') == std::string::npos ? 0 : rest.rfind('@') + 1);
+}
+
+}  // namespace
+
+std::string notice_text(const std::string& text, const std::map<std::string, std::string>& words) {
+    std::string out;
+    for (std::size_t at = 0; at < text.size();) {
+        const std::size_t end = text[at] == '{' ? text.find('}', at) : std::string::npos;
+        const auto word =
+            end == std::string::npos ? words.end() : words.find(text.substr(at + 1, end - at - 1));
+        if (word == words.end()) {
+            out += text[at++];
+        } else {
+            out += word->second;
+            at = end + 1;
+        }
+    }
+    return out;
+}
+
+void notify(
+    const Settings& settings, Record& record, const std::string& event, const std::string& detail
+) {
+    if (settings.webhooks.empty() && settings.slack_webhooks.empty()) {
+        return;
+    }
+    const Change found = fold(record.id(), record.events());
+    const std::map<std::string, std::string> words{
+        {"change", found.id},
+        {"title", found.planned().title},
+        {"database", found.planned().database},
+        {"who", revision::who()},
+        {"detail", detail}};
+    const auto own = settings.texts.find(event);
+    const std::string text =
+        notice_text(own == settings.texts.end() ? default_texts().at(event) : own->second, words);
+    const Json details{
+        {"event", event},
+        {"text", text},
+        {"change", words.at("change")},
+        {"title", words.at("title")},
+        {"database", words.at("database")},
+        {"who", words.at("who")},
+        {"detail", detail},
+        {"window", found.planned().window}};
+    Json told = Json::array();
+    const auto tell = [&](const std::string& url, const Json& body) {
+        const std::string why = post_json(url, json_text(body));
+        told.push_back({{"host", host_of(url)}, {"failed", why}});
+        if (!why.empty()) {
+            std::cerr << fmt::format("notice to {} failed: {}\n", host_of(url), why);
+        }
+    };
+    for (const std::string& url : settings.webhooks) {
+        tell(url, details);
+    }
+    for (const std::string& url : settings.slack_webhooks) {
+        tell(url, Json{{"text", text}});
+    }
+    record.add("notice", {{"about", event}, {"text", text}, {"told", told}});
+}
+
+void announce(const pg::ConnectOptions& connect, const Record& record) {
+    pg::Session session(connect);
+    if (!has_table(session, "tapline.setting")) {
+        return;
+    }
+    const Change found = fold(record.id(), record.events());
+    const Window& window = found.planned().window;
+    if (is_over(found.state) || window.from.empty()) {
+        session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");
+        return;
+    }
+    const std::string text = ascii_json_text(Json{
+        {"title", found.planned().title}, {"from", window.from}, {"until", window.until}});
+    session.query(
+        "INSERT INTO tapline.setting (key, value) VALUES ('planned_window', $1) "
+        "ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = now()",
+        text
+    );
+}
+
+bool Hourly::is_due(std::chrono::steady_clock::time_point now) {
+    if (now - last_ < std::chrono::hours(1)) {
+        return false;
+    }
+    last_ = now;
+    return true;
+}
+
+}  // namespace tapline::change

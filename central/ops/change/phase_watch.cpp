@@ -1,0 +1,241 @@
+#include "central/ops/change/phase_watch.hpp"
+
+#include <algorithm>
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "central/ops/change/phases.hpp"
+#include "central/ops/change/web.hpp"
+#include "central/schema/rekey/retreat.hpp"
+#include "central/schema/rekey/verify.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr std::string_view index_sizes_sql = R"sql(
+SELECT format('%I.%I', n.nspname, c.relname), pg_relation_size(c.oid) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind = 'i' AND n.nspname !~ '^(pg_|tapline$|tapline_rekey)'
+)sql";
+constexpr int connection_tries = 3;
+
+/// One try a second.
+pg::Session connect_within(const Site& site, std::int64_t tries) {
+    for (;;) {
+        try {
+            return pg::Session(site.connect);
+        } catch (const Error&) {
+            if (--tries <= 0) {
+                throw;
+            }
+        }
+        std::this_thread::sleep_for(std::chrono::seconds(1));
+    }
+}
+
+/// An index counts as large as its copy, if that is larger.
+std::map<std::string, std::int64_t> index_sizes(
+    pg::Session& session, const rekey::Conversion& conversion
+) {
+    std::map<std::string, std::int64_t> sizes;
+    for (const pg::Row row : session.run(index_sizes_sql)) {
+        sizes[std::string(row.text(0))] = row.optional_integer(1).value_or(0);
+    }
+    for (const rekey::Member& member : conversion.members) {
+        for (const rekey::Twin& twin : member.twins) {
+            std::int64_t& size = sizes[rekey::beside(member.name, twin.old_name)];
+            size = std::max(size, sizes[rekey::beside(member.name, twin.new_name)]);
+        }
+    }
+    return sizes;
+}
+
+/// Of the first change of this conversion that is still in the database; null: there is none.
+Json stored_baseline(const Record& own) {
+    const Plan plan = fold(own.id(), own.events()).planned();
+    const auto directory = own.directory().parent_path();
+    for (const std::string& id : list_changes(directory)) {
+        const Record record(directory, id, {}, Record::Trust::any);
+        const Change change = fold(id, record.events());
+        const auto event = std::ranges::find(record.events(), "baseline", &Event::kind);
+        if (event != record.events().end() && is_of_one_database(change, plan) &&
+            change.planned().conversion == plan.conversion && change.state != State::recovered) {
+            return event->data;
+        }
+    }
+    return nullptr;
+}
+
+}  // namespace
+
+PhaseWatch::PhaseWatch(const Site& site, Record& record) : site_(site), record_(record) {
+    pg::Session session(site.connect);
+    if (const Json stored = stored_baseline(record); stored.is_null()) {
+        baseline_ = Meter().read(health(session));
+        baseline_.index_bytes = index_sizes(session, {});
+        record.add(
+            "baseline",
+            {{"failing_percent", baseline_.failing_percent},
+             {"seconds", baseline_.seconds},
+             {"index_bytes", baseline_.index_bytes}}
+        );
+    } else {
+        stored.at("failing_percent").get_to(baseline_.failing_percent);
+        stored.at("seconds").get_to(baseline_.seconds);
+        stored.at("index_bytes").get_to(baseline_.index_bytes);
+    }
+    if (!baseline_.seconds.contains("settling (p99)")) {
+        std::cerr << "warning: this change won't notice if settling becomes slower. That needs the "
+                     "setting `metrics`, and 500 settled batches between the start of `serve` and "
+                     "the conversion's first change.\n";
+    }
+}
+
+Health PhaseWatch::health(pg::Session& session) const {
+    return measure_counters(
+        session,
+        site_.metrics.empty() ? "" : fetch("http://" + site_.metrics + "/metrics").value_or("")
+    );
+}
+
+Verdict PhaseWatch::observe(Moment moment) {
+    pg::Session session = connect_within(site_, connection_tries);
+    session.run("SET max_parallel_workers_per_gather = 0; SET lock_timeout = '10s'");
+    auto position = rekey::find_position(session);
+    if (!position) {
+        return {};
+    }
+    position->running = moment == Moment::beside_steps;
+    phase_ = position->half ? position->half->id : position->last_whole();
+    Health counters = health(session);
+    if (moment != Moment::later) {
+        counters.calls = 0;  // the mean would be that of our own long statements
+    }
+    Figures now = meter_.read(counters);
+    now.index_bytes = index_sizes(session, position->conversion);
+    Verdict verdict = compare(baseline_, now, site_.settings);
+    const auto slice = moment == Moment::after_steps ? std::nullopt : std::optional(looks_++);
+    for (const rekey::Remark& finding : rekey::broken_integrity(session, *position, slice)) {
+        verdict.add(site_.settings.rekey.broken, finding.table, ": " + finding.message);
+    }
+    return verdict;
+}
+
+void PhaseWatch::look(Moment moment) {
+    verdict_ = {};
+    try {
+        verdict_ = observe(moment);
+    } catch (const Error& error) {
+        // The change must not close without its one full check.
+        const Reaction blind = moment == Moment::after_steps ? Reaction::ask : Reaction::warn;
+        verdict_.add(
+            error.code() == "connect_failed" ? site_.settings.rekey.refused : blind,
+            "the database can't be queried",
+            ": " + without_rows(error.what())
+        );
+    }
+    halt_ = verdict_.reaction >= Reaction::ask;
+    const std::lock_guard lock(record_mutex_);
+    if (hourly_.is_due()) {
+        told_.clear();
+        notify(site_.settings, record_, "progress", phase_);
+    }
+    const std::size_t known = told_.size();
+    told_.insert(verdict_.subjects.begin(), verdict_.subjects.end());
+    if (halt_ || told_.size() > known) {
+        const char* word = reaction_words[static_cast<int>(verdict_.reaction)];
+        const std::string text = fmt::format("{}: {}", word, joined(verdict_.reasons, "; "));
+        record_.add("watched", {{"advice", word}, {"reasons", verdict_.reasons}});
+        std::cerr << text + "\n";
+        notify(site_.settings, record_, "watch", text);
+    }
+}
+
+void PhaseWatch::look_until(Moment moment, const std::function<bool()>& over) {
+    auto last = std::chrono::steady_clock::now();
+    while (!halt_ && !over()) {
+        if (std::chrono::steady_clock::now() - last >=
+            std::chrono::seconds(site_.settings.rekey.every_s)) {
+            look(moment);
+            last = std::chrono::steady_clock::now();
+        }
+        std::this_thread::sleep_for(std::chrono::milliseconds(50));
+        halt_ = halt_ || *site_.run.stop;
+    }
+}
+
+std::jthread PhaseWatch::beside_steps() {
+    pg::Session session(site_.connect);
+    meter_ = Meter(health(session));
+    return std::jthread([this](const std::stop_token& over) {
+        try {
+            look_until(Moment::beside_steps, [&over] { return over.stop_requested(); });
+        } catch (const std::exception& error) {
+            verdict_.add(Reaction::ask, "monitoring has failed: ", without_rows(error.what()));
+            halt_ = true;
+        }
+    });
+}
+
+void PhaseWatch::look_at_everything() {
+    if (!objection()) {
+        look(Moment::after_steps);
+    }
+    if (const auto error = objection()) {
+        throw Error(*error);
+    }
+}
+
+void PhaseWatch::watch(std::chrono::seconds length) {
+    {
+        pg::Session session(site_.connect);
+        meter_ = Meter(health(session));
+    }
+    std::cerr << fmt::format(
+        "monitoring the bar for {} s; Ctrl-C closes the change now\n", length.count()
+    );
+    const auto end = std::chrono::steady_clock::now() + length;
+    look_until(Moment::later, [end] { return std::chrono::steady_clock::now() >= end; });
+    if (!halt_) {
+        look(Moment::later);
+    }
+    if (const auto error = objection()) {
+        throw Error(*error);
+    }
+    if (halt_) {
+        record_.add("watched", {{"advice", "fine"}, {"stopped_early", true}});
+    }
+}
+
+std::optional<Error> PhaseWatch::objection() const {
+    if (verdict_.reaction < Reaction::ask) {
+        return std::nullopt;
+    }
+    const bool asks = verdict_.reaction == Reaction::ask;
+    return Error(
+        ErrorKind::data,
+        asks ? "decide" : "taken_back",
+        "monitoring stopped the conversion: " + joined(verdict_.reasons, "; "),
+        asks ? "`change run` resumes the conversion, and `change recover --phases current` rolls "
+               "the phase back"
+             : "the conversion is being rolled back; `tapline-central rekey status` shows the "
+               "progress"
+    );
+}
+
+void PhaseWatch::react(std::chrono::seconds patience) {
+    if (verdict_.reaction < Reaction::back_phase) {
+        return;
+    }
+    pg::Session session = connect_within(site_, patience.count());
+    if (const auto position = rekey::find_position(session)) {
+        const std::size_t phases = verdict_.reaction == Reaction::back_all ? position->whole : 1;
+        take_phases_back(
+            site_, record_, rekey::step_before(*position, phases), joined(verdict_.reasons, "; ")
+        );
+    }
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,63 @@
+// Watches the bar during and after the phases of a key conversion (docs/rekey.md).
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <thread>
+
+#include "central/ops/change/matrix.hpp"
+#include "central/ops/change/notice.hpp"
+#include "central/ops/change/site.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+class PhaseWatch {
+  public:
+    /// Takes the baseline from the conversion's earlier runs, or measures it, and records it.
+    PhaseWatch(const Site& site, Record& record);
+
+    /// Looks from a thread of its own, because one index build may take hours. Until the result is
+    /// destroyed, the caller uses only halt(), and the record only under record_mutex().
+    [[nodiscard]] std::jthread beside_steps();
+
+    /// Set by Ctrl-C, or by a verdict that ends the run.
+    [[nodiscard]] const std::atomic<bool>& halt() const { return halt_; }
+
+    [[nodiscard]] std::mutex& record_mutex() { return record_mutex_; }
+
+    /// Reads every row. Throws the objection, as watch() does.
+    void look_at_everything();
+    void watch(std::chrono::seconds length);
+
+    /// Error{data, "decide" or "taken_back"} once a verdict has ended the run.
+    [[nodiscard]] std::optional<Error> objection() const;
+    /// Takes back what the verdict names, if anything. patience: for a server that refuses
+    /// connections. Throws as take_phases_back.
+    void react(std::chrono::seconds patience);
+
+  private:
+    enum class Moment { beside_steps, after_steps, later };
+
+    [[nodiscard]] Health health(pg::Session& session) const;
+    [[nodiscard]] Verdict observe(Moment moment);
+    void look(Moment moment);
+    void look_until(Moment moment, const std::function<bool()>& over);
+
+    const Site& site_;
+    Record& record_;
+    std::mutex record_mutex_;
+    Figures baseline_;
+    Meter meter_;
+    Verdict verdict_;
+    std::set<std::string> told_;  ///< subjects, since the last hourly notice
+    std::string phase_;           ///< at the last look
+    std::int64_t looks_ = 0;
+    Hourly hourly_;
+    std::atomic<bool> halt_ = false;
+};
+
+}  // namespace tapline::change

@@ -1,0 +1,280 @@
+#include "central/ops/change/phases.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/notice.hpp"
+#include "central/ops/change/way_back.hpp"
+#include "central/schema/rekey/files.hpp"
+#include "central/schema/rekey/retreat.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+bool has_step(const Plan& plan, const std::string& id) {
+    return std::ranges::count(plan.steps, id, &PlannedStep::id) > 0;
+}
+
+const std::string& start_of(const Plan& plan) {
+    return plan.begins_at.front().front();
+}
+
+/// Taps are served during a rollback of phases, so its index builds must leave them a core.
+class OpenBar final : public revision::Company {
+    bool before_piece(const std::string& /*step*/, std::size_t /*statement*/) override {
+        return true;
+    }
+
+    void after_page(std::chrono::microseconds /*took*/) override {}
+
+    void before_last_pages() override {}
+};
+
+void retreat_to(const Site& site, const Plan& plan, const std::string& target) {
+    OpenBar bar;
+    revision::RunOptions run = site.run;
+    run.company = &bar;
+    run.discard_rows = true;  // of the maps, which the caller has looked at
+    rekey::retreat(planned_files(plan), run, target);
+}
+
+void require_no_drift(const Site& site, const Plan& plan) {
+    if (const auto drift = drift_of(planned_files(plan), plan, site.connect); !drift.empty()) {
+        throw Error(
+            ErrorKind::data,
+            "drift",
+            "the phases were rolled back, but the schema differs from its revisions: " +
+                drift.front(),
+            "`tapline-central check --sql` drafts the repair"
+        );
+    }
+}
+
+void refuse_to_lose_keys(pg::Session& session, const rekey::Conversion& conversion) {
+    if (const std::int64_t chosen = rekey::chosen_keys(session, conversion); chosen > 0) {
+        const bool only_maps =
+            rekey::step_before(rekey::position_of(session), 0) == conversion.steps().front();
+        throw Error(
+            ErrorKind::refused,
+            "would_be_lost",
+            fmt::format(
+                "dropping the key maps would lose {} uuids that programs chose; their rows would "
+                "stay",
+                chosen
+            ),
+            fmt::format(
+                "{}. To accept the loss, add --lose {}",
+                only_maps ? "only the maps are left; to keep them, copy them elsewhere first, or "
+                            "resume the conversion with `change run`"
+                          : "--phases current keeps the maps",
+                conversion.schema()
+            )
+        );
+    }
+}
+
+/// Differs after any piece of a phase has been committed. Empty: the database can't be queried.
+std::string progress_of(const pg::ConnectOptions& connect) {
+    try {
+        pg::Session session(connect);
+        std::string progress = "at " + backup::heads_of(session);
+        for (const auto& half : revision::HalfDoneLedger(session).all(revision::LineageName::app)) {
+            progress += fmt::format(" {} {} {} {}", half.id, half.pieces, half.rows, half.started);
+        }
+        return progress;
+    } catch (const Error&) {
+        return {};
+    }
+}
+
+/// One change's part of a rollback of phases. The constructor refuses one that isn't proven.
+class Retreat {
+  public:
+    Retreat(const Site& site, Record& record, std::string target, std::string why)
+        : site_(site),
+          record_(record),
+          plan_(fold(record.id(), record.events()).planned()),
+          target_(std::move(target)),
+          why_(std::move(why)),
+          partly_(has_step(plan_, target_)) {
+        pg::Session session(site.connect);
+        if (const WayBack way = choose_way_back(session, record, false); way.way == Way::restore) {
+            throw Error(
+                ErrorKind::refused,
+                "no_way_back",
+                fmt::format(
+                    "change {} can't be rolled back phase by phase: {}", record.id(), way.why
+                ),
+                "run `tapline-central change recover` to restore the change's backup"
+            );
+        }
+    }
+
+    void begin() const {
+        record_.add("recovering", {{"way", "downgrade"}, {"why", why_}, {"to", target_}});
+    }
+
+    void go() const { retreat_to(site_, plan_, partly_ ? target_ : start_of(plan_)); }
+
+    /// The same, but a failure that changed nothing leaves the change in its earlier state.
+    void go_or_stay() const {
+        const std::string before = progress_of(site_.connect);
+        try {
+            go();
+        } catch (const Error& error) {
+            if (!before.empty() && progress_of(site_.connect) == before) {
+                record_.add("stays", {{"why", without_rows(error.what())}});
+            }
+            throw;
+        }
+    }
+
+    void check() const {
+        end_hold(site_.connect, "change " + record_.id());
+        require_no_drift(site_, plan_);
+    }
+
+    void end() const {
+        const std::string message = fmt::format("{}{}: {}", stepped_back_words, target_, why_);
+        if (partly_) {
+            record_.add("stepped_back", {{"to", target_}, {"message", message}});
+        } else {
+            record_.add("recovered", {{"way", "downgrade"}});
+            announce(site_.connect, record_);
+        }
+        notify(site_.settings, record_, partly_ ? "failed" : "recovered", partly_ ? message : why_);
+    }
+
+  private:
+    const Site& site_;
+    Record& record_;
+    Plan plan_;
+    std::string target_;
+    std::string why_;
+    bool partly_;  ///< some of the change's steps stay
+};
+
+}  // namespace
+
+void place_phases(
+    const revision::LineageSet& set, const std::vector<revision::PartStep>& steps, Plan& plan
+) {
+    OpenStatements all;
+    for (const revision::PartStep& step : steps) {
+        const revision::Revision& file = set[step.part].lineage.at(step.step.id);
+        if (!rekey::is_generated_phase(file)) {
+            return;
+        }
+        for (std::size_t i = 0; i < file.upgrade.statements.size(); ++i) {
+            all[file.id].insert(i);
+        }
+    }
+    if (steps.empty() || plan.begins_at.front().size() != 1) {
+        return;
+    }
+    plan.conversion = rekey::read_step_name(steps.front().step.id)->conversion;
+    plan.outside_hold = std::move(all);
+    plan.backup_outside_hold = true;
+    plan.kept_in_hold.clear();
+    // Whatever a restore finds changed in an old column is somebody else's, and has to be listed.
+    plan.writes.clear();
+}
+
+void take_conversion_back(
+    const Site& site, const Change& change, const std::vector<std::string>& lose
+) {
+    const Plan& plan = change.planned();
+    pg::Session session(site.connect);
+    const rekey::Conversion conversion = rekey::position_of(session).conversion;
+    if (const std::string maps = conversion.steps().front();
+        has_step(plan, maps) && !has_item(lose, conversion.schema())) {
+        refuse_to_lose_keys(session, conversion);
+        retreat_to(site, plan, maps);
+        refuse_to_lose_keys(session, conversion);  // only now can no program add one
+    }
+    retreat_to(site, plan, start_of(plan));
+    end_hold(site.connect, "change " + change.id);  // of a killed run with --hold-all
+    require_no_drift(site, plan);
+}
+
+void take_phases_back(
+    const Site& site, Record& record, const std::string& target, const std::string& why
+) {
+    const Retreat retreat(site, record, target, why);
+    retreat.begin();
+    retreat.go_or_stay();
+    retreat.check();
+    retreat.end();
+}
+
+void take_phases_back(
+    const Site& site,
+    Record& later,
+    Record& earlier,
+    Lock& lock,
+    const std::string& target,
+    const std::string& why
+) {
+    const Retreat first(site, later, target, why);
+    const Retreat second(site, earlier, target, why);
+    first.begin();
+    first.go_or_stay();
+    first.check();
+    // One of the records must hold the target at every moment. Otherwise a command that is repeated
+    // after a kill would count its phases again from here.
+    second.begin();
+    lock.work_on(earlier.id());
+    first.end();
+    second.go();
+    second.check();
+    second.end();
+}
+
+PhasesBack find_phases(
+    pg::Session& session, const Record& record, std::size_t count, const std::string& why
+) {
+    const Change change = fold(record.id(), record.events());
+    const Plan& plan = change.planned();
+    const auto refuse = [&](const char* reason) {
+        return Error(
+            ErrorKind::refused,
+            "no_such_phase",
+            fmt::format("--phases doesn't apply to {}: {}", record.id(), reason),
+            "nothing was changed; leave out --phases to roll back the whole change"
+        );
+    };
+    const auto position = plan.conversion.empty() ? std::nullopt : rekey::find_position(session);
+    // A repeated command must end where the killed one would have, and not further down. The
+    // target of another command, or of the watch, may be much further down than this one asks for.
+    const Json& cut = change.unfinished_rollback();
+    const std::string begun =
+        cut.is_object() && cut.value("why", "") == why ? cut.value("to", "") : "";
+    if (!position || (begun.empty() && !has_step(plan, rekey::step_before(*position, 0)))) {
+        throw refuse("the change hasn't applied any generated phase of a key conversion");
+    }
+    const std::string target = begun.empty() ? rekey::step_before(*position, count) : begun;
+    if (begun.empty() && target == rekey::step_before(*position, 0)) {
+        throw refuse("only the conversion's key maps are left");
+    }
+    if (has_step(plan, target) || target == start_of(plan)) {
+        return {target, ""};
+    }
+    for (const Change& other : changes_of_database(record.directory().parent_path(), plan)) {
+        // A kill may have come after this rollback was recorded in the earlier change too.
+        const Json& its = other.unfinished_rollback();
+        const bool follows = its.is_object() && its.value("to", "") == target;
+        if ((other.state == State::closed || follows) &&
+            other.planned().conversion == plan.conversion &&
+            has_step(other.planned(), start_of(plan))) {
+            return {target, other.id};
+        }
+    }
+    throw refuse("the previous change doesn't consist of phases of this conversion");
+}
+
+}  // namespace tapline::change

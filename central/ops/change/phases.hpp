@@ -1,0 +1,56 @@
+// A change that consists of generated phases of a key conversion (docs/rekey.md). These leave the
+// old columns alone, so it needs no hold, and its way back needn't compare rows under a lock.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "central/ops/change/planned.hpp"
+#include "central/ops/change/site.hpp"
+
+namespace tapline::change {
+
+/// Change records hold these words, and `change status` recognises them there.
+inline constexpr std::string_view stepped_back_words = "it was rolled back to ";
+inline constexpr std::string_view asked_for_phases = "asked for by --phases ";
+
+/// If the steps are such phases, it says so in the plan and puts them outside the hold.
+void place_phases(
+    const revision::LineageSet& set, const std::vector<revision::PartStep>& steps, Plan& plan
+);
+
+/// The whole way back. Throws Error{refused, "would_be_lost"} for uuids that programs chose, unless
+/// `lose` names the conversion's schema, Error{data, "drift"}, and as rekey::retreat.
+void take_conversion_back(
+    const Site& site, const Change& change, const std::vector<std::string>& lose
+);
+
+/// Back to the target, or to where the change began if the target is below that; records and
+/// announces it. Throws Error{refused, "no_way_back"} without a proven downgrade, and as above.
+void take_phases_back(
+    const Site& site, Record& record, const std::string& target, const std::string& why
+);
+
+/// The same for a target that lies in the earlier of two changes.
+void take_phases_back(
+    const Site& site,
+    Record& later,
+    Record& earlier,
+    Lock& lock,
+    const std::string& target,
+    const std::string& why
+);
+
+struct PhasesBack {
+    std::string target;
+    std::string earlier_change;  ///< that has one of the phases; empty: none
+};
+
+/// For the newest one or two phases. why: as for take_phases_back. Changes nothing. Throws
+/// Error{refused, "no_such_phase"}.
+[[nodiscard]] PhasesBack find_phases(
+    pg::Session& session, const Record& record, std::size_t count, const std::string& why
+);
+
+}  // namespace tapline::change

@@ -1,0 +1,384 @@
+#include "central/ops/change/planning.hpp"
+
+#include <filesystem>
+#include <regex>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "central/db/access/environment.hpp"
+#include "central/db/access/grants.hpp"
+#include "central/ingest/hold/hold.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/carrier.hpp"
+#include "central/ops/change/long_steps.hpp"
+#include "central/ops/change/phases.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/preflight/blockers.hpp"
+#include "central/schema/preflight/dry_run.hpp"
+#include "central/schema/preflight/hazards.hpp"
+#include "central/schema/preflight/parity.hpp"
+#include "central/schema/preflight/settling.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+
+namespace tapline::change {
+
+using revision::AppliedHeads;
+using revision::LineageSet;
+
+namespace {
+
+/// One at a time on a database.
+void refuse_open_change(const std::string& directory, const Plan& plan, const std::string& except) {
+    for (const Change& found : changes_of_database(directory, plan)) {
+        if (is_over(found.state) || found.id == except) {
+            continue;
+        }
+        throw Error(
+            ErrorKind::refused,
+            "change_open",
+            fmt::format("{} isn't over yet, and only one change can be open at a time", found.id),
+            fmt::format(
+                "`tapline-central change status {}` shows how to finish it{}",
+                found.id,
+                found.state < State::running
+                    ? fmt::format("; `change abandon {} --reason WHY` cancels it", found.id)
+                    : ""
+            )
+        );
+    }
+}
+
+[[noreturn]] void refuse_time(const std::string& text, const char* why) {
+    throw Error(
+        ErrorKind::usage,
+        "time",
+        fmt::format("'{}' {}", printable(text, 60), why),
+        "write 2026-12-19T02:00+01:00"
+    );
+}
+
+/// PostgreSQL reads it: "2026-12-19 02:00+01", "tomorrow 02:00" (UTC where no zone is said).
+std::string read_time(pg::Session& session, const std::string& text) {
+    if (text.empty()) {
+        return {};
+    }
+    // https://www.postgresql.org/docs/15/datetime-posix-timezone-specs.html
+    static const std::regex posix_zone(
+        "((UTC|GMT)|:[0-9]{2} *[a-z]{3,})[+-][0-9]", std::regex::icase
+    );
+    if (std::regex_search(text, posix_zone)) {
+        refuse_time(
+            text,
+            "has a zone that PostgreSQL reads with the opposite sign: UTC+1 is west of Greenwich"
+        );
+    }
+    try {
+        const pg::Result time = session.query(
+            "SELECT to_char($1::timestamptz AT TIME ZONE 'UTC', "
+            "'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') WHERE isfinite($1::timestamptz)",
+            text
+        );
+        if (!time.empty()) {
+            return std::string(time[0].text(0));
+        }
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg) {
+            throw;
+        }
+    }
+    refuse_time(text, "isn't a valid time");
+}
+
+Window read_window(pg::Session& session, const std::string& from, const std::string& until) {
+    Window window{read_time(session, from), read_time(session, until)};
+    // "22.12.26" is a day of 2022; 'yesterday' is a way to say now.
+    const pg::Result past = session.query(
+        "SELECT coalesce(nullif($1, '')::timestamptz < now() - interval '7 days', false)",
+        window.from
+    );
+    if (past[0].boolean(0)) {
+        refuse_time(from, fmt::format("is {}, which is in the past", window.from).c_str());
+    }
+    const pg::Result never = session.query(
+        "SELECT coalesce(nullif($2, '')::timestamptz <= "
+        "greatest(now(), nullif($1, '')::timestamptz), false)",
+        window.from,
+        window.until
+    );
+    if (never[0].boolean(0)) {
+        throw Error(
+            ErrorKind::usage,
+            "window",
+            fmt::format(
+                "the maintenance window ends at {}, which is in the past or not after its start",
+                window.until
+            ),
+            "--until must be later than --from and in the future"
+        );
+    }
+    return window;
+}
+
+/// A wrong name would fail the change in the night, with its steps done.
+void check_roles(pg::Session& session, const Settings& settings) {
+    if (!settings.freeze_role.empty()) {
+        static_cast<void>(hold::plan_freeze(session, settings.freeze_role));
+    }
+    if (const std::string& role = settings.page_role;
+        !role.empty() && (role == settings.app_role || role == settings.gateway_role)) {
+        throw Error(
+            ErrorKind::refused,
+            "role_in_use",
+            "under [change], page_role is the same as app_role or gateway_role",
+            "give the page a role of its own"
+        );
+    }
+    const auto check = [&session](const std::string& role, auto plan) {
+        try {
+            if (!role.empty()) {
+                static_cast<void>(plan(session, role, false));
+            }
+        } catch (const Error& error) {
+            // The change itself brings tapline's tables.
+            if (error.code() != "no_list" && error.code() != "behind_head") {
+                throw;
+            }
+        }
+    };
+    check(settings.app_role, access::plan_app_grants);
+    check(settings.gateway_role, access::plan_gateway_grants);
+    check(settings.page_role, access::plan_page_grants);
+}
+
+/// Whether the bar's own Alembic migrates the bar's tables after this change.
+bool will_keep_alembic(pg::Session& session, const PlanRequest& request) {
+    if (!request.keep_alembic && !revision::keeps_alembic(session)) {
+        return false;
+    }
+    if (request.keep_alembic || request.files.empty()) {
+        if (revision::Ledger(session).heads(revision::LineageName::app).empty()) {
+            throw Error(
+                ErrorKind::refused,
+                "no_alembic",
+                "no Alembic manages this database: public.alembic_version is missing or empty",
+                "run the bar's Alembic first, or let tapline manage the tables (docs/onboarding.md)"
+            );
+        }
+        return true;
+    }
+    if (request.stamp.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "keeps_alembic",
+            "the bar's own Alembic migrates this database, so tapline runs no revision files on it",
+            "leave --dir out, or add --stamp REVISION to let tapline take over "
+            "(docs/own-alembic.md)"
+        );
+    }
+    return false;
+}
+
+/// Heads as they will be once the plan's stamp is written.
+AppliedHeads stamped(
+    const LineageSet& set,
+    const pg::ConnectOptions& connect,
+    const PlanRequest& options,
+    const AppliedHeads& rows
+) {
+    if (options.stamp.empty()) {
+        return rows;
+    }
+    const auto parts = revision::plan_set_stamp(set, rows, options.stamp, true);
+    const preflight::Parity parity =
+        preflight::compare_before_stamp(set, parts, connect, options.files, options.accept);
+    if (!parity.blocking.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "not_equal",
+            fmt::format(
+                "the schema doesn't match {}:\n"
+                "{}",
+                options.stamp.front(),
+                catalog::findings_text(parity.blocking)
+            ),
+            "nothing was planned; fix the schema, or accept the differences to keep: --accept "
+            "'OBJECT=REASON'"
+        );
+    }
+    AppliedHeads heads = rows;
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+        if (parts[i].named) {
+            heads[i] = parts[i].plan.heads_after;
+        }
+    }
+    return heads;
+}
+
+/// Only a stamp can accept. Without one it is of what the database is at, and the rows stay.
+void stamp_what_stands(
+    pg::Session& session, const LineageSet& set, const AppliedHeads& rows, PlanRequest& options
+) {
+    if (options.accept.empty() || !options.stamp.empty()) {
+        return;
+    }
+    revision::Ledger ledger(session);
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        // A stamp takes files as they are, which nobody has asked for here.
+        revision::check_digests(ledger, set[i], rows[i]);
+        options.stamp.insert(options.stamp.end(), rows[i].begin(), rows[i].end());
+    }
+    if (options.stamp.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "accept",
+            "the database is at no revision, so there is no schema to compare it with",
+            "give its revision with --stamp REVISION (`tapline-central recognise` finds it)"
+        );
+    }
+}
+
+constexpr std::string_view and_parts_sql = R"sql(
+SELECT DISTINCT format('%I.%I', n.nspname, c.relname), c.relkind = 'f'
+FROM pg_class root JOIN pg_namespace home ON home.oid = root.relnamespace
+CROSS JOIN LATERAL (SELECT root.oid AS relid UNION SELECT relid FROM pg_partition_tree(root.oid)) AS part
+JOIN pg_class c ON c.oid = part.relid AND c.relkind IN ('r', 'f') JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE root.relkind IN ('r', 'p', 'f') AND CASE WHEN strpos($1, '.') > 0 THEN home.nspname || '.' || root.relname = $1
+    ELSE home.nspname = 'public' AND root.relname = $1 END
+)sql";
+
+/// A rehearsal has the same user mappings, and would write there as well.
+[[noreturn]] void refuse_foreign(const std::string& step, std::string_view table) {
+    throw Error(
+        ErrorKind::refused,
+        "foreign_table",
+        fmt::format("{} writes into {}, which is on another server", step, table),
+        "a rehearsal would really write to that server; use a separate change on that server "
+        "instead"
+    );
+}
+
+/// Tables of the bar whose rows a step writes, by its id and as SQL has their names: a way back
+/// tells those writes from others' (others.hpp).
+Writes written_tables(pg::Session& session, const Json& statements) {
+    Writes all;
+    for (const Json& step : statements.at("steps")) {
+        std::set<std::string> tables;
+        for (const Json& statement : step.at("statements")) {
+            for (const Json& lock : statement.at("locks")) {
+                if (lock.at("lock") != "ROW EXCLUSIVE") {
+                    continue;
+                }
+                const pg::Result parts =
+                    session.query(and_parts_sql, lock.at("table").get<std::string>());
+                for (const pg::Row part : parts) {
+                    if (part.boolean(1)) {
+                        refuse_foreign(step.at("id").get<std::string>(), part.text(0));
+                    }
+                    tables.emplace(part.text(0));
+                }
+            }
+        }
+        if (!tables.empty()) {
+            all[step.at("id").get<std::string>()] = tables;
+        }
+    }
+    return all;
+}
+
+/// Once it is applied, the SQL that its author forgot to save would never run.
+void refuse_templates(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
+    for (const auto& step : steps) {
+        const auto& file = set[step.part].lineage.at(step.step.id);
+        if (file.upgrade.statements.empty() && file.revises.size() < 2 &&
+            file.upgrade.raw.find("-- SQL here;") != std::string::npos) {
+            throw Error(
+                ErrorKind::refused,
+                "unfilled_template",
+                fmt::format("{} is still the empty template", file.file),
+                "write its SQL or delete the file; if it is meant to be empty, remove its \"SQL "
+                "here\" line"
+            );
+        }
+    }
+}
+
+std::string plan_sql(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
+    std::string text;
+    for (const auto& step : steps) {
+        const auto& revision = set[step.part].lineage.at(step.step.id);
+        text += fmt::format("-- {} ({})\n{}\n", step.step.id, revision.file, revision.upgrade.raw);
+    }
+    return text;
+}
+
+}  // namespace
+
+Planned make_plan(
+    const pg::ConnectOptions& connect,
+    const Settings& settings,
+    const std::string& directory,
+    PlanRequest request
+) {
+    Planned made;
+    Plan& plan = made.plan;
+    plan.title = printable(request.title);
+    if (!request.files.empty()) {
+        plan.files = std::filesystem::weakly_canonical(request.files).string();
+    }
+    plan.target = request.target;
+    plan.both_lineages = true;
+    pg::Session session(connect);
+    plan.own_tables = revision::has_own_tables(session);
+    plan.keeps_alembic = !plan.own_tables && will_keep_alembic(session, request);
+    const LineageSet set = planned_files(plan);
+    const DatabaseIdentity database = identify(session);
+    plan.cluster = database.cluster;
+    plan.database = database.name;
+    refuse_open_change(directory, plan, request.replaces);
+    plan.environment = access::to_string(access::environment_of(session).environment);
+    plan.window = read_window(session, request.from, request.until);
+    plan.rows_before = heads_now(set, connect);
+    stamp_what_stands(session, set, plan.rows_before, request);
+    plan.stamp = request.stamp;
+    plan.accept = request.accept;
+    plan.begins_at = stamped(set, connect, request, plan.rows_before);
+    const auto steps = steps_to_target(plan, set, plan.begins_at);
+    const bool changes_mode = plan.keeps_alembic != revision::keeps_alembic(session);
+    if (steps.empty() && request.stamp.empty() && !changes_mode) {
+        throw Error(
+            ErrorKind::refused,
+            "nothing_to_do",
+            fmt::format("{} is at {} already", database.name, request.target),
+            "nothing was planned"
+        );
+    }
+    refuse_templates(set, steps);
+    preflight::refuse_without_rules(session, set, plan.begins_at, steps);
+    plan.steps = step_keys(set, steps);
+    made.statements = preflight::dry_run_json(session, set, {plan.begins_at, steps});
+    plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))
+                        .at("findings");
+    plan.blockers = preflight::blockers_of(session, set, steps);
+    plan.database_bytes = session.run("SELECT pg_database_size(current_database())")[0].integer(0);
+    check_roles(session, settings);
+    check_carry(session, settings.carry);
+    plan.settings = {
+        settings.smoke,
+        settings.freeze_role,
+        settings.app_role,
+        settings.gateway_role,
+        settings.page_role};
+    plan.writes = written_tables(session, made.statements);
+    place_long_steps(session, set, steps, made.statements, plan);
+    place_phases(set, steps, plan);
+    plan.heads_text = backup::heads_of(session);
+    plan.digest = digest_of(plan);
+    made.sql = plan_sql(set, steps);
+    return made;
+}
+
+}  // namespace tapline::change

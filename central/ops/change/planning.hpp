@@ -1,0 +1,40 @@
+// Builds a plan (steps, target database and obstacles) without running it.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "central/ops/change/planned.hpp"
+#include "central/ops/change/settings.hpp"
+
+namespace tapline::change {
+
+/// As its author asks for it.
+struct PlanRequest {
+    std::string title;
+    std::string target = "heads";
+    std::string files;  ///< directory; empty: the built-in revisions
+    std::vector<std::string> stamp;
+    std::vector<std::string> accept;  ///< "OBJECT=REASON"
+    std::string from;                 ///< as PostgreSQL reads times
+    std::string until;
+    bool keep_alembic = false;  ///< from now on, leave the bar's tables to its own Alembic
+    std::string replaces;       ///< an open change that the caller abandons in favour of this one
+};
+
+struct Planned {
+    Plan plan;
+    Json statements;  ///< as preflight::dry_run_json has them
+    std::string sql;
+};
+
+/// directory: of the changes; call it with their Lock. Throws Error{refused} for what could never
+/// run, and Error{usage} for what can't be read.
+[[nodiscard]] Planned make_plan(
+    const pg::ConnectOptions& connect,
+    const Settings& settings,
+    const std::string& directory,
+    PlanRequest request
+);
+
+}  // namespace tapline::change

@@ -1,0 +1,190 @@
+#include "central/ops/change/rehearse.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/offline/replay.hpp"
+#include "central/ops/backup/sums.hpp"
+#include "central/ops/change/steps.hpp"
+#include "central/schema/rekey/status.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/settling_heads.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+/// The downgrade of a conversion's fill leaves the new keys and the maps as they are.
+void leave_out_new_keys(
+    pg::Session& session, const rekey::Conversion& conversion, backup::TableSums& sums
+) {
+    constexpr std::string_view sum_sql =
+        "SELECT sum(hashtextextended((to_jsonb(t.*) - $1::text[])::text, 0)) FROM {} t";
+    std::erase_if(sums, [&](const auto& table) {
+        return table.first.starts_with(conversion.schema() + ".");
+    });
+    for (const rekey::Member& member : conversion.members) {
+        pg::ArrayBuilder added;
+        for (const std::string& column : member.new_columns()) {
+            added.text(rekey::bare(column));
+        }
+        sums[member.name].hash = session.query(fmt::format(sum_sql, member.name), added)[0].text(0);
+    }
+}
+
+/// Of the bar, in one snapshot. Ours tell of the rehearsal itself.
+backup::TableSums bar_sums(const RehearsedCopy& copy) {
+    pg::Session session(copy.run.connect);
+    const auto position =
+        copy.plan.conversion.empty() ? std::nullopt : rekey::find_position(session);
+    pg::Transaction transaction(
+        session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY"
+    );
+    backup::TableSums sums = backup::read_sums(session);
+    std::erase_if(sums, [](const auto& table) {
+        return table.first.starts_with("tapline.") || table.first == "public.alembic_version";
+    });
+    if (position && !position->has_done(rekey::Stage::fill)) {
+        leave_out_new_keys(session, position->conversion, sums);
+    }
+    return sums;
+}
+
+struct Before {
+    backup::TableSums rows;
+    std::string rules;
+};
+
+/// Those that revisions have brought.
+std::string settling_rules(const pg::ConnectOptions& connect) {
+    constexpr std::string_view all_sql =
+        "SELECT string_agg(name || ':' || body, ';' ORDER BY name) FROM tapline.settling_rules";
+    pg::Session session(connect);
+    return has_table(session, "tapline.settling_rules")
+               ? std::string(session.run(all_sql)[0].text(0))
+               : std::string();
+}
+
+/// Throws where no rules fit the tables, or their role lacks a right.
+void must_settle(const pg::ConnectOptions& connect) {
+    pg::Session session(connect);
+    if (has_table(session, "tapline.receipt")) {
+        bar::forget_rules();
+        static_cast<void>(bar::choose_rules(session));
+    }
+}
+
+/// Down to where the change begins and up again: what a downgrade loses is seen in the rows.
+/// -> why not; empty: it is proven
+std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
+    std::string why;
+    try {
+        revision::RunOptions down = copy.run;
+        down.discard_rows |= !copy.plan.conversion.empty();  // those of its own maps
+        take_down(copy.plan, copy.plan.begins_at, down);
+        const auto lost = backup::differences(before.rows, bar_sums(copy), true);
+        if (!lost.empty()) {
+            why = "the rows differ after the downgrade: " + lost.front();
+        } else if (settling_rules(copy.run.connect) != before.rules) {
+            why = "the downgrade doesn't restore the previous settling rules";
+        }
+        must_settle(copy.run.connect);
+        revision::Runner(copy.set, copy.run).upgrade(copy.plan.target);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        why = without_rows(error.what());
+    }
+    return why;
+}
+
+/// A change of the bar's own may leave our schema below those that this program settles into.
+bool settles_here(pg::Session& session) {
+    using revision::LineageName;
+    const revision::LineageSet ours = revision::load_lineages({std::nullopt, LineageName::tapline});
+    return revision::suffices_for_settling(
+        revision::Ledger(session).heads(LineageName::tapline), ours.front().lineage.real_heads()
+    );
+}
+
+std::vector<ReplayedPours> replay(const pg::ConnectOptions& connect) {
+    std::vector<ReplayedPours> list;
+    pg::Session session(connect);
+    if (!settles_here(session)) {
+        return list;
+    }
+    // The rules of the downgraded copy are still cached, and only DDL would replace them.
+    bar::forget_rules();
+    for (const offline::Replayed& each : offline::replay_samples(session)) {
+        list.push_back(
+            {each.revision,
+             each.rows,
+             each.settled,
+             each.quarantined,
+             each.refused,
+             each.is_broken()}
+        );
+    }
+    return list;
+}
+
+}  // namespace
+
+Rehearsal rehearse(const RehearsedCopy& copy) {
+    Rehearsal result;
+    write_stamp(copy.plan, copy.set, copy.run);
+    const Before before{bar_sums(copy), settling_rules(copy.run.connect)};
+    const revision::RunReport report =
+        revision::Runner(copy.set, copy.run).upgrade(copy.plan.target);
+    for (const auto& step : report.steps) {
+        result.steps.push_back({step.id, step.duration.count()});
+    }
+    must_settle(copy.run.connect);
+    result.drift = drift_of(copy.set, copy.plan, copy.maker);
+    result.smoke = smoke_failures(copy.plan.settings.smoke, copy.run.connect);
+    result.why_no_way_back = brings_tapline(copy.plan) ? "the change installs tapline itself"
+                                                       : try_way_back(copy, before);
+    result.way_back_proven = result.why_no_way_back.empty();
+    // Last, because it leaves pours.
+    result.replayed = replay(copy.run.connect);
+    const bool served = std::ranges::none_of(result.replayed, &ReplayedPours::broken);
+    result.passed = served && result.drift.empty() && result.smoke.empty();
+    return result;
+}
+
+bool lacks_backup(const std::filesystem::path& backups, const Plan& plan) {
+    try {
+        // A Store would create the directory.
+        return !std::filesystem::exists(backups) || !backup::Store(backups).newest_verified(
+                                                        plan.cluster, plan.database, plan.heads_text
+                                                    );
+    } catch (const std::filesystem::filesystem_error&) {
+        return false;
+    } catch (const Error&) {
+        return false;
+    }
+}
+
+backup::Manifest backup_to_rehearse(const backup::Store& store, const Plan& plan) {
+    const auto found = store.newest_verified(plan.cluster, plan.database, plan.heads_text);
+    if (!found) {
+        throw Error(
+            ErrorKind::refused,
+            "no_backup",
+            fmt::format(
+                "{} has no verified backup of {} at the revision where this change starts",
+                store.directory().string(),
+                plan.database
+            ),
+            "run `tapline-central backup take`, then rehearse again"
+        );
+    }
+    return *found;
+}
+
+}  // namespace tapline::change

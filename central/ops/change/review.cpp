@@ -1,0 +1,255 @@
+#include "central/ops/change/review.hpp"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <sstream>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "common/json_text.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/plain_io.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+/// What others can't do until the statements that commit together are through (PostgreSQL
+/// 15, 13.3).
+struct Kept {
+    std::set<std::string> out;      ///< nobody can use them
+    std::set<std::string> readers;  ///< nobody can write to them
+    std::set<std::string> written;  ///< nobody can change rows that were written
+    std::set<std::string> large;    ///< the time grows with these
+
+    void add(const Json& statement) {
+        for (const Json& lock : statement.at("locks")) {
+            const auto strength = lock.at("lock").get<std::string>();
+            const auto table = lock.at("table").get<std::string>();
+            if (strength == "ACCESS EXCLUSIVE") {
+                out.insert(table);
+            } else if (strength == "SHARE" || strength == "SHARE ROW EXCLUSIVE" || strength == "EXCLUSIVE") {
+                readers.insert(table);
+            } else if (strength == "ROW EXCLUSIVE") {
+                written.insert(table);
+            }
+        }
+        if (const std::string slow = statement.value("grows_with", ""); !slow.empty()) {
+            large.insert(slow);
+        }
+    }
+
+    [[nodiscard]] std::string text() const {
+        std::string text;
+        const auto tell = [&text](std::string_view what, const std::set<std::string>& tables) {
+            if (!tables.empty()) {
+                text += fmt::format("    meanwhile {} {}\n", what, joined(tables));
+            }
+        };
+        tell("nobody can use", out);
+        tell("nobody can write to", readers);
+        tell("only the rows being written are locked in", written);
+        if (!large.empty()) {
+            text += fmt::format("    it takes longer with a larger {}\n", joined(large));
+        } else if (written.empty() && !text.empty()) {
+            text += "    it locks for a moment, whatever the size of the tables\n";
+        }
+        return text;
+    }
+};
+
+/// As it was planned; what is very long stands in the report.
+std::string indented(const std::string& sql) {
+    constexpr int most_lines = 60;
+    std::string text;
+    std::istringstream lines(sql);
+    int number = 0;
+    for (std::string line; std::getline(lines, line);) {
+        if (++number > most_lines) {
+            return text + "  … (the rest: `change report`)\n";
+        }
+        if (line.find_first_not_of(" \t\r") != std::string::npos) {
+            text += fmt::format("  {}\n", printable(line));
+        }
+    }
+    return text;
+}
+
+std::string statements_text(const Json& statements, const Plan& plan, const std::string& step) {
+    std::string text;
+    std::size_t index = 0;
+    Kept together;
+    for (const Json& statement : statements) {
+        const auto commits = statement.at("commits").get<std::string>();
+        const bool alone = commits == "by itself" || commits == "page by page";
+        if (alone) {
+            text += std::exchange(together, {}).text();
+        }
+        text += indented(statement.value("text", statement.at("sql").get<std::string>()));
+        if (is_outside_hold(plan, step, index++)) {
+            text += "    this runs while taps are served\n";
+        }
+        together.add(statement);
+        if (alone) {
+            text += std::exchange(together, {}).text();
+        }
+    }
+    return text + together.text();
+}
+
+/// What lint found and the author let pass, with the reason.
+std::string allowed(const std::string& sql) {
+    constexpr std::string_view mark = "-- tapline: allow ";
+    std::string text;
+    for (auto at = sql.find(mark); at != std::string::npos; at = sql.find(mark, at)) {
+        at += mark.size();
+        text += fmt::format(
+            "lint was silenced: {}\n", printable(sql.substr(at, sql.find('\n', at) - at))
+        );
+    }
+    return text;
+}
+
+/// plan.sql without tapline's own steps, each of which begins with the line "-- ID (FILE)".
+std::string bars_sql(const std::string& sql, const Json& steps) {
+    std::string text;
+    std::istringstream lines(sql);
+    std::size_t next = 0;
+    bool own = false;
+    for (std::string line; std::getline(lines, line);) {
+        if (next < steps.size() &&
+            line.starts_with(fmt::format("-- {} (", steps[next].at("id").get<std::string>()))) {
+            own = steps[next++].at("lineage") == "tapline";
+        }
+        text += own ? "" : line + "\n";
+    }
+    return text;
+}
+
+std::map<std::string, std::int64_t> rehearsed_ms(const Change& found) {
+    std::map<std::string, std::int64_t> times;
+    if (found.rehearsal) {
+        for (const TimedStep& step : found.rehearsal->steps) {
+            times[step.id] = step.ms;
+        }
+    }
+    return times;
+}
+
+std::string stamp_text(const Plan& plan) {
+    std::string text;
+    if (!plan.stamp.empty()) {
+        text = fmt::format("stamp {}\n", joined(plan.stamp, " "));
+    }
+    for (const std::string& one : plan.accept) {
+        text += fmt::format("accept {}\n", printable(one));
+    }
+    return text;
+}
+
+std::string grants_and_lint_text(const Plan& plan) {
+    std::string text;
+    for (const std::string& role :
+         {plan.settings.app_role, plan.settings.gateway_role, plan.settings.page_role}) {
+        text += role.empty()
+                    ? ""
+                    : fmt::format("afterwards, the role {} gets its grants\n", printable(role));
+    }
+    for (const Json& finding : plan.findings) {
+        text += fmt::format(
+            "lint {}: {} line {}: {}\n",
+            finding.at("severity").get<std::string>(),
+            finding.at("file").get<std::string>(),
+            finding.at("line").get<int>(),
+            finding.at("message").get<std::string>()
+        );
+    }
+    return text;
+}
+
+std::string way_back_text(const Change& found) {
+    if (!found.rehearsal) {
+        return "rollback: known once a rehearsal has passed\n";
+    }
+    if (found.rehearsal->way_back_proven) {
+        return "rollback: a downgrade, proven on restored rows\n  it drops any data that others "
+               "write into the tables and columns that this change adds\n";
+    }
+    return fmt::format(
+        "rollback: a restore, {} s in the rehearsal ({})\n"
+        "  it keeps pours and new rows of the tables in `carry`; other edits since the run are "
+        "listed and lost\n",
+        (found.rehearsal->restore_ms + 999) / 1'000,
+        printable_message(found.rehearsal->why_no_way_back)
+    );
+}
+
+std::string fenced_section(const char* title, const char* language, const std::string& text) {
+    if (text.empty()) {
+        return {};
+    }
+    std::size_t longest = 2;
+    for (std::size_t at = text.find('`'); at != std::string::npos; at = text.find('`', at)) {
+        const std::size_t end = std::min(text.find_first_not_of('`', at), text.size());
+        longest = std::max(longest, end - at);
+        at = end;
+    }
+    const std::string fence(longest + 1, '`');
+    return fmt::format("\n## {}\n\n{}{}\n{}\n{}\n", title, fence, language, text, fence);
+}
+
+}  // namespace
+
+std::string review_text(const Record& record, const Change& found) {
+    const Json planned = try_parse_json<Json>(file_text(record.directory() / "statements.json"));
+    if (planned.is_discarded() || !planned.contains("steps")) {
+        return {};
+    }
+    const auto times = rehearsed_ms(found);
+    std::string text = stamp_text(found.planned());
+    if (found.planned().keeps_alembic) {
+        text += "the bar's tables and alembic_version are left to the bar's own Alembic\n";
+    }
+    std::vector<std::string> own;
+    std::int64_t own_ms = 0;
+    for (const Json& step : planned.at("steps")) {
+        const auto id = step.at("id").get<std::string>();
+        const auto time = times.find(id);
+        const std::string took =
+            time == times.end() ? "" : fmt::format(", {} ms in the rehearsal", time->second);
+        if (step.at("lineage") == "tapline") {
+            own.push_back(id);
+            own_ms += time == times.end() ? 0 : time->second;
+            continue;
+        }
+        text += fmt::format("{}{}\n", id, took);
+        text += statements_text(step.at("statements"), found.planned(), id);
+    }
+    if (!own.empty()) {
+        text += fmt::format(
+            "{}{}: tapline's own tables{}\n",
+            own.size() > 1 ? own.front() + " to " : "",
+            own.back(),
+            found.rehearsal ? fmt::format(", {} ms in the rehearsal", own_ms) : ""
+        );
+    }
+    text += grants_and_lint_text(found.planned());
+    for (const std::string& line : found.planned().kept_in_hold) {
+        text += printable(line) + "\n";
+    }
+    return text +
+           allowed(bars_sql(file_text(record.directory() / "plan.sql"), planned.at("steps"))) +
+           way_back_text(found) + found.several_roles();
+}
+
+std::string review_sections(const Record& record, const Change& found) {
+    return fenced_section("Locks and rollback", "", review_text(record, found)) +
+           fenced_section("SQL", "sql", file_text(record.directory() / "plan.sql"));
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,17 @@
+// Formats a change for approval: its SQL, what it blocks while it runs, and its rollback.
+#pragma once
+
+#include <string>
+
+#include "central/ops/change/planned.hpp"
+
+namespace tapline::change {
+
+/// Of one that hasn't run. Empty where its record lacks the statements. Revisions of tapline's own
+/// are one line each.
+[[nodiscard]] std::string review_text(const Record& record, const Change& found);
+
+/// The same and the whole SQL as it was planned, in Markdown for the report.
+[[nodiscard]] std::string review_sections(const Record& record, const Change& found);
+
+}  // namespace tapline::change

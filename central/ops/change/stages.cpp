@@ -1,0 +1,109 @@
+#include "central/ops/change/stages.hpp"
+
+#include <algorithm>
+#include <iostream>
+
+#include "central/ops/change/notice.hpp"
+#include "central/ops/change/rehearse.hpp"
+#include "central/ops/change/steps.hpp"
+#include "central/ops/change/way_back.hpp"
+#include "common/error.hpp"
+#include "common/json_text.hpp"
+
+namespace tapline::change {
+
+Record record_plan(
+    const pg::ConnectOptions& connect,
+    const Settings& settings,
+    const std::string& directory,
+    const Planned& planned
+) {
+    Record record = Record::begin(directory, change_author());
+    record.add(
+        "planned",
+        planned.plan,
+        {{"plan.sql", planned.sql},
+         {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
+    );
+    announce(connect, record);
+    const std::string& opens = planned.plan.window.from;
+    notify(
+        settings,
+        record,
+        "planned",
+        opens.empty() ? "No window is set." : "Its window opens at " + opens + "."
+    );
+    return record;
+}
+
+Rehearsal rehearse_on_backup(
+    const Site& site, Record& record, const OpenScratchServer& open_server
+) {
+    const Change change = fold(record.id(), record.events());
+    const Plan& plan = change.planned();
+    const revision::LineageSet set = files_to_run(plan);
+    if (!steps_to_do(plan, set, plan.begins_at)) {
+        refuse_other_plan(change);
+    }
+    const backup::Store store(site.backups);
+    const backup::Manifest manifest = backup_to_rehearse(store, plan);
+    backup::Work work = site.work;
+    work.say("restoring " + manifest.id);
+    const ScratchServer server = open_server();
+    const auto database = backup::make_trial_database(server.place, manifest);
+    work.connect = database->connect();
+    const auto restore_time =
+        backup::restore_into(store, manifest, work, site.restore_jobs, server.place.purpose);
+    RehearsedCopy copy{plan, set, site.run, database->connect()};
+    copy.run.connect = server.connect_as_operator(*database);
+    Rehearsal result;
+    try {
+        result = rehearse(copy);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable || error.code() == "stopped") {
+            throw;
+        }
+        // The record gets the first line only, because the others may quote rows.
+        result.error = without_rows(error.what());
+        if (result.error != error.what()) {
+            site.tell(Error(error.kind(), error.code(), error.what(), ""));
+        }
+    }
+    for (const auto& [name, sum] : manifest.tables) {
+        result.rows[name] = sum.rows;
+    }
+    result.backup = manifest.id;
+    result.restore_ms = restore_time.count();
+    result.plan = plan.digest;
+    record.add("rehearsed", result);
+    return result;
+}
+
+RunResult run_confirmed(
+    const Site& site,
+    const MigrateOptions& options,
+    Record& record,
+    const revision::LineageSet& set,
+    Lock& lock
+) {
+    const Change change = fold(record.id(), record.events());
+    auto gates = measure_gates(
+        {site, change, set, std::chrono::minutes(options.hold.minutes), options.hold_all}
+    );
+    if (!std::ranges::all_of(gates, &Gate::open)) {
+        std::cerr << gates_text(gates);
+        throw Error(
+            ErrorKind::refused,
+            "gate_shut",
+            "a gate failed while the command waited for confirmation",
+            "nothing was changed; the output above shows how to pass the gate"
+        );
+    }
+    withdraw_cut_restore(site.connect, record);
+    lock.work_on(record.id());
+    record.add("started", {{"gates", gates_json(gates)}});
+    notify(site.settings, record, "started");
+    return {migrate(site, options, record, set), std::move(gates)};
+}
+
+}  // namespace tapline::change

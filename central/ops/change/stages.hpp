@@ -1,0 +1,53 @@
+// The stages of a change, each with its entry in the record. The `change` commands run one stage
+// each, and apply.hpp runs them in sequence. The caller holds the Lock of the changes.
+#pragma once
+
+#include <functional>
+
+#include "central/ops/backup/restore.hpp"
+#include "central/ops/change/gates.hpp"
+#include "central/ops/change/migrate.hpp"
+#include "central/ops/change/planning.hpp"
+
+namespace tapline::change {
+
+/// The server on which backups are restored for verification and rehearsal.
+struct ScratchServer {
+    backup::TrialPlace place;
+    /// Connects to a copy with the privileges that the real run will have.
+    std::function<pg::ConnectOptions(const catalog::ScratchDatabase&)> connect_as_operator;
+};
+
+/// Called only when a copy is needed, because it may start a private PostgreSQL.
+using OpenScratchServer = std::function<ScratchServer()>;
+
+/// Begins the record of a new change in `directory` and announces the change.
+[[nodiscard]] Record record_plan(
+    const pg::ConnectOptions& connect,
+    const Settings& settings,
+    const std::string& directory,
+    const Planned& planned
+);
+
+/// Rehearses on the newest verified backup and records the result, also a failure. Throws
+/// Error{refused, "no_backup" | "plan_changed"}.
+[[nodiscard]] Rehearsal rehearse_on_backup(
+    const Site& site, Record& record, const OpenScratchServer& open_server
+);
+
+struct RunResult {
+    bool closed = false;  ///< false: the run failed, and the record says why
+    std::vector<Gate> gates;
+};
+
+/// Runs a change that the operator has confirmed; the caller holds the DatabaseLock. Hours may have
+/// passed at the prompt, so the gates are checked again: Error{refused, "gate_shut"}.
+[[nodiscard]] RunResult run_confirmed(
+    const Site& site,
+    const MigrateOptions& options,
+    Record& record,
+    const revision::LineageSet& set,
+    Lock& lock
+);
+
+}  // namespace tapline::change

@@ -1,0 +1,491 @@
+#include "central/ops/change/standing.hpp"
+
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "central/ingest/hold/hold.hpp"
+#include "central/ops/change/lost_files.hpp"
+#include "central/ops/change/phases.hpp"
+#include "central/ops/change/rehearse.hpp"
+#include "central/ops/change/report.hpp"
+#include "central/ops/change/review.hpp"
+#include "central/ops/change/way_back.hpp"
+#include "central/schema/revision/half_done.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/shell.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+struct PlaceInPlan {
+    std::string words;
+    bool half_changed = false;
+    bool half_rolled_back = false;  ///< a step's downgrade is half done, so no run can start
+};
+
+bool is_on_its_way_down(pg::Session& session, const std::string& step) {
+    return std::ranges::any_of(
+        std::array{revision::LineageName::app, revision::LineageName::tapline},
+        [&](revision::LineageName lineage) {
+            const auto half = revision::HalfDoneLedger(session).find(lineage, step);
+            return half && half->direction == revision::Direction::downgrade;
+        }
+    );
+}
+
+/// How far the database has come in the plan. The record of a killed run can't know that.
+PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
+    try {
+        pg::Session session(connect());
+        require_planned_database(session, plan);
+        if (const std::string half = half_done_step(session); !half.empty()) {
+            return {
+                fmt::format("in the middle of {}", half), true, is_on_its_way_down(session, half)};
+        }
+        const revision::LineageSet set = planned_files(plan);
+        if (!has_planned_steps(plan, set)) {
+            return {"unknown, because the revision files differ from the plan: restore them"};
+        }
+        const auto heads = heads_now(set, connect());
+        if (heads == plan.begins_at) {
+            return {"before its first step"};
+        }
+        const auto left = steps_to_do(plan, set, heads, NewerFiles::left_out);
+        if (!left) {
+            return {"at a revision that isn't in the plan"};
+        }
+        if (left->empty()) {
+            return {"at its end: every step is done"};
+        }
+        return {
+            fmt::format("between two steps: {} of {} are left", left->size(), plan.steps.size()),
+            true};
+    } catch (const Error& error) {
+        return {"unknown, because it can't be queried: " + without_rows(error.what())};
+    }
+}
+
+std::string activity_text(const Record& record) {
+    std::string text;
+    for (const Event& event : record.events()) {
+        const std::string what = event.kind == "started"    ? "the backup"
+                                 : event.kind == "step"     ? "step " + event.data.value("id", "")
+                                 : event.kind == "migrated" ? "the checks"
+                                 : event.kind == "left"     ? "monitoring"
+                                                            : "";
+        text = what.empty()
+                   ? text
+                   : fmt::format("{} began {} at {}\n", printable(event.who), what, event.at);
+    }
+    return text;
+}
+
+/// Taps wait, perhaps for nobody any more.
+std::string hold_of(const Connect& connect) {
+    try {
+        pg::Session session(connect());
+        if (!has_holds(session)) {
+            return {};
+        }
+        const std::string reason(session.run("SELECT tapline.hold_reason()")[0].text(0));
+        if (reason.empty()) {
+            // One whose time is over may have frozen a role: this gives it back.
+            static_cast<void>(hold::current(session));
+        }
+        return reason;
+    } catch (const Error&) {
+        return {};
+    }
+}
+
+void add_place_and_hold(
+    const Connect& connect, const Plan& plan, const PlaceInPlan& place, Standing& standing
+) {
+    standing.json["database_is"] = place.words;
+    standing.text += fmt::format("the database is {}\n", place.words);
+    if (!plan.files.empty()) {
+        standing.text += fmt::format("its revision files are in {}\n", printable(plan.files));
+    }
+    if (const std::string hold = hold_of(connect); !hold.empty()) {
+        standing.json["hold"] = hold;
+        standing.text += fmt::format(
+            "taps are on hold ({}) until the change is resumed or rolled back, or the hold "
+            "expires. `hold close` releases them now, but pours may then be settled with partly "
+            "migrated data\n",
+            hold
+        );
+    } else if (!plan.writes.empty() && place.half_changed) {
+        standing.text +=
+            "taps are not on hold, so pours are charged with prices and balances that may be only "
+            "partly migrated; resume or roll back soon\n";
+    }
+}
+
+/// A restore leaves the failed database, a refused restore its copy. Nothing removes them.
+void add_kept_databases(const Connect& connect, const Plan& plan, Standing& standing) {
+    constexpr std::string_view kept_sql =
+        "SELECT datname, pg_size_pretty(pg_database_size(oid)), format('DROP DATABASE %I', "
+        "datname), current_date - to_date(substring(datname FROM "
+        "'_failed_([0-9]{4}_[01][0-9]_[0-3][0-9])_'), 'YYYY_MM_DD') "
+        "FROM pg_database WHERE starts_with(datname, $1 || '_failed_') OR "
+        "regexp_replace(datname, '_c[0-9]+_restored$', '') = $1 AND datname <> $1 ORDER BY 1";
+    Json kept = Json::array();
+    try {
+        pg::Session session(connect());
+        for (const pg::Row row : session.query(kept_sql, plan.database)) {
+            const auto days = row.optional_integer(3);
+            kept.push_back(
+                {{"database", row.text(0)},
+                 {"size", row.text(1)},
+                 {"age_days", days ? Json(*days) : Json()}}
+            );
+            standing.text += fmt::format(
+                "{} is kept, {}{}; when you no longer need it, run: {}\n",
+                row.text(0),
+                row.text(1),
+                days ? fmt::format(", {} old", counted(*days, "day")) : "",
+                row.text(2)
+            );
+        }
+    } catch (const Error&) {  // a change that is over is told of without its database, too
+        return;
+    }
+    standing.json["kept_databases"] = kept;
+}
+
+/// Some of these scripts wait for a later change, and after that nobody asks about theirs.
+void add_lost_files_of_others(const Record& record, Standing& standing) {
+    for (const std::string& id : others_with_lost_files(record)) {
+        standing.json["other_changes_with_lost_rows_files"].push_back(id);
+        standing.text += fmt::format(
+            "a rollback of {0} saved SQL files that are still on disk: see `change status {0}`\n",
+            printable(id)
+        );
+    }
+}
+
+/// Only losses that somebody has accepted already: nobody may be led to accept one unseen.
+std::string lose_options(const Change& found) {
+    std::string text;
+    std::set<std::string> seen;
+    for (const Json* attempt : {&found.interrupted, &found.rollback}) {
+        if (!attempt->contains("lose")) {
+            continue;
+        }
+        for (const Json& word : attempt->at("lose")) {
+            if (word.is_string() && seen.insert(word.get<std::string>()).second) {
+                text += " --lose " + in_shell_quotes(printable(word.get<std::string>()));
+            }
+        }
+    }
+    return text;
+}
+
+/// Without the options of the first attempt, the second would take another way or be refused.
+/// Empty: no command of a person is unfinished.
+std::string finish_rollback(const Change& found) {
+    constexpr std::string_view asked_for = "asked for by";
+    const Json& begun = found.unfinished_rollback();
+    if (begun.is_null()) {
+        return {};
+    }
+    const std::string why = begun.value("why", "");
+    const std::string way = why.starts_with(asked_for) ? why.substr(asked_for.size()) : "";
+    // "to": only some phases of a key conversion were to go back, perhaps by its monitoring.
+    if (begun.contains("to") && way.empty()) {
+        return {};
+    }
+    return fmt::format(
+        "`change recover {}{}{}{}` finishes the rollback{}",
+        found.id,
+        way,
+        begun.value("charge_again", false) ? " --charge-again" : "",
+        lose_options(found),
+        found.refusal.empty() ? "" : " (if it lists more losses, add the options that it prints)"
+    );
+}
+
+std::string finish_half_done_rollback(const Change& found) {
+    if (std::string finish = finish_rollback(found); !finish.empty()) {
+        return finish;
+    }
+    return found.planned().conversion.empty()
+               ? fmt::format("`change recover {}` finishes the rollback", found.id)
+               : fmt::format(
+                     "`change recover {} --phases current` finishes the rollback of this phase",
+                     found.id
+                 );
+}
+
+/// Somebody has rolled back some phases of a key conversion on purpose.
+bool is_stepped_back_by_hand(const Change& found) {
+    return found.state == State::failed && found.failure.starts_with(stepped_back_words) &&
+           found.failure.find(asked_for_phases) != std::string::npos;
+}
+
+void add_rollback_under_way(const Change& found, const std::string& way, Standing& standing) {
+    standing.text += fmt::format(
+        "{} ({}) is being rolled back by {} since {}\n{}\n"
+        "next: wait until the rollback has finished\n",
+        found.id,
+        found.planned().title,
+        printable(found.taken_back_by.who),
+        found.taken_back_by.at,
+        way
+    );
+    standing.json["next"] = "wait: it is being rolled back";
+}
+
+/// -> what to do next
+std::string add_busy(const Holder& holder, Standing& standing) {
+    standing.json["busy"] = {
+        {"verb", holder.verb}, {"who", holder.who}, {"since", holder.since}, {"pid", holder.pid}};
+    standing.text += holder.text() + "\n";
+    const bool may_ask =
+        holder.change.empty() && (holder.verb == "run" || holder.verb == "recover");
+    return may_ask ? "that command has changed nothing yet and may be waiting for its "
+                     "confirmation word: answer it, or end that process"
+                   : "wait for that command to end";
+}
+
+void add_rollback_attempts(const Change& found, Standing& standing) {
+    const bool unfinished = !found.unfinished_rollback().is_null();
+    standing.json["rollback_unfinished"] = unfinished;
+    if (unfinished && found.state == State::closed) {
+        standing.text +=
+            "its rollback was interrupted and is unfinished: the change is still applied\n";
+    }
+    if (!found.refusal.empty()) {
+        standing.json["rollback_refused"] = found.refusal;
+        standing.text +=
+            fmt::format("the last `change recover` changed nothing: {}\n", found.refusal);
+    }
+}
+
+}  // namespace
+
+std::string after_failed_rehearsal(const std::string& id) {
+    return fmt::format(
+        "`change abandon {0} --reason WHY`, fix and commit the revision, then run `change plan` "
+        "again. If the database was at fault, repair it instead, then run `backup take` and "
+        "`change rehearse {0}`",
+        id
+    );
+}
+
+std::string next_among(const std::string& directory, const Change& found, bool cut) {
+    if (found.state == State::closed) {
+        if (const std::string newest = newest_begun(directory, found.planned());
+            newest != found.id) {
+            return fmt::format(
+                "nothing: the change is over. To roll it back, first roll back the later change {}",
+                newest
+            );
+        }
+    }
+    return next_of(found, cut);
+}
+
+std::string next_of(const Change& found, bool cut) {
+    if (const std::string finish = finish_rollback(found); !finish.empty()) {
+        return found.state == State::closed
+                   ? finish + "; to keep the change after all, do nothing"
+                   : fmt::format(
+                         "{}; only if you want to keep the change after all, run `change run {}`",
+                         finish,
+                         found.id
+                     );
+    }
+    if (is_stepped_back_by_hand(found)) {
+        return fmt::format(
+            "`change recover {0}` rolls back the rest; or, once the reason for the rollback is "
+            "gone, `change run {0}` resumes the change",
+            found.id
+        );
+    }
+    if (cut) {
+        return fmt::format(
+            "`change run {0}` resumes the change, and `change recover {0}` rolls it back", found.id
+        );
+    }
+    if (found.state < State::running && found.plan && is_blocked_by_lint(*found.plan)) {
+        return blocked_advice;
+    }
+    if (found.is_stopped_by_rehearsal()) {
+        return after_failed_rehearsal(found.id);
+    }
+    switch (found.state) {
+        case State::planned:
+            return fmt::format("`change rehearse {}`", found.id);
+        case State::rehearsed:
+            return fmt::format(
+                "`change approve {} --as ROLE`; these roles are missing: {}",
+                found.id,
+                joined(found.missing_roles())
+            );
+        case State::approved:
+            return fmt::format("`change run {}`, in its window", found.id);
+        case State::running:
+        case State::verifying:
+            return "wait: the change is running";
+        case State::failed:
+            return fmt::format(
+                "`change recover {0}` rolls the change back; or fix the cause, and `change run "
+                "{0}` resumes it{1}",
+                found.id,
+                found.failure.starts_with("every step ran")
+                    ? " (--despite 'STATEMENT' skips a failing smoke check)"
+                    : ""
+            );
+        case State::closed:
+            return fmt::format(
+                "nothing: the change is over. `change recover {}` can roll it back until a later "
+                "change is applied",
+                found.id
+            );
+        case State::recovered:
+        case State::abandoned:
+            return "nothing: the change is over";
+    }
+    return "";
+}
+
+std::string lost_files_text(const Record& record) {
+    const auto files = lost_files_of(record);
+    if (files.empty()) {
+        return {};
+    }
+    const auto count = [&record](const char* kind) {
+        return std::ranges::count(record.events(), std::string(kind), &Event::kind);
+    };
+    const char* advice =
+        "an unfinished rollback saved SQL that applies lost rows again; run it only for rows that "
+        "are really gone";
+    if (count("recovering") == count("stays")) {
+        advice =
+            "these files are from a rollback that changed nothing. No row was lost, so don't run "
+            "them. Delete them, because they hold guests' data";
+    } else if (count("recovered") > 0) {
+        advice =
+            "the rollback saved SQL that applies the lost rows again. If nobody has run it yet, "
+            "read each file, run it once and delete it. Keep a file that ends in -later.sql until "
+            "a later change has added its tables and columns again. The files are";
+    }
+    return fmt::format("{}: {}\n", advice, joined(files));
+}
+
+std::string contacts_text(const Settings& settings) {
+    return settings.contacts.empty()
+               ? ""
+               : fmt::format("if you need help, call {}\n", joined(settings.contacts, "; or "));
+}
+
+std::string window_text(const Plan& plan) {
+    const std::string& from = plan.window.from;
+    const std::string& until = plan.window.until;
+    return from.empty() && until.empty() ? ""
+                                         : fmt::format(
+                                               "window: {} to {}\n",
+                                               from.empty() ? "now" : from,
+                                               until.empty() ? "any time" : until
+                                           );
+}
+
+Standing standing_of(
+    const Connect& connect,
+    const std::string& directory,
+    const std::filesystem::path& backups,
+    const Record& record
+) {
+    const Change found = fold(record.id(), record.events());
+    const Plan& plan = found.planned();
+    const bool begun = found.state == State::running || found.state == State::verifying;
+    const bool held = Lock::is_at_work(directory, found.id);
+    const bool cut = begun && !held;
+    const bool taken_back = held && !found.taken_back_by.who.empty();
+    Standing standing;
+    standing.attention = cut || (found.state == State::failed && !taken_back);
+    standing.json = {
+        {"change", found.id},
+        {"title", plan.title},
+        {"database", plan.database},
+        {"state", to_string(found.state)},
+        {"cut", cut},
+        {"taken_back_now", taken_back},
+        {"missing_roles", found.missing_roles()}};
+    const std::string way = way_text(found, record.events(), !held && standing.attention);
+    standing.json["way"] = way;
+    if (taken_back) {
+        add_rollback_under_way(found, way, standing);
+        return standing;
+    }
+    standing.text = fmt::format(
+        "{} ({}): {}{}\n{}\n",
+        found.id,
+        plan.title,
+        to_string(found.state),
+        cut ? ", but its process has ended" : "",
+        way
+    );
+    if (found.state < State::running) {
+        standing.text += window_text(plan) + review_text(record, found);
+    }
+    if (found.is_stopped_by_rehearsal()) {
+        standing.json["rehearsal_failure"] = found.rehearsal_failure;
+        standing.text += fmt::format("the rehearsal FAILED: {}\n", found.rehearsal_failure);
+    }
+    if (begun && held) {
+        standing.text += activity_text(record);
+    }
+    if (!found.failure.empty()) {
+        standing.json["failure"] = found.failure;
+        standing.text += fmt::format(
+            "{}{}\n", is_stepped_back_by_hand(found) ? "" : "it failed: ", found.failure
+        );
+    }
+    add_rollback_attempts(found, standing);
+    const PlaceInPlan place = standing.attention ? place_of(connect, plan) : PlaceInPlan{};
+    if (standing.attention) {
+        add_place_and_hold(connect, plan, place, standing);
+    }
+    if (is_over(found.state)) {
+        add_kept_databases(connect, plan, standing);
+        add_lost_files_of_others(record, standing);
+    }
+    if (found.state == State::recovered || !found.rollback.is_null()) {
+        // The terminal that named them may be gone.
+        standing.json["lost_rows_files"] = lost_files_of(record);
+        standing.text += lost_files_text(record);
+    }
+    std::string next = place.half_rolled_back ? finish_half_done_rollback(found)
+                                              : next_among(directory, found, cut);
+    if (next.starts_with("`change rehearse") && lacks_backup(backups, plan)) {
+        next = "`backup take`, then " + next;
+    }
+    if (const auto holder = Lock::holder(directory); holder && !held) {
+        next = add_busy(*holder, standing);
+    }
+    standing.json["next"] = next;
+    standing.text += fmt::format("next: {}\n", next);
+    return standing;
+}
+
+Json event_json(const Event& event) {
+    return {
+        {"n", event.n},
+        {"at", event.at},
+        {"who", event.who},
+        {"from", event.from},
+        {"event", event.kind},
+        {"data", event.data},
+        {"files", event.files}};
+}
+
+}  // namespace tapline::change

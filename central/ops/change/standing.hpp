@@ -1,0 +1,55 @@
+// Describes the state of a change as text.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "central/ops/change/change.hpp"
+#include "central/ops/change/planned.hpp"
+#include "central/ops/change/settings.hpp"
+
+namespace tapline::change {
+
+/// Throws where nobody has said which database it is.
+using Connect = std::function<pg::ConnectOptions()>;
+
+struct Standing {
+    Json json;
+    std::string text;
+    bool attention = false;  ///< it was cut, or failed: somebody has to act
+};
+
+/// By the record, and by the database where a run was cut: whether it is complete, between two
+/// steps, or where it began. Changes nothing.
+[[nodiscard]] Standing standing_of(
+    const Connect& connect,
+    const std::string& directory,
+    const std::filesystem::path& backups,
+    const Record& record
+);
+
+inline constexpr const char* blocked_advice =
+    "lint will stop the run: use the safe form that `lint REVISION --dir DIR` shows, run `change "
+    "abandon --reason "
+    "WHY`, and plan again";
+
+[[nodiscard]] std::string after_failed_rehearsal(const std::string& id);
+
+/// What to do now. cut: whoever ran it is gone.
+[[nodiscard]] std::string next_of(const Change& found, bool cut);
+
+/// As next_of(), but it knows whether a later change of the directory stands in a rollback's way.
+[[nodiscard]] std::string next_among(const std::string& directory, const Change& found, bool cut);
+
+/// One line that names the saved SQL of lost rows and says whether to run it; empty: there is none.
+[[nodiscard]] std::string lost_files_text(const Record& record);
+
+/// One line; empty: nobody is configured.
+[[nodiscard]] std::string contacts_text(const Settings& settings);
+
+/// One line; empty: none was planned.
+[[nodiscard]] std::string window_text(const Plan& plan);
+
+[[nodiscard]] Json event_json(const Event& event);
+
+}  // namespace tapline::change

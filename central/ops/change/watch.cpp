@@ -1,0 +1,133 @@
+#include "central/ops/change/watch.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "central/ops/change/web.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr std::chrono::seconds shortest_pause{5};
+constexpr int most_looks = 200;
+
+const char* name_of(Advice advice) {
+    switch (advice) {
+        case Advice::fine:
+            return "fine";
+        case Advice::warn:
+            return "warn";
+        case Advice::ask:
+            return "ask";
+        case Advice::recover:
+            break;
+    }
+    return "recover";
+}
+
+/// Ends early when stop is set.
+void rest(std::chrono::microseconds length, const std::atomic<bool>* stop) {
+    const auto end = std::chrono::steady_clock::now() + length;
+    while (std::chrono::steady_clock::now() < end && (stop == nullptr || !*stop)) {
+        std::this_thread::sleep_until(
+            std::min(end, std::chrono::steady_clock::now() + std::chrono::milliseconds(200))
+        );
+    }
+}
+
+}  // namespace
+
+ChangeWatch::ChangeWatch(const Site& site, Record& record)
+    : connect_(site.connect), record_(record) {
+    metrics_ = site.metrics.empty() ? "" : fmt::format("http://{}/metrics", site.metrics);
+    policy_ = {
+        site.settings.failing_percent,
+        site.settings.slower_ask_percent,
+        site.settings.slower_warn_percent};
+    before_ = measure();
+    // The counters of a resumed run include the slowdown that the earlier runs have caused.
+    Health usual = before_;
+    for (const Event& event : record.events()) {
+        if (event.kind == "backup" && event.data.contains("settling")) {
+            event.data.at("settling").at("within").get_to(usual.settled_within);
+            event.data.at("settling").at("sum_s").get_to(usual.settling_s);
+            break;
+        }
+    }
+    pace_.emplace(usual, before_, policy_.slower_warn);
+}
+
+Json ChangeWatch::baseline() const {
+    return {{"within", before_.settled_within}, {"sum_s", before_.settling_s}};
+}
+
+void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<bool>* stop) {
+    constexpr std::chrono::seconds between_looks{2};
+    constexpr std::chrono::microseconds longest_rest = std::chrono::seconds(5);
+    rest(std::min(page * pace_->rest_percent() / 100, longest_rest), stop);
+    if (!metrics_.empty() && std::chrono::steady_clock::now() - paced_at_ >= between_looks) {
+        Health now;
+        read_metrics(fetch(metrics_).value_or(""), now);
+        pace_->note(now);
+        paced_at_ = std::chrono::steady_clock::now();
+    }
+}
+
+Health ChangeWatch::measure() const {
+    pg::Session session(connect_);
+    const auto metrics = metrics_.empty() ? std::nullopt : fetch(metrics_);
+    return measure_health(session, metrics.value_or(""));
+}
+
+Judgement ChangeWatch::look() {
+    const Health now = measure();
+    return judge({}, before_, now, now, policy_);
+}
+
+Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool>* stop) {
+    const Health released = measure();
+    const auto end = std::chrono::steady_clock::now() + length;
+    const auto pause = std::max(shortest_pause, length / most_looks);
+    Judgement last;
+    while (std::chrono::steady_clock::now() < end && (stop == nullptr || !*stop)) {
+        const auto left =
+            std::chrono::ceil<std::chrono::seconds>(end - std::chrono::steady_clock::now());
+        std::cerr << fmt::format(
+            "monitoring the bar, {} min {} s left; Ctrl-C closes the change now\n",
+            left.count() / 60,
+            left.count() % 60
+        );
+        rest(std::min(pause, left), stop);
+        Judgement now;
+        try {
+            now = judge({}, before_, released, measure(), policy_);
+        } catch (const Error& error) {
+            if (error.kind() != ErrorKind::unreachable) {
+                throw;
+            }
+            now = {Advice::warn, {std::string("the database can't be queried: ") + error.what()}};
+        }
+        if (now.reasons != last.reasons) {
+            record_.add("watched", {{"advice", name_of(now.advice)}, {"reasons", now.reasons}});
+            for (const std::string& reason : now.reasons) {
+                std::cerr << fmt::format("{}: {}\n", name_of(now.advice), reason);
+            }
+        }
+        last = std::move(now);
+        if (last.advice >= Advice::ask) {
+            break;
+        }
+    }
+    if (stop != nullptr && *stop) {
+        // Every step is done and nothing was wrong so far: a rollback needs its own command.
+        record_.add("watched", {{"advice", name_of(last.advice)}, {"stopped_early", true}});
+    }
+    return last;
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,44 @@
+// Monitors the bar before and after a change, as configured in [change.watch].
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <optional>
+
+#include "central/ops/change/health.hpp"
+#include "central/ops/change/record.hpp"
+#include "central/ops/change/site.hpp"
+
+namespace tapline::change {
+
+class ChangeWatch {
+  public:
+    /// Measures how it was: since the server started.
+    ChangeWatch(const Site& site, Record& record);
+
+    /// How long settling took before this run, for the member `settling` of the backup's event.
+    [[nodiscard]] Json baseline() const;
+
+    /// What is broken that wasn't before.
+    [[nodiscard]] Judgement look();
+
+    /// Until the time is over, a person has to decide, or stop is set. Up to 200 looks, at least 5
+    /// s apart; each that says something new is written down.
+    [[nodiscard]] Judgement watch(std::chrono::seconds length, const std::atomic<bool>* stop);
+
+    /// Rests after a page of a batch step, for longer while settling is slower than usual.
+    void rest_after(std::chrono::microseconds page, const std::atomic<bool>* stop);
+
+  private:
+    [[nodiscard]] Health measure() const;
+
+    pg::ConnectOptions connect_;
+    std::string metrics_;
+    WatchPolicy policy_;
+    Record& record_;
+    Health before_;
+    std::optional<Pace> pace_;
+    std::chrono::steady_clock::time_point paced_at_;
+};
+
+}  // namespace tapline::change

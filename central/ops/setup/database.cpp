@@ -1,0 +1,132 @@
+#include "central/ops/setup/database.hpp"
+
+#include <fmt/format.h>
+
+#include "central/db/pg/programs.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ops/change/apply.hpp"
+#include "central/schema/revision/own_tables.hpp"
+
+namespace tapline::setup {
+
+namespace {
+
+using revision::LineageName;
+
+constexpr const char* change_title = "set up tapline";
+constexpr int oldest_server_major = 15;
+
+// Triggers need the tables' owner, and a rollback by restore needs the database's.
+constexpr std::string_view other_owners_sql = R"sql(
+SELECT quote_ident(current_user), string_agg(owner::regrole::text, ', ' ORDER BY owner)
+FROM (SELECT datdba AS owner FROM pg_database WHERE datname = current_database()
+    UNION SELECT c.relowner FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+    WHERE n.nspname IN ('public', 'tapline') AND c.relkind IN ('r', 'p')
+        AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_class'::regclass AND d.objid = c.oid AND d.deptype = 'e')) owners
+WHERE NOT pg_has_role(owner, 'USAGE')
+)sql";
+
+// The released revision t0001 names this column, although the triggers no longer need it.
+constexpr std::string_view lacks_card_guest_sql = R"sql(
+SELECT to_regclass('tapline.receipt') IS NULL AND to_regclass('public.cards') IS NOT NULL
+    AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.cards') AND attname = 'guest_id')
+)sql";
+
+bool check_ownership(pg::Session& session, Problems& problems) {
+    const pg::Result result = session.run(other_owners_sql);
+    const auto owners = result[0].optional_text(1);
+    if (owners) {
+        problems.push_back(
+            {"not_owner",
+             fmt::format(
+                 "the role {} doesn't own the database and all its tables", result[0].text(0)
+             ),
+             fmt::format("connect as their owner ({}) or as a superuser", *owners)}
+        );
+    }
+    return !owners;
+}
+
+void check_server(pg::Session& session, const pg::ConnectOptions& connect, Problems& problems) {
+    const int major = session.server_version() / 10'000;
+    if (major < oldest_server_major) {
+        problems.push_back(
+            {"server_too_old",
+             fmt::format("this server is PostgreSQL {}", major),
+             "tapline needs PostgreSQL 15 to 17 (docs/install.md)"}
+        );
+    }
+    collect(problems, [major] { return pg::client_programs(major, true); });
+    for (const change::Gate& gate : change::restore_obstacles(session, connect)) {
+        problems.push_back({gate.name, gate.measured, gate.how});
+    }
+}
+
+void find_rules(pg::Session& session, DatabaseState& state) {
+    if (!revision::has_standard_tables(session) && !revision::has_own_tables(session)) {
+        throw Error(
+            ErrorKind::refused,
+            "unknown_schema",
+            "this database doesn't have the bar's standard tables",
+            "check its name in the URL. See docs/install.md for an empty database, and "
+            "docs/settling.md for other tables"
+        );
+    }
+    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    state.rules = rules.name;
+    state.unfilled_columns = rules.unfilled_columns;
+    // The cached choice would outlive the installation of our schema.
+    bar::forget_rules();
+}
+
+std::optional<change::PlanRequest> needed_change(pg::Session& session, const std::string& changes) {
+    const revision::LineageSet built_in = revision::load_lineages({});
+    revision::Ledger ledger(session);
+    const std::vector<std::string> installed = ledger.heads(LineageName::tapline);
+    if (installed == built_in.back().lineage.real_heads()) {
+        // A run that was interrupted after its last step still has to pass its checks.
+        const auto open = change::find_open_change(session, changes);
+        if (!open || open->planned().title != change_title) {
+            return std::nullopt;
+        }
+    }
+    change::PlanRequest request;
+    request.title = change_title;
+    if (!installed.empty()) {
+        request.keep_alembic = revision::is_at_foreign_revision(session);
+    } else if (ledger.heads(LineageName::app).empty()) {
+        request.stamp = built_in.front().lineage.heads();
+    } else {
+        request.keep_alembic = true;
+    }
+    return request;
+}
+
+}  // namespace
+
+DatabaseState inspect_database(
+    const pg::ConnectOptions& connect, const std::string& changes, Problems& problems
+) {
+    pg::Session session(connect);
+    DatabaseState state;
+    state.name = change::identify(session).name;
+    const bool is_owner = check_ownership(session, problems);
+    if (is_owner) {
+        state.revisions = revision::Ledger(session).heads(LineageName::app);
+        collect(problems, [&] { find_rules(session, state); });
+        if (!state.rules.empty() && session.run(lacks_card_guest_sql)[0].boolean(0)) {
+            problems.push_back(
+                {"missing_column",
+                 "installing tapline needs the column cards.guest_id",
+                 "run ALTER TABLE cards ADD guest_id uuid; you can drop it again after setup"}
+            );
+        }
+        collect(problems, [&] { state.change = needed_change(session, changes); });
+    }
+    if (state.change || !is_owner) {
+        check_server(session, connect, problems);
+    }
+    return state;
+}
+
+}  // namespace tapline::setup

@@ -1,0 +1,179 @@
+#include "central/ops/setup/local_files.hpp"
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/url.hpp"
+#include "central/ops/change/planned.hpp"
+#include "central/ops/setup/config_edit.hpp"
+#include "common/config.hpp"
+#include "common/log.hpp"
+#include "common/secret_file.hpp"
+#include "common/strings.hpp"
+#include "common/test_hook.hpp"
+
+namespace tapline::setup {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+bool needs_certificates(const LocalFiles& files) {
+    return !files.tls_directory.empty() && !read_small_file(files.tls.certificate);
+}
+
+void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems& problems) {
+    if (needs_certificates(files)) {
+        return;
+    }
+    const trust::Material material = trust::load(files.tls);
+    const auto certificate = pki::Certificate::from_pem(material.server_chain);
+    if (answers.names.empty()) {
+        answers.names = certificate.names();
+    }
+    for (const std::string& name : answers.names) {
+        if (!has_item(certificate.names(), name)) {
+            problems.push_back(
+                {"tls_name",
+                 fmt::format(
+                     "the existing certificate is for {}, not for {}",
+                     joined(certificate.names()),
+                     printable(name)
+                 ),
+                 "leave --name out, or replace the names with `tapline-central tls renew --name "
+                 "HOST`"}
+            );
+        }
+    }
+    if (certificate.not_after() <= SystemClock().now_utc()) {
+        problems.push_back(
+            {"tls_expired",
+             "the server's certificate has expired",
+             "run `tapline-central tls renew`"}
+        );
+    }
+    if (!material.authority) {
+        problems.push_back(
+            {"tls_files",
+             "no tap can be enrolled without the CA's key",
+             "restore ca.key (docs/trust.md)"}
+        );
+    }
+}
+
+std::string config_text(const LocalFiles& files, const Answers& answers) {
+    std::string text = read_small_file(files.config).value_or("");
+    text = with_setting(text, "listen", toml_string(answers.listen));
+    if (!files.is_packaged && !files.tls_directory.empty()) {
+        text = with_setting(text, "tls.dir", toml_string(files.tls_directory.string()));
+    }
+    std::vector<std::string> contacts;
+    for (const std::string& contact : answers.contacts) {
+        contacts.push_back(toml_string(contact));
+    }
+    text = with_setting(text, "change.contacts", "[" + joined(contacts) + "]");
+    return with_setting(
+        text, "change.one_person", answers.one_person.value_or(false) ? "true" : "false"
+    );
+}
+
+std::optional<change::DatabaseIdentity> identify_url(const std::string& url) {
+    pg::ConnectOptions connect;
+    connect.url = url;
+    try {
+        pg::Session session(connect);
+        return change::identify(session);
+    } catch (const Error&) {
+        return std::nullopt;
+    }
+}
+
+/// The service may use another role than setup, but not another database.
+void check_stored_url(const fs::path& file, const std::string& url, Problems& problems) {
+    const auto stored = read_small_file(file);
+    const auto wanted = stored && !url.empty() ? identify_url(url) : std::nullopt;
+    if (!wanted) {
+        return;
+    }
+    const auto served = identify_url(pg::parse_database_url(*stored, file.string()).url);
+    if (!served || served->cluster != wanted->cluster || served->name != wanted->name) {
+        problems.push_back(
+            {"other_database",
+             fmt::format("the service's URL in {} doesn't lead to this database", file.string()),
+             "correct or remove that file"}
+        );
+    }
+}
+
+}  // namespace
+
+void merge_stored_answers(const LocalFiles& files, Answers& answers, Problems& problems) {
+    ConfigFile config = ConfigFile::read(files.config, false);
+    const auto merge = [&]<typename Value>(const char* key, Value& answer, const Value& stored) {
+        if (!config.has(key)) {
+            return;
+        }
+        if (answer != Value{} && answer != stored) {
+            problems.push_back(
+                {"setting_differs",
+                 fmt::format("{} has another value for {}", files.config.string(), key),
+                 "leave the option out, or edit the file"}
+            );
+        }
+        answer = stored;
+    };
+    merge("listen", answers.listen, config.text("listen").value_or(""));
+    merge("change.contacts", answers.contacts, config.texts("change.contacts"));
+    merge("change.one_person", answers.one_person, config.boolean("change.one_person"));
+    collect(problems, [&] { merge_certificate_names(files, answers, problems); });
+}
+
+void check_writable(const fs::path& directory, Problems& problems) {
+    fs::path existing = fs::absolute(directory);
+    std::error_code ignored;
+    while (!fs::exists(existing, ignored) && existing.has_relative_path()) {
+        existing = existing.parent_path();
+    }
+    if (!fs::is_directory(existing, ignored) || ::access(existing.c_str(), W_OK | X_OK) != 0) {
+        problems.push_back(
+            {"not_writable",
+             fmt::format("the directory {} can't be written", directory.string()),
+             "check the path, and run setup with sudo"}
+        );
+    }
+}
+
+void check_files(
+    const LocalFiles& files,
+    const Answers& answers,
+    const std::string& database_url,
+    Problems& problems
+) {
+    check_writable(files.config.parent_path(), problems);
+    collect(problems, [&] { return config_text(files, answers); });
+    collect(problems, [&] { check_stored_url(files.database_url, database_url, problems); });
+    collect(problems, [&] {
+        if (!answers.names.empty() && needs_certificates(files)) {
+            check_writable(files.tls_directory, problems);
+            trust::check_server_names(answers.names, SystemClock().now_utc());
+        }
+    });
+}
+
+void write_files(const LocalFiles& files, const Answers& answers, const std::string& database_url) {
+    fs::create_directories(files.config.parent_path());
+    if (const std::string text = config_text(files, answers);
+        text != read_small_file(files.config)) {
+        replace_file(files.config, text);
+    }
+    test_stop_at("setup.configured");
+    // An existing file stays; check_files() has verified that it names the same database.
+    static_cast<void>(create_secret_file(files.database_url, database_url + "\n"));
+    if (needs_certificates(files)) {
+        static_cast<void>(trust::init(files.tls_directory, answers.names, SystemClock().now_utc()));
+    }
+    test_stop_at("setup.certificates");
+}
+
+}  // namespace tapline::setup

@@ -1,0 +1,7 @@
+add_subdirectory(revision)
+add_subdirectory(catalog)
+add_subdirectory(lint)
+add_subdirectory(alembic_import)
+add_subdirectory(autogenerate)
+add_subdirectory(preflight)
+add_subdirectory(rekey)

@@ -1,0 +1,217 @@
+#include "central/schema/catalog/expectation.hpp"
+
+#include <algorithm>
+#include <future>
+
+#include <fmt/format.h>
+
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/recognise.hpp"
+#include "central/schema/catalog/scratch.hpp"
+#include "central/schema/catalog/upkeep.hpp"
+#include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/error.hpp"
+
+namespace tapline::catalog {
+
+namespace {
+
+using revision::LineageName;
+
+Catalog& part_of(Parts& parts, LineageName lineage) {
+    return lineage == LineageName::tapline ? parts.tapline : parts.app;
+}
+
+revision::RunOptions quiet(const pg::ConnectOptions& connect) {
+    revision::RunOptions options;
+    options.connect = connect;
+    return options;
+}
+
+bool at_base(const revision::AppliedHeads& heads) {
+    return std::all_of(heads.begin(), heads.end(), [](const auto& ids) { return ids.empty(); });
+}
+
+struct Expected {
+    LineageName lineage;
+    std::optional<Snapshot> snapshot;
+};
+
+/// Of the lineages that are to be compared.
+std::vector<Expected> read_snapshots(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& heads,
+    const CheckOptions& options,
+    bool own_tables
+) {
+    std::vector<Expected> expected;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        const LineageName name = set[i].name;
+        if (!heads[i].empty() && (!options.only || *options.only == name)) {
+            const bool has_one = !own_tables || name == LineageName::app;
+            expected.push_back(
+                {name, has_one ? find_snapshot(options.directory, name, heads[i]) : std::nullopt}
+            );
+        }
+    }
+    return expected;
+}
+
+}  // namespace
+
+Catalog build_expected(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& heads,
+    const pg::ConnectOptions& server
+) {
+    pg::Session live(server);
+    const bool own_tables = revision::has_own_tables(live);
+    const ScratchDatabase scratch(server);
+    const auto beside_own_tables = [&](std::size_t i) {
+        return own_tables && set[i].name == LineageName::tapline && !heads[i].empty();
+    };
+    // First, because one runner at a time works on a database.
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        if (beside_own_tables(i)) {
+            revision::begin_with_own_tables(quiet(scratch.connect()), heads[i].front());
+        }
+    }
+    if (!own_tables && set.front().name == LineageName::tapline) {
+        // Our triggers need the bar's tables, even though those aren't compared.
+        const revision::LineageSet app = revision::load_lineages({std::nullopt, LineageName::app});
+        revision::Runner(app, quiet(scratch.connect())).upgrade("heads");
+    }
+    revision::Runner runner(set, quiet(scratch.connect()));
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        for (const std::string& id : heads[i]) {
+            if (!beside_own_tables(i)) {
+                runner.upgrade(id);
+            }
+        }
+    }
+    return read_catalog(runner.session());
+}
+
+std::vector<Snapshot> make_snapshots(
+    const revision::LineageSet& set, const pg::ConnectOptions& server
+) {
+    revision::AppliedHeads heads;
+    for (const revision::DatabaseLineage& one : set) {
+        heads.push_back(one.lineage.heads());
+    }
+    Parts parts = split(build_expected(set, heads, server));
+    std::vector<Snapshot> snapshots;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        if (!heads[i].empty()) {
+            snapshots.push_back(
+                {std::string(to_string(set[i].name)),
+                 heads[i],
+                 std::move(part_of(parts, set[i].name))}
+            );
+        }
+    }
+    return snapshots;
+}
+
+std::vector<Finding> check_database(const revision::LineageSet& set, const CheckOptions& options) {
+    revision::Runner runner(set, quiet(options.connect));
+    const revision::AppliedHeads heads = options.heads ? *options.heads : runner.applied();
+    if (at_base(heads)) {
+        throw Error(
+            ErrorKind::refused,
+            "no_revision",
+            "the database is at no revision, so there is no schema to compare it with",
+            "run `tapline-central upgrade`, or `tapline-central stamp` with the revision that the "
+            "schema matches"
+        );
+    }
+    revision::AppliedHeads compared = heads;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        if (options.only && *options.only != set[i].name) {
+            compared[i].clear();
+        }
+    }
+    if (at_base(compared)) {
+        throw Error(
+            ErrorKind::refused,
+            "no_revision",
+            fmt::format(
+                "the lineage {} isn't applied to this database, so there is no schema to compare "
+                "it with",
+                to_string(options.only.value_or(LineageName::app))
+            ),
+            "run `tapline-central upgrade`, or leave --lineage out to check the other lineage"
+        );
+    }
+    runner.refuse_unknown(compared);
+    // While the server prints, this side reads the files.
+    const bool own_tables = revision::has_own_tables(runner.session());
+    std::future<std::vector<Expected>> reading = std::async(std::launch::async, [&] {
+        return read_snapshots(set, heads, options, own_tables);
+    });
+    Parts live = split(read_catalog(options.connect));
+    std::optional<Parts> built;
+    std::vector<Finding> findings;
+    for (auto& [name, snapshot] : reading.get()) {
+        if (!snapshot || !snapshot->is_for(live.app.server_major)) {
+            if (!built) {
+                built = split(build_expected(set, heads, options.connect));
+            }
+            snapshot = Snapshot{{}, {}, part_of(*built, name)};
+        }
+        Catalog& found = part_of(live, name);
+        leave_out_upkeep(snapshot->catalog, found);
+        if (options.look) {
+            options.look(snapshot->catalog, found);
+        }
+        for (Finding& finding : compare(snapshot->catalog, found)) {
+            if (is_version_table(finding)) {
+                continue;
+            }
+            if (!options.accepted.contains({finding.object, digest(finding)})) {
+                findings.push_back(std::move(finding));
+            } else if (options.stands) {
+                options.stands(finding);
+            }
+        }
+    }
+    std::sort(findings.begin(), findings.end(), [](const Finding& a, const Finding& b) {
+        return a.object < b.object;
+    });
+    return findings;
+}
+
+std::vector<Finding> left_behind(
+    const revision::LineageSet& set, std::size_t index, const CheckOptions& options
+) {
+    const LineageName name = set[index].name;
+    Parts live = split(read_catalog(options.connect));
+    const Catalog& found = part_of(live, name);
+    std::vector<Finding> there = compare(nothing_made(found), found);
+    std::erase_if(there, [](const Finding& finding) {
+        return is_bookkeeping(finding) || finding.object.starts_with("schema ") ||
+               finding.object.starts_with("extension ");
+    });
+    if (there.empty()) {
+        return there;
+    }
+    revision::AppliedHeads heads(set.size());
+    heads[index] = set[index].lineage.heads();
+    std::optional<Snapshot> made = find_snapshot(options.directory, name, heads[index]);
+    if (!made || !made->is_for(found.server_major)) {
+        Parts built = split(build_expected(set, heads, options.connect));
+        made = Snapshot{{}, {}, std::move(part_of(built, name))};
+    }
+    // With a directory of other files the bar's tables are still the bar's.
+    const revision::LineageSet ours = revision::load_lineages({std::nullopt, name});
+    const std::optional<Snapshot> built_in =
+        find_snapshot(std::nullopt, name, ours.front().lineage.heads());
+    std::erase_if(there, [&](const Finding& finding) {
+        return !made->catalog.objects.contains(finding.object) &&
+               !(built_in && built_in->catalog.objects.contains(finding.object));
+    });
+    return there;
+}
+
+}  // namespace tapline::catalog

@@ -1,0 +1,47 @@
+#include "central/schema/catalog/names.hpp"
+
+#include <algorithm>
+
+#include "common/strings.hpp"
+
+namespace tapline::catalog {
+
+namespace {
+
+bool is_plain(std::string_view name) noexcept {
+    const auto letter = [](char c) { return (c >= 'a' && c <= 'z') || c == '_'; };
+    return !name.empty() && letter(name.front()) &&
+           std::all_of(name.begin(), name.end(), [letter](char c) {
+               return letter(c) || (c >= '0' && c <= '9') || c == '$';
+           });
+}
+
+}  // namespace
+
+std::string quoted(std::string_view name) {
+    return is_plain(name) ? std::string(name) : in_marks(name, '"');
+}
+
+std::string qualified(std::string_view schema, std::string_view name) {
+    if (schema.empty() || schema == "public") {
+        return quoted(name);
+    }
+    return quoted(schema) + "." + quoted(name);
+}
+
+std::string without_public(std::string_view types) {
+    std::string text;
+    while (!types.empty()) {
+        const bool starts_a_name = text.empty() || text.back() == ' ' || text.back() == '(';
+        if (starts_a_name) {
+            take_prefix(types, "public.");
+        }
+        if (!types.empty()) {
+            text += types.front();
+            types.remove_prefix(1);
+        }
+    }
+    return text;
+}
+
+}  // namespace tapline::catalog

@@ -1,0 +1,192 @@
+#include "central/schema/catalog/normalise.hpp"
+
+#include <optional>
+
+#include <nlohmann/json.hpp>
+
+#include "central/schema/revision/parse_tree.hpp"
+#include "common/json_text.hpp"
+
+namespace tapline::catalog {
+
+namespace {
+
+using ParseTree = nlohmann::json;
+
+/// The statements in which a piece can stand alone, the commonest first.
+struct Frame {
+    std::string_view before;
+    std::string_view after;
+};
+
+constexpr Frame frames[] = {
+    {"SELECT (", "\n)"},                                           // expression
+    {"", ""},                                                      // statement, query
+    {"ALTER TABLE t ADD CONSTRAINT c ", ""},                       // constraint
+    {"CREATE TABLE t (a int) PARTITION BY ", ""},                  // partition key
+    {"CREATE TABLE t PARTITION OF p ", ""},                        // partition bound
+    {"CREATE FUNCTION f(", "\n) RETURNS int LANGUAGE sql AS ''"},  // arguments
+    {"CREATE FUNCTION f() RETURNS int LANGUAGE sql ", ""},         // SQL body
+};
+
+bool is_position(const std::string& key) {
+    return key == "location" || key == "stmt_location" || key == "stmt_len" ||
+           key == "list_start" || key == "list_end";
+}
+
+void drop_positions(ParseTree& node) {
+    if (node.is_object()) {
+        for (auto it = node.begin(); it != node.end();) {
+            it = is_position(it.key()) ? node.erase(it) : std::next(it);
+        }
+    }
+    if (node.is_structured()) {
+        for (ParseTree& child : node) {
+            drop_positions(child);
+        }
+    }
+}
+
+/// The TypeCast in a node, or nullptr.
+ParseTree* cast_in(ParseTree& node) {
+    if (!node.is_object()) {
+        return nullptr;
+    }
+    const auto found = node.find("TypeCast");
+    return found == node.end() || !found->contains("arg") || !found->contains("typeName") ? nullptr
+                                                                                          : &*found;
+}
+
+bool is_type(const ParseTree& type, std::string_view name) {
+    if (type.contains("typmods") || type.contains("arrayBounds") || !type.contains("names")) {
+        return false;
+    }
+    const ParseTree& names = type.at("names");
+    return !names.empty() && names.back().value("/String/sval"_json_pointer, "") == name;
+}
+
+ParseTree cast_to(ParseTree node, const ParseTree& type) {
+    return ParseTree{{"TypeCast", {{"arg", std::move(node)}, {"typeName", type}}}};
+}
+
+/// (ARRAY[a, b])::T[] -> ARRAY[a::T, b::T]; an empty array keeps its cast, which is its type.
+bool push_into_array(ParseTree& node) {
+    ParseTree* cast = cast_in(node);
+    if (cast == nullptr || !cast->at("typeName").contains("arrayBounds")) {
+        return false;
+    }
+    ParseTree& argument = cast->at("arg");
+    const auto array = argument.find("A_ArrayExpr");
+    if (array == argument.end() || !array->contains("elements")) {
+        return false;
+    }
+    const ParseTree array_type = cast->at("typeName");
+    ParseTree element_type = array_type;
+    element_type.erase("arrayBounds");
+    for (ParseTree& element : array->at("elements")) {
+        const bool nested = element.contains("A_ArrayExpr");
+        element = cast_to(std::move(element), nested ? array_type : element_type);
+    }
+    ParseTree pushed = std::move(argument);
+    node = std::move(pushed);
+    return true;
+}
+
+/// (x::T)::T -> x::T, and ('x'::varchar)::text -> 'x'::text.
+bool drop_inner_cast(ParseTree& node) {
+    ParseTree* outer = cast_in(node);
+    ParseTree* inner = outer == nullptr ? nullptr : cast_in(outer->at("arg"));
+    if (inner == nullptr) {
+        return false;
+    }
+    const bool same = outer->at("typeName") == inner->at("typeName");
+    const bool literal =
+        inner->at("arg").contains("A_Const") && inner->at("arg").at("A_Const").contains("sval") &&
+        is_type(inner->at("typeName"), "varchar") && is_type(outer->at("typeName"), "text");
+    if (!same && !literal) {
+        return false;
+    }
+    ParseTree argument = std::move(inner->at("arg"));
+    outer->at("arg") = std::move(argument);
+    return true;
+}
+
+/// timezone('utc', now()) -> CURRENT_TIMESTAMP AT TIME ZONE 'utc': the same functions, and a dump
+/// of an older server calls them by name.
+void name_call(ParseTree& node) {
+    const auto call = node.is_object() ? node.find("FuncCall") : node.end();
+    if (call == node.end() || !call->contains("funcname")) {
+        return;
+    }
+    call->erase("funcformat");
+    ParseTree& names = call->at("funcname");
+    if (names.size() == 2 && names.front().value("/String/sval"_json_pointer, "") == "pg_catalog") {
+        names.erase(0);
+    }
+    const bool now = names.size() == 1 && !call->contains("args") &&
+                     names.front().value("/String/sval"_json_pointer, "") == "now";
+    if (now) {
+        node = ParseTree{{"SQLValueFunction", {{"op", "SVFOP_CURRENT_TIMESTAMP"}, {"typmod", -1}}}};
+    }
+}
+
+void apply_rules(ParseTree& node) {
+    name_call(node);
+    while (push_into_array(node) || drop_inner_cast(node)) {
+    }
+    if (node.is_structured()) {
+        for (ParseTree& child : node) {
+            apply_rules(child);
+        }
+    }
+    // An inner cast may have become one of two casts only now.
+    while (drop_inner_cast(node)) {
+    }
+}
+
+std::optional<std::string> tree_of(const std::string& sql) {
+    ParseTree tree = try_parse_json(revision::parse_tree_json(sql));
+    // "1) ; SELECT (2" is no expression: a frame must stay one statement.
+    if (tree.is_discarded() || !tree.contains("stmts") || tree.at("stmts").size() != 1) {
+        return std::nullopt;
+    }
+    drop_positions(tree);
+    apply_rules(tree);
+    return json_text(tree);
+}
+
+std::string words_of(std::string_view text) {
+    std::string words;
+    for (const char c : text) {
+        const bool space = c == ' ' || c == '\n' || c == '\t' || c == '\r';
+        if (!space) {
+            words += c;
+        } else if (!words.empty() && words.back() != ' ') {
+            words += ' ';
+        }
+    }
+    return words;
+}
+
+}  // namespace
+
+std::string normalised(std::string_view definition) {
+    for (const Frame& frame : frames) {
+        std::string sql(frame.before);
+        sql.append(definition).append(frame.after);
+        if (std::optional<std::string> tree = tree_of(sql)) {
+            return std::move(*tree);
+        }
+    }
+    return {};
+}
+
+bool same_definition(std::string_view a, std::string_view b) {
+    if (a == b) {
+        return true;
+    }
+    const std::string tree = normalised(a);
+    return tree.empty() ? words_of(a) == words_of(b) : tree == normalised(b);
+}
+
+}  // namespace tapline::catalog

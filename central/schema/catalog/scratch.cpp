@@ -1,0 +1,117 @@
+#include "central/schema/catalog/scratch.hpp"
+
+#include <fmt/format.h>
+
+#include "central/db/pg/url.hpp"
+#include "common/error.hpp"
+
+namespace tapline::catalog {
+
+namespace {
+
+constexpr std::string_view no_privilege = "42501";
+
+// Letters and digits only.
+constexpr std::string_view name_sql = R"sql(
+SELECT $1 || '_' || extract(epoch FROM now())::bigint || '_'
+    || substr(replace(gen_random_uuid()::text, '-', ''), 1, 12)
+)sql";
+// The column is daticulocale before PostgreSQL 17, which has a provider of its own besides.
+constexpr std::string_view locale_sql = R"sql(
+SELECT format('ENCODING %L LC_COLLATE %L LC_CTYPE %L', pg_encoding_to_char(d.encoding), d.datcollate, d.datctype)
+    || CASE coalesce(j->>'datlocprovider', 'c') WHEN 'c' THEN ''
+        WHEN 'i' THEN format(' LOCALE_PROVIDER icu ICU_LOCALE %L', coalesce(j->>'datlocale', j->>'daticulocale'))
+        ELSE format(' LOCALE_PROVIDER builtin BUILTIN_LOCALE %L', j->>'datlocale')
+    END
+FROM pg_database d, to_jsonb(d) AS j WHERE d.datname = current_database()
+)sql";
+constexpr std::string_view leftovers_sql = R"sql(
+SELECT datname FROM pg_database
+WHERE datname ~ ('^' || $2 || '_[0-9]{9,11}_[0-9a-f]{12}$')
+    AND split_part(datname, '_', 3)::bigint + $1 < extract(epoch FROM now())
+    AND pg_has_role(datdba, 'USAGE')
+)sql";
+
+void drop(pg::Session& session, const std::string& name) {
+    session.run(fmt::format("DROP DATABASE IF EXISTS {} WITH (FORCE)", name));
+}
+
+void sweep_left_databases(pg::Session& session, const ScratchKind& kind) {
+    const pg::Result old =
+        session.query(leftovers_sql, static_cast<std::int64_t>(kind.lifetime.count()), kind.prefix);
+    for (const pg::Row row : old) {
+        const std::string name(row.text(0));
+        try {
+            drop(session, name);
+        } catch (const Error& error) {
+            fmt::print(
+                stderr,
+                "database {} is left over from an earlier trial and can't be dropped ({}): drop it "
+                "by hand\n",
+                name,
+                error.what()
+            );
+        }
+    }
+}
+
+}  // namespace
+
+std::string read_locale(pg::Session& session) {
+    return std::string(session.run(locale_sql)[0].text(0));
+}
+
+ScratchDatabase::ScratchDatabase(
+    const pg::ConnectOptions& server, const ScratchKind& kind, const std::string& locale
+)
+    : server_(server) {
+    pg::Session session(server_);
+    sweep_left_databases(session, kind);
+    const std::string name(session.query(name_sql, kind.prefix)[0].text(0));
+    std::string wanted = locale.empty() ? read_locale(session) : locale;
+    // Without a provider the database would get that of template0, which may be ICU.
+    if (session.server_version() >= 150'000 && wanted.find("LOCALE_PROVIDER") == wanted.npos) {
+        wanted += " LOCALE_PROVIDER libc";
+    }
+    try {
+        session.run(fmt::format("CREATE DATABASE {} TEMPLATE template0 {}", name, wanted));
+    } catch (const Error& error) {
+        if (error.sqlstate() != no_privilege) {
+            throw;
+        }
+        throw Error(
+            ErrorKind::refused,
+            "scratch_database",
+            "this role may not create databases, but a trial needs a scratch database beside the "
+            "live one",
+            "connect as a role that may create databases (ALTER ROLE … CREATEDB)",
+            error.sqlstate()
+        );
+    }
+    name_ = name;
+}
+
+ScratchDatabase::~ScratchDatabase() {
+    if (name_.empty()) {
+        return;
+    }
+    try {
+        pg::Session session(server_);
+        drop(session, name_);
+    } catch (const Error& error) {
+        fmt::print(
+            stderr,
+            "database {} couldn't be dropped ({}); a later run drops it\n",
+            name_,
+            error.what()
+        );
+    }
+}
+
+pg::ConnectOptions ScratchDatabase::connect() const {
+    pg::ConnectOptions options = server_;
+    options.url = pg::with_database(server_.url, name_);
+    return options;
+}
+
+}  // namespace tapline::catalog

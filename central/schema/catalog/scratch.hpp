@@ -1,0 +1,56 @@
+// A temporary database that exists for the lifetime of this object. It is used to run revisions and
+// inspect the result, and to test that backups restore.
+#pragma once
+
+#include <chrono>
+#include <string>
+#include <string_view>
+
+#include "central/db/pg/session.hpp"
+
+namespace tapline::catalog {
+
+/// Left behind by a killed program for longer than `lifetime`: swept by the next one of its kind.
+struct ScratchKind {
+    std::string_view prefix;  ///< lower-case letters and _
+    std::chrono::seconds lifetime;
+};
+
+/// Never holds anybody's rows.
+inline constexpr ScratchKind scratch_schema{"tapline_scratch", std::chrono::hours(1)};
+/// Holds a restored backup; a large one takes hours.
+inline constexpr ScratchKind scratch_restored{"tapline_restored", std::chrono::hours(48)};
+
+/// Clauses of CREATE DATABASE for what decides on sorting and letters in the session's database.
+[[nodiscard]] std::string read_locale(pg::Session& session);
+
+class ScratchDatabase {
+  public:
+    /// server: a database on that server to which the role may connect; a new database with its
+    /// encoding and locale is made from template0. Throws Error{refused, "scratch_database"} when
+    /// the role may not create databases, else as pg::Session.
+    /// locale: of read_locale, perhaps on another server; empty: this database's.
+    explicit ScratchDatabase(
+        const pg::ConnectOptions& server,
+        const ScratchKind& kind = scratch_schema,
+        const std::string& locale = {}
+    );
+    /// Drops it, sessions and all. Says on stderr when it can't; never throws.
+    ~ScratchDatabase();
+    ScratchDatabase(const ScratchDatabase&) = delete;
+    ScratchDatabase& operator=(const ScratchDatabase&) = delete;
+
+    /// <prefix>_<seconds since 1970 by the server's clock>_<random>
+    [[nodiscard]] const std::string& name() const noexcept { return name_; }
+
+    /// It stays, under this name; who calls has taken it over.
+    void release() noexcept { name_.clear(); }
+
+    [[nodiscard]] pg::ConnectOptions connect() const;
+
+  private:
+    pg::ConnectOptions server_;
+    std::string name_;
+};
+
+}  // namespace tapline::catalog

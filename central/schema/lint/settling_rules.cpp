@@ -1,0 +1,254 @@
+// Rules by which pours are settled, as a revision brings them (docs/settling.md). What is wrong
+// with them shows on the taps otherwise, whose pours wait.
+#include <algorithm>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/rules.hpp"
+#include "central/schema/lint/expression.hpp"
+#include "central/schema/lint/statement.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::lint {
+
+namespace {
+
+constexpr std::string_view table_name = "tapline.settling_rules";
+constexpr std::string_view brought = "settling rules ";
+
+/// Column -> text, as far as it is written out.
+using Written = std::map<std::string, std::string>;
+
+std::vector<Written> inserted_rows(Node insert) {
+    std::vector<std::string> names;
+    for (const Node column : insert["cols"].items()) {
+        names.push_back(column["name"].text());
+    }
+    std::vector<Written> rows;
+    for (const Node list : insert["selectStmt"]["valuesLists"].items()) {
+        Written& row = rows.emplace_back();
+        const auto values = list["items"].items();
+        for (std::size_t i = 0; i < std::min(values.size(), names.size()); ++i) {
+            if (auto text = constant_text(values[i])) {
+                row[names[i]] = std::move(*text);
+            }
+        }
+    }
+    return rows;
+}
+
+std::vector<Written> updated_rows(Node update) {
+    Written row;
+    for (const Node target : update["targetList"].items()) {
+        if (auto text = constant_text(target["val"])) {
+            row[target["name"].text()] = std::move(*text);
+        }
+    }
+    const auto names = constants_in(update["whereClause"]);
+    if (names.size() == 1 && !row.contains("name")) {
+        row["name"] = *names.begin();
+    }
+    return {row};
+}
+
+/// What WHERE name … means, as far as it is a plain comparison; everything else may mean all.
+bool means(Node where, const std::string& name) {
+    const std::string kind = where["kind"].text();
+    const auto operators = where["name"].strings();
+    const bool plain = (kind == "AEXPR_OP" || kind == "AEXPR_IN") && operators.size() == 1;
+    if (!plain || (operators[0] != "=" && operators[0] != "<>")) {
+        return true;
+    }
+    return constants_in(where).contains(name) == (operators[0] == "=");
+}
+
+struct Bases {
+    std::vector<bar::Rules> known;
+    bool guessed = false;
+};
+
+/// The rules that `body` is based on may have come by another revision, or by `rules add`: the
+/// newest of the program's own stand in for them.
+Bases bases_of(const std::string& body) {
+    constexpr std::string_view line = "-- Based On: ";
+    Bases bases{bar::built_in_rules()};
+    auto& known = bases.known;
+    if (const auto at = body.find(line); at != std::string::npos) {
+        const auto begin = at + line.size();
+        const std::string name = body.substr(begin, body.find_first_of(" \r\n", begin) - begin);
+        const bool there = std::any_of(known.begin(), known.end(), [&name](const auto& each) {
+            return each.name == name;
+        });
+        if (!there) {
+            bar::Rules base = known.front();
+            base.name = name;
+            base.needs.clear();
+            known.push_back(std::move(base));
+            bases.guessed = true;
+        }
+    }
+    return bases;
+}
+
+/// Of a table that is known whole.
+const Relation* known_table(const Catalog& catalog, const std::string& name) {
+    const Relation* relation = catalog.relation(name);
+    return relation != nullptr && relation->complete ? relation : nullptr;
+}
+
+void check_needs(
+    const Catalog& catalog, const bar::Rules& rules, std::vector<std::string>& problems
+) {
+    for (const std::string& need : rules.needs) {
+        const auto dot = std::min(need.find('.'), need.size());
+        const Relation* table = known_table(catalog, need.substr(0, dot));
+        if (table != nullptr && dot < need.size() && !table->column(need.substr(dot + 1))) {
+            problems.push_back(
+                fmt::format("the rules need {}, which doesn't exist after this revision", need)
+            );
+        }
+    }
+}
+
+void check_book(
+    const Catalog& catalog, const bar::Rules& rules, std::vector<std::string>& problems
+) {
+    const bar::Target target = bar::target_of(rules);
+    const Relation* table = known_table(catalog, target.table);
+    if (table == nullptr) {
+        return;
+    }
+    for (const std::string& name : target.columns) {
+        if (table->column(name) == nullptr) {
+            problems.push_back(fmt::format(
+                "`book` writes to {}.{}, which doesn't exist after this revision",
+                target.table,
+                name
+            ));
+        }
+    }
+    for (const Column& column : table->columns) {
+        const bool filled = has_item(target.columns, column.name);
+        if (column.not_null && !column.has_default && !filled) {
+            problems.push_back(fmt::format(
+                "`book` leaves out {}.{}, which is NOT NULL without a default",
+                target.table,
+                column.name
+            ));
+        }
+    }
+}
+
+std::vector<std::string> problems_of(const Catalog& catalog, const std::string& body) {
+    std::vector<std::string> problems;
+    try {
+        const bar::RulesFile file{"this text", body};
+        const Bases bases = bases_of(body);
+        const bar::Rules rules = bar::read_rules({&file, 1}, bases.known).front();
+        for (const bar::Text* text : bar::texts_of(rules)) {
+            const Tree tree = Tree::parse(text->sql);
+            if (tree.problem()) {
+                problems.push_back(fmt::format(
+                    "section `{}`: {}",
+                    text->name.substr(0, text->name.rfind(' ')),
+                    tree.problem()->message
+                ));
+            }
+        }
+        check_needs(catalog, rules, problems);
+        if (!bases.guessed || body.find("-- tapline: book") != std::string::npos) {
+            check_book(catalog, rules, problems);
+        }
+    } catch (const Error& error) {
+        if (error.code() != "bad_rules") {
+            throw;
+        }
+        problems.emplace_back(error.what());
+    }
+    return problems;
+}
+
+}  // namespace
+
+bool is_settling_rules(const std::string& table) noexcept {
+    return table == table_name;
+}
+
+void judge_settling_rules(Statement& s, Node node) {
+    const bool insert = node.is("InsertStmt");
+    if (node.is("DoStmt")) {
+        s.find(Hazard::cannot_be_checked, "settling rules", "a DO block may change the rules");
+        return;
+    }
+    if ((!insert && !node.is("UpdateStmt")) ||
+        !is_settling_rules(relation_name(node["relation"]))) {
+        return;
+    }
+    const auto rows = insert ? inserted_rows(node) : updated_rows(node);
+    const bool written_out =
+        !rows.empty() && std::all_of(rows.begin(), rows.end(), [](const Written& row) {
+            return row.contains("body");
+        });
+    if (!written_out) {
+        s.find(
+            Hazard::cannot_be_checked,
+            "settling rules",
+            "the rules' text isn't given as a literal for the column `body`",
+            "INSERT INTO tapline.settling_rules (name, body) VALUES ('…', $rules$…$rules$)"
+        );
+    }
+    for (const Written& row : rows) {
+        const auto name = row.find("name");
+        if (name != row.end()) {
+            s.catalog.fresh_objects.insert(std::string(brought) + name->second);
+        }
+        const auto body = row.find("body");
+        const auto problems =
+            body == row.end() ? std::vector<std::string>() : problems_of(s.catalog, body->second);
+        if (!problems.empty()) {
+            s.find(
+                Hazard::settling_rules_broken,
+                name == row.end() ? "settling rules" : std::string(brought) + name->second,
+                joined(problems, "; ")
+            );
+        }
+    }
+}
+
+void take_back_settling_rules(Statement& s, Node statement) {
+    auto& made = s.catalog.fresh_objects;
+    if (statement["onConflictClause"]) {
+        for (const Written& row : inserted_rows(statement)) {
+            if (const auto name = row.find("name"); name != row.end()) {
+                made.erase(std::string(brought) + name->second);
+            }
+        }
+        return;
+    }
+    for (auto each = made.lower_bound(brought); each != made.end() && each->starts_with(brought);) {
+        const bool gone = means(statement["whereClause"], each->substr(brought.size()));
+        each = gone ? made.erase(each) : std::next(each);
+    }
+}
+
+void judge_left_settling_rules(Statement& s) {
+    const auto& made = s.catalog.fresh_objects;
+    for (auto each = made.lower_bound(brought); each != made.end() && each->starts_with(brought);
+         ++each) {
+        s.find(
+            Hazard::settling_rules_broken,
+            *each,
+            "the upgrade adds or changes these rules, but this downgrade doesn't undo that; the "
+            "rules may then not fit the tables, and a repeated INSERT of them fails",
+            fmt::format(
+                "DELETE FROM {} WHERE name = '{}', or restore the previous body with UPDATE",
+                table_name,
+                each->substr(brought.size())
+            )
+        );
+    }
+}
+
+}  // namespace tapline::lint

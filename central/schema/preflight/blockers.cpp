@@ -1,0 +1,52 @@
+#include "central/schema/preflight/blockers.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include "central/schema/revision/fleet_gate.hpp"
+
+namespace tapline::preflight {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+Json text_or_null(const std::string& text) {
+    return text.empty() ? Json(nullptr) : Json(text);
+}
+
+}  // namespace
+
+Json blockers_json(const std::vector<compat::Blocker>& blockers) {
+    Json list = Json::array();
+    for (const compat::Blocker& one : blockers) {
+        list.push_back(
+            {{"controller", one.controller},
+             {"status", one.status},
+             {"agent_version", one.agent_version},
+             {"last_seen", one.last_seen ? Json(*one.last_seen) : Json(nullptr)},
+             {"journal", text_or_null(one.journal_id)},
+             {"revision", text_or_null(one.revision)},
+             {"oldest_unacked", text_or_null(one.oldest_unacked)},
+             {"rows", one.rows},
+             {"since", one.since},
+             {"reason", compat::to_string(one.reason)},
+             {"why", compat::why(one)}}
+        );
+    }
+    return list;
+}
+
+Json blockers_of(
+    pg::Session& session,
+    const revision::LineageSet& set,
+    const std::vector<revision::PartStep>& steps
+) {
+    try {
+        revision::check_contracts(session, set, steps);
+    } catch (const compat::Blocked& blocked) {
+        return blockers_json(blocked.blockers());
+    }
+    return Json::array();
+}
+
+}  // namespace tapline::preflight

@@ -1,0 +1,24 @@
+// Machine-readable output of the journals that block a contract.
+#pragma once
+
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "central/db/compat/blockers.hpp"
+#include "central/db/pg/session.hpp"
+#include "central/schema/revision/lineage_set.hpp"
+#include "common/revision/plan.hpp"
+
+namespace tapline::preflight {
+
+[[nodiscard]] nlohmann::ordered_json blockers_json(const std::vector<compat::Blocker>& blockers);
+
+/// Of what these steps break for somebody.
+[[nodiscard]] nlohmann::ordered_json blockers_of(
+    pg::Session& session,
+    const revision::LineageSet& set,
+    const std::vector<revision::PartStep>& steps
+);
+
+}  // namespace tapline::preflight

@@ -1,0 +1,183 @@
+#include "central/schema/preflight/hazards.hpp"
+
+#include <algorithm>
+#include <iostream>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/schema/lint/lint.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::preflight {
+
+namespace {
+
+/// Only those of the upgrade: a downgrade isn't what is about to run.
+void take_upgrade(lint::Report& into, lint::Report report) {
+    std::erase_if(report.findings, [](const lint::Finding& each) {
+        return each.direction != revision::Direction::upgrade;
+    });
+    into.append(std::move(report));
+}
+
+void print_lint(const lint::Report& report) {
+    for (const lint::Finding& each : report.findings) {
+        std::cerr << fmt::format(
+            "{} line {}: {} {}: {}\n    {}\n",
+            each.file,
+            each.line,
+            each.severity == lint::Severity::block ? "refused," : "note,",
+            lint::to_string(each.hazard),
+            each.message,
+            each.safe_way
+        );
+    }
+}
+
+}  // namespace
+
+lint::Catalog catalog_at(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
+    lint::Catalog catalog;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        const revision::IdSet there = set[i].lineage.with_ancestors(applied[i]);
+        for (const revision::Revision& each : set[i].lineage.revisions()) {
+            if (there.contains(each.id)) {
+                lint::apply(catalog, each.upgrade, each.file);
+                catalog.mark_in_use();
+            }
+        }
+    }
+    return catalog;
+}
+
+nlohmann::ordered_json lint_json(const lint::Report& report) {
+    nlohmann::ordered_json list = nlohmann::ordered_json::array();
+    for (const lint::Finding& each : report.findings) {
+        list.push_back(
+            {{"file", each.file},
+             {"line", each.line},
+             {"hazard", lint::to_string(each.hazard)},
+             {"severity", lint::to_string(each.severity)},
+             {"object", each.object},
+             {"lock", lint::to_string(each.lock)},
+             {"message", each.message},
+             {"safe_way", each.safe_way}}
+        );
+    }
+    return {{"findings", list}};
+}
+
+lint::Report upgrade_findings(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& applied,
+    const std::vector<revision::PartStep>& steps
+) {
+    // A lineage that begins has no rows and nobody who waits.
+    const bool anything_open = std::any_of(steps.begin(), steps.end(), [&](const auto& step) {
+        return !applied[step.part].empty();
+    });
+    if (!anything_open) {
+        return {};
+    }
+    lint::Catalog catalog = catalog_at(set, applied);
+    lint::Report report;
+    for (const revision::PartStep& step : steps) {
+        const revision::Revision& revision = set[step.part].lineage.at(step.step.id);
+        lint::Report found = lint::lint_revision(catalog, revision);
+        if (!applied[step.part].empty()) {
+            take_upgrade(report, std::move(found));
+        }
+    }
+    return report;
+}
+
+void refuse_hazards(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& applied,
+    const std::vector<revision::PartStep>& steps
+) {
+    const lint::Report report = upgrade_findings(set, applied, steps);
+    print_lint(report);
+    if (!report.blocks()) {
+        return;
+    }
+    const auto blocking =
+        std::ranges::count(report.findings, lint::Severity::block, &lint::Finding::severity);
+    throw Error(
+        ErrorKind::refused,
+        "lint",
+        fmt::format("the steps to run contain {} to a live database", counted(blocking, "hazard")),
+        "nothing was changed; rewrite these steps the safe way shown above, or allow a hazard with "
+        "`-- tapline: allow <hazard>: <reason>` before its statement"
+    );
+}
+
+std::vector<std::string> dropped_tables(
+    lint::Catalog& catalog, const revision::DatabaseLineage& lineage, const revision::Step& step
+) {
+    const revision::Revision& revision = lineage.lineage.at(step.id);
+    // Rows of ours have guards of their own.
+    const bool of_the_bar = lineage.name == revision::LineageName::app;
+    const lint::Report report = lint::lint_section(
+        catalog, revision.downgrade, {revision.file, revision::Direction::downgrade}
+    );
+    catalog.mark_in_use();
+    std::vector<std::string> tables;
+    for (const lint::Finding& finding : report.findings) {
+        if (finding.hazard != lint::Hazard::data_loss || !of_the_bar) {
+            continue;
+        }
+        // "table a, table b column c": only whole tables.
+        std::string_view left = finding.object;
+        while (!left.empty()) {
+            const std::size_t comma = std::min(left.find(", "), left.size());
+            const std::string_view one = left.substr(0, comma);
+            if (one.starts_with("table ") && one.find(' ', 6) == std::string_view::npos) {
+                tables.emplace_back(one.substr(6));
+            }
+            left.remove_prefix(std::min(comma + 2, left.size()));
+        }
+    }
+    return tables;
+}
+
+void refuse_row_losses(
+    pg::Session& session,
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& applied,
+    const std::vector<revision::PartStep>& steps
+) {
+    // One step is judged by the runner's guard, in its own transaction.
+    if (steps.size() < 2) {
+        return;
+    }
+    lint::Catalog catalog = catalog_at(set, applied);
+    std::vector<std::string> filled;
+    for (const revision::PartStep& step : steps) {
+        for (const std::string& table : dropped_tables(catalog, set[step.part], step.step)) {
+            const pg::Result name = session.query(
+                "SELECT to_regclass($1)::text FROM set_config('search_path', 'public', false)",
+                table
+            );
+            if (!name[0].is_null(0) &&
+                session.run(fmt::format("SELECT EXISTS (SELECT 1 FROM {})", name[0].text(0)))[0]
+                    .boolean(0)) {
+                filled.push_back(fmt::format("{} ({})", table, step.step.id));
+            }
+        }
+    }
+    if (!filled.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "rows_would_go",
+            fmt::format("this would drop tables that hold rows: {}", joined(filled)),
+            "nothing was changed; take a backup, and if you accept losing the rows, run this again "
+            "with --discard-rows"
+        );
+    }
+}
+
+}  // namespace tapline::preflight

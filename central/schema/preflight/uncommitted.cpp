@@ -1,0 +1,69 @@
+#include "central/schema/preflight/uncommitted.hpp"
+
+#include <sstream>
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "common/child.hpp"
+#include "common/config.hpp"
+#include "common/log.hpp"
+
+namespace tapline::preflight {
+
+namespace {
+
+/// As the directory's owner: a repository's own settings can name programs, which root mustn't run.
+ChildEnd git_status(const std::string& directory) {
+    Child git{{}, {{"PATH", "/usr/bin:/bin"}, {"GIT_OPTIONAL_LOCKS", "0"}, {"LC_ALL", "C"}}, "/"};
+
+    struct stat owner {};
+
+    if (::geteuid() == 0 && ::stat(directory.c_str(), &owner) == 0 && owner.st_uid != 0) {
+        git.arguments = {
+            "/usr/bin/setpriv",
+            fmt::format("--reuid={}", owner.st_uid),
+            fmt::format("--regid={}", owner.st_gid),
+            "--clear-groups"};
+    } else {
+        git.environment["HOME"] = process_environment()("HOME").value_or("/");
+    }
+    for (const char* word :
+         {"/usr/bin/git",
+          "-C",
+          directory.c_str(),
+          "status",
+          "--porcelain",
+          "--untracked-files=all",
+          "--ignored",
+          "--",
+          "."}) {
+        git.arguments.emplace_back(word);
+    }
+    return run_child(git, {std::chrono::seconds(60)});
+}
+
+}  // namespace
+
+Uncommitted uncommitted_files(const std::string& directory) {
+    const ChildEnd end = git_status(directory);
+    if (end.exit_code != 0) {
+        return {
+            {},
+            end.err.empty() ? fmt::format("git failed with exit code {}", end.exit_code)
+                            : printable(end.err.substr(0, end.err.find('\n')), 200)};
+    }
+    Uncommitted found;
+    std::istringstream lines(end.out);
+    for (std::string line; std::getline(lines, line);) {
+        // Ignored ones count where they are revisions.
+        if (!line.starts_with("!!") || line.ends_with(".sql") || line.ends_with('/')) {
+            found.files.push_back(printable(line, 80));
+        }
+    }
+    return found;
+}
+
+}  // namespace tapline::preflight

@@ -1,0 +1,319 @@
+#include "central/schema/rekey/contract.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/rekey/phases.hpp"
+#include "central/schema/rekey/settling.hpp"
+#include "central/schema/rekey/triggers.hpp"
+#include "central/schema/rekey/verify.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+
+namespace tapline::rekey {
+
+namespace {
+
+// DROP COLUMN would silently take along every index and constraint that has no copy.
+constexpr std::string_view dependents_sql = R"sql(
+        SELECT format('%s depends on %s.%s', pg_describe_object(d.classid, d.objid, d.objsubid), m.name, p.old_column)
+        FROM {schema}.pair p JOIN {schema}.member m USING (member)
+        JOIN pg_attribute a ON a.attrelid = to_regclass(m.name) AND quote_ident(a.attname) = p.old_column
+        JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = a.attrelid AND d.refobjsubid = a.attnum
+        LEFT JOIN pg_class c ON d.classid = 'pg_class'::regclass AND c.oid = d.objid
+        LEFT JOIN pg_index i ON i.indexrelid = c.oid
+        LEFT JOIN pg_constraint k ON d.classid = 'pg_constraint'::regclass AND k.oid = d.objid
+        LEFT JOIN pg_trigger g ON d.classid = 'pg_trigger'::regclass AND g.oid = d.objid
+        LEFT JOIN pg_attrdef f ON d.classid = 'pg_attrdef'::regclass AND f.oid = d.objid
+        WHERE (c.relkind = 'S' OR f.adnum = a.attnum OR coalesce(c.relname, g.tgname) ~ '^[!~]?{name}_') IS NOT TRUE
+            AND NOT EXISTS (SELECT FROM {schema}.twin w JOIN {schema}.member o USING (member)
+                WHERE to_regclass(o.name) = coalesce(i.indrelid, k.conrelid)
+                    AND w.old_name = quote_ident(coalesce(c.relname, k.conname))))sql";
+
+// A use is stored once a minute, so it may be a minute younger than its row.
+constexpr std::string_view users_sql = R"sql(
+        UNION SELECT CASE u.how WHEN 'hidden' THEN format('this role needs pg_read_all_stats to see the program %L', u.program)
+            ELSE format('the program %L %ss %s by an old column', u.program, u.how, m.name) END
+        FROM (SELECT member, program, how, seen_at + interval '1 minute' AS seen_at FROM {schema}.old_use
+            UNION ALL SELECT member, program, how, seen_at FROM {schema}.old_sessions()) u
+        JOIN {schema}.member m USING (member)
+        WHERE u.seen_at > now() - interval '{quiet} seconds' AND u.program <> ALL ({ignored}))sql";
+
+constexpr std::string_view functions_sql = R"sql(
+        UNION SELECT format('the function %s names an old column of %s', p.oid::regproc, m.name)
+        FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
+        LEFT JOIN pg_trigger g ON g.tgfoid = p.oid AND g.tgrelid = to_regclass(m.name)
+        WHERE p.pronamespace::regnamespace::text !~ '^tapline_rekey' AND p.oid::regproc::text <> ALL ({ignored})
+            AND (replace(encode(g.tgargs, 'escape'), chr(92) || '000', ' ') ~* m.old_pattern
+                OR p.pronamespace::regnamespace::text <> 'tapline' AND p.prosrc ~* m.old_pattern
+                    AND (g.oid IS NOT NULL OR concat_ws(' ', p.prosrc, pg_get_function_arguments(p.oid),
+                        pg_get_function_result(p.oid)) ~* m.name_pattern)))sql";
+
+// The new columns are the last ones, so such an INSERT would put its values into other columns.
+constexpr std::string_view positional_pattern =
+    R"sql(('insert[[:space:]]+into([[:space:]]+[^[:space:](]*)?' || m.name_pattern
+                || '[[:space:](]*(as[[:space:]]+[^[:space:](]+[[:space:](]+)?'
+                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'
+                || '|merge[[:space:]]+into([[:space:]]+only)?([[:space:]]+[^[:space:](]*)?' || m.name_pattern
+                || '[^;]*[[:<:]]insert[[:space:]]+(overriding|values)[[:>:]]'))sql";
+constexpr std::string_view positional_sql = R"sql(
+        UNION SELECT format('the function %s inserts into %s without a column list', p.oid::regproc, m.name)
+        FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
+        WHERE p.pronamespace::regnamespace::text !~ '^tapline($|_rekey)' AND p.oid::regproc::text <> ALL ({ignored})
+            AND p.prosrc ~* {positional})sql";
+constexpr std::string_view positional_rules_sql =
+    "SELECT format('the settling rules insert into %s without a column list', m.name) "
+    "FROM {}.member m WHERE $1 ~* {} ORDER BY 1";
+
+// The old column takes its sequence along. PostgreSQL records no use of it in a function's text.
+constexpr std::string_view sequences_sql = R"sql(
+        UNION SELECT format('the function %s uses the sequence %I, which the contract drops', f.oid::regproc, s.relname)
+        FROM {schema}.pair p JOIN {schema}.member m USING (member)
+        JOIN pg_attribute a ON a.attrelid = to_regclass(m.name) AND quote_ident(a.attname) = p.old_column
+        JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = a.attrelid AND d.refobjsubid = a.attnum
+        JOIN pg_class s ON d.classid = 'pg_class'::regclass AND s.oid = d.objid AND s.relkind = 'S'
+        JOIN pg_proc f ON f.oid >= 16384 AND strpos(lower(f.prosrc), lower(s.relname)) > 0
+        WHERE f.pronamespace::regnamespace::text !~ '^tapline_rekey' AND f.oid::regproc::text <> ALL ({ignored}))sql";
+
+constexpr std::string_view guard_sql = R"sql(
+DECLARE
+    reasons text;
+BEGIN
+    PERFORM pg_stat_clear_snapshot();
+    reasons := (SELECT string_agg(DISTINCT why, '; ') FROM ({}) AS blockers (why));
+    IF reasons IS NOT NULL THEN
+        RAISE EXCEPTION 'the old columns are still needed: %', left(reasons, 2000)
+            USING HINT = 'nothing was dropped; see `tapline-central rekey status` and `rekey verify`';
+    END IF;
+END )sql";
+
+// $1 table, $2 column
+constexpr std::string_view old_column_sql = R"sql(
+SELECT quote_literal(col_description(a.attrelid, a.attnum)), pg_get_expr(f.adbin, f.adrelid),
+    pg_get_serial_sequence($1, $2), CASE a.attidentity WHEN 'a' THEN 'ALWAYS' WHEN 'd' THEN 'BY DEFAULT' END,
+    concat('START ', s.seqstart, ' INCREMENT ', s.seqincrement, ' MINVALUE ', s.seqmin, ' CACHE ', s.seqcache,
+        ' MAXVALUE ' || nullif(nullif(s.seqmax, 2147483647), 32767), CASE WHEN s.seqcycle THEN ' CYCLE' END),
+    (SELECT d.refobjid::regclass FROM pg_depend d JOIN pg_sequence ON seqrelid = d.refobjid
+        WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid LIMIT 1)
+FROM pg_attribute a LEFT JOIN pg_attrdef f ON f.adrelid = a.attrelid AND f.adnum = a.attnum
+LEFT JOIN pg_sequence s ON s.seqrelid = pg_get_serial_sequence($1, $2)::regclass
+WHERE a.attrelid = $1::text::regclass AND a.attname = $2::text
+)sql";
+
+// An identity's sequence can't move to another column.
+constexpr std::string_view move_identity_sql =
+    R"sql(    PERFORM set_config('tapline.rekey_last', coalesce(pg_sequence_last_value({4}), nextval({4}))::text, true);
+    ALTER TABLE {0} ALTER {1} DROP IDENTITY;
+    ALTER TABLE {0} ALTER {2} ADD GENERATED {3};
+    PERFORM setval({4}, current_setting('tapline.rekey_last')::bigint);
+)sql";
+
+std::string blockers_sql(const Conversion& conversion, const ContractTerms& terms) {
+    // A bigint takes over the old name, so programs go on. A function may declare an integer.
+    return fmt::format(
+        fmt::runtime(std::string(dependents_sql)
+                         .append(functions_sql)
+                         .append(positional_sql)
+                         .append(conversion.is_uuid() ? users_sql : "")
+                         .append(conversion.is_uuid() ? sequences_sql : "")),
+        fmt::arg("positional", positional_pattern),
+        fmt::arg("schema", conversion.schema()),
+        fmt::arg("name", conversion.name),
+        fmt::arg("quiet", terms.quiet.count()),
+        fmt::arg("ignored", text_array(terms.ignored))
+    );
+}
+
+std::string unpaired_sql(const Conversion& conversion) {
+    Names tables;
+    for (const Member& member : conversion.members) {
+        Names tests{is_unfilled(member)};
+        for (const Pair& pair : member.pairs) {
+            tests.push_back(conversion.is_mismatched(member, pair));
+        }
+        tables.push_back(fmt::format(
+            "\n        SELECT {} WHERE EXISTS (SELECT FROM {} t\n        WHERE {})",
+            draft::literal(member.name + " has rows without their pair"),
+            member.name,
+            joined(tests, "\n        OR ")
+        ));
+    }
+    return joined(tables, " UNION ALL");
+}
+
+std::string guard(const std::string& blockers) {
+    return "DO " + draft::body_literal(fmt::format(guard_sql, blockers)) + ";\n";
+}
+
+/// A bigint goes on counting where the integer stopped. old: of old_column_sql
+std::string move_default(const Member& member, const Pair& pair, const pg::Row& old) {
+    if (!old.is_null(3)) {
+        return fmt::format(
+            move_identity_sql,
+            member.name,
+            pair.old_column,
+            pair.new_column,
+            fmt::format(
+                "{} AS IDENTITY (SEQUENCE NAME {} {})", old.text(3), old.text(2), old.text(4)
+            ),
+            draft::literal(old.text(2))
+        );
+    }
+    std::string sql;
+    if (!old.is_null(1)) {
+        sql += alter(member, fmt::format("ALTER {} SET DEFAULT {}", pair.new_column, old.text(1)));
+    }
+    if (!old.is_null(2)) {
+        sql += fmt::format(
+            "    ALTER SEQUENCE {} OWNED BY {}.{};\n", old.text(2), member.name, pair.new_column
+        );
+    }
+    if (!old.is_null(5)) {
+        sql += fmt::format("    ALTER SEQUENCE {} AS bigint;\n", old.text(5));
+    }
+    return sql;
+}
+
+std::string replace_column(
+    pg::Session& session, const Conversion& conversion, const Member& member, const Pair& pair
+) {
+    const pg::Result old = session.query(old_column_sql, member.name, bare(pair.old_column));
+    const bool random = conversion.is_uuid() && member.is_key(pair);
+    std::string sql = conversion.copy_grants(member, pair);
+    sql += alter(
+        member,
+        "ALTER " + pair.new_column + (random ? " SET DEFAULT gen_random_uuid()" : " DROP DEFAULT")
+    );
+    if (!old[0].is_null(0)) {
+        sql += fmt::format(
+            "    COMMENT ON COLUMN {}.{} IS {};\n", member.name, pair.new_column, old[0].text(0)
+        );
+    }
+    const std::string drop = alter(member, "DROP " + pair.old_column);
+    if (conversion.is_uuid()) {
+        return sql + drop;
+    }
+    return sql + move_default(member, pair, old[0]) + drop +
+           alter(member, "RENAME " + pair.new_column + " TO " + pair.old_column);
+}
+
+/// Programs recognise violations by the constraint's name.
+std::string take_over_name(const Member& member, const Twin& twin) {
+    switch (twin.kind) {
+        case Twin::Kind::index:
+            return fmt::format(
+                "    ALTER INDEX {} RENAME TO {};\n",
+                beside(member.name, twin.new_name),
+                twin.old_name
+            );
+        case Twin::Kind::unique:
+            return alter(
+                member, "ADD CONSTRAINT " + twin.old_name + " UNIQUE USING INDEX " + twin.new_name
+            );
+        case Twin::Kind::foreign:
+            return alter(member, "RENAME CONSTRAINT " + twin.new_name + " TO " + twin.old_name);
+        case Twin::Kind::primary:
+            break;
+    }
+    return {};
+}
+
+std::string drop_old_columns(pg::Session& session, const Conversion& conversion) {
+    const pg::Transaction qualified(session, "SET LOCAL search_path = pg_catalog");
+    std::string links, columns, names;
+    for (const Member& member : conversion.members) {
+        links += drop_triggers(conversion, member);
+        for (const Twin& twin : member.twins) {
+            links += twin.kind == Twin::Kind::foreign
+                         ? alter(member, "DROP CONSTRAINT " + twin.old_name)
+                         : "";
+            names += take_over_name(member, twin);
+        }
+        for (const Pair& pair : member.pairs) {
+            columns += replace_column(session, conversion, member, pair);
+        }
+    }
+    return links + columns + names;
+}
+
+void require_ready(pg::Session& session, const Position& position, const ContractTerms& terms) {
+    const Conversion& conversion = position.conversion;
+    if (position.whole + 1 != conversion.steps().size()) {
+        throw Error(
+            ErrorKind::refused,
+            "wrong_phase",
+            fmt::format(
+                "the contract can be written only after {}_promote, but this database is at {}",
+                conversion.name,
+                position.last_whole()
+            ),
+            "nothing was written; `tapline-central rekey status` shows the next step"
+        );
+    }
+    Names blockers = contract_blockers(session, conversion, terms);
+    for (const auto& findings :
+         {broken_integrity(session, position), untranslated_receipts(session, position)}) {
+        for (const Remark& finding : findings) {
+            blockers.push_back(finding.table + ": " + finding.message);
+        }
+    }
+    if (!blockers.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "old_key_in_use",
+            "the old columns are still needed: " + printable(joined(blockers, "; "), 4'000),
+            "nothing was written; switch everything listed to the new columns, and see `rekey "
+            "repair`. Pass --ignore NAME for a program or function that only seems to use an old "
+            "column"
+        );
+    }
+}
+
+}  // namespace
+
+Names contract_blockers(
+    pg::Session& session, const Conversion& conversion, const ContractTerms& terms
+) {
+    Names blockers = texts_of(session.run(fmt::format(
+        "SELECT DISTINCT why FROM ({}) b (why) ORDER BY 1 LIMIT {}",
+        blockers_sql(conversion, terms),
+        max_old_uses
+    )));
+    const auto in_rules =
+        fmt::format(positional_rules_sql, conversion.schema(), positional_pattern);
+    std::ranges::move(
+        texts_of(session.query(in_rules, sql_of_rules(session))), std::back_inserter(blockers)
+    );
+    if (std::string rules = old_columns_in_rules(session, conversion); !rules.empty()) {
+        blockers.insert(blockers.begin(), std::move(rules));
+    }
+    return blockers;
+}
+
+revision::NewRevision contract_of(
+    pg::Session& session, const Position& position, const ContractTerms& terms
+) {
+    require_ready(session, position, terms);
+    const Conversion& conversion = position.conversion;
+    Names tables;
+    for (const Member& member : conversion.members) {
+        tables.insert(tables.begin(), member.name);
+    }
+    revision::NewRevision contract;
+    contract.id = conversion.steps().back();
+    contract.message = "drop the integer keys";
+    contract.phase = revision::Phase::contract;
+    contract.irreversible = conversion.is_uuid()
+                                ? "the old ids remain only in the maps of " + conversion.schema()
+                                : "new ids may not fit the old type";
+    // The rows are read before any lock is taken. The guard for programs comes after that long
+    // read, and before the locks, so that a refusal never holds up the bar.
+    contract.sql = guard(unpaired_sql(conversion)) + guard(blockers_sql(conversion, terms)) +
+                   under_lock(tables, drop_old_columns(session, conversion)) +
+                   drop_trigger_functions(conversion);
+    return contract;
+}
+
+}  // namespace tapline::rekey

@@ -1,0 +1,129 @@
+#include "central/schema/rekey/settling.hpp"
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/schema/rekey/schema.hpp"
+#include "central/schema/revision/own_tables.hpp"
+
+namespace tapline::rekey {
+
+namespace {
+
+constexpr std::string_view parameters_sql =
+    "SELECT array_to_string(parameter_types, ', ') FROM pg_prepared_statements WHERE name = "
+    "'rekey_probe'";
+constexpr std::string_view probed_columns_sql = R"sql(
+SELECT (pg_identify_object(d.refclassid, d.refobjid, d.refobjsubid)).identity
+FROM pg_depend d JOIN pg_proc p ON d.classid = 'pg_proc'::regclass AND p.oid = d.objid
+WHERE p.pronamespace = pg_my_temp_schema() AND d.refobjsubid > 0
+)sql";
+// {0} a column of the rules' `pours`, {1} that statement
+constexpr std::string_view some_key_sql =
+    "SELECT f.{0}::text FROM ({1}\n) f (pour_id, tap, guest_id, keg_id) WHERE f.{0} IS NOT NULL "
+    "LIMIT 1";
+// {0} a map, {1} a column of the receipt
+constexpr std::string_view to_new_sql =
+    "(SELECT m.new_key::text FROM {0} m WHERE m.old_id = CASE WHEN length(t.{1}) < 21 THEN "
+    "t.{1}::bigint END)";
+constexpr std::string_view to_old_sql =
+    "(SELECT max(m.old_id)::text FROM {0} m WHERE m.new_key = CASE WHEN length(t.{1}) = 36 THEN "
+    "t.{1}::uuid END)";
+
+const bar::Rules* present_rules(pg::Session& session) {
+    const bar::Situation there = bar::look(session);
+    return bar::readable(there.rules, there.schema);
+}
+
+/// PostgreSQL records the columns that a function's body uses, so no alias can mislead us.
+Names columns_used_by(pg::Session& session, const std::string& sql) {
+    const pg::Transaction rolled_back(session);
+    session.run("PREPARE rekey_probe AS " + sql);
+    const std::string types(session.run(parameters_sql)[0].text(0));
+    session.run("DEALLOCATE rekey_probe");
+    session.run(fmt::format(
+        "CREATE FUNCTION pg_temp.probe({}) RETURNS void BEGIN ATOMIC {}\n; END", types, sql
+    ));
+    return texts_of(session.run(probed_columns_sql));
+}
+
+/// The map that has this uuid; empty: none, or it is no uuid.
+std::string map_with(pg::Session& session, const Conversion& conversion, const std::string& key) {
+    if (key.size() != 36 || key.find_first_not_of("0123456789abcdef-") != std::string::npos) {
+        return {};
+    }
+    for (const Member& member : conversion.members) {
+        std::string map = conversion.map(member.number);
+        if (member.has_key &&
+            !session.query("SELECT FROM " + map + " WHERE new_key = $1::uuid", key).empty()) {
+            return map;
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+std::vector<WireColumn> columns_on_the_wire(pg::Session& session) {
+    const bar::Rules* rules = present_rules(session);
+    return rules == nullptr ? std::vector<WireColumn>{} : wire_columns(rules->facts.sql);
+}
+
+std::string sql_of_rules(pg::Session& session) {
+    std::string all;
+    if (const bar::Rules* rules = present_rules(session)) {
+        for (const bar::Text* text : bar::texts_of(*rules)) {
+            all += text->sql + "\n;\n";
+        }
+    }
+    return all;
+}
+
+std::string old_columns_in_rules(pg::Session& session, const Conversion& conversion) {
+    const bar::Rules* rules = present_rules(session);
+    if (rules == nullptr || !conversion.is_uuid()) {
+        return {};
+    }
+    Names used = rules->needs;
+    for (const bar::Text* text : bar::texts_of(*rules)) {
+        const Names more = columns_used_by(session, text->sql);
+        used.insert(used.end(), more.begin(), more.end());
+    }
+    Names old;
+    for (const Member& member : conversion.members) {
+        for (const std::string& column : member.old_columns()) {
+            if (has(used, member.name + "." + column) ||
+                has(used, bare(member.name) + "." + bare(column))) {
+                old.push_back(member.name + "." + column);
+            }
+        }
+    }
+    return old.empty() ? "" : fmt::format("the settling rules {} use {}", rules->name, joined(old));
+}
+
+std::vector<Translation> receipt_translations(pg::Session& session, const Conversion& conversion) {
+    const bar::Rules* rules = present_rules(session);
+    if (!conversion.is_uuid() || rules == nullptr || rules->pours.empty() ||
+        !revision::has_own_tables(session)) {
+        return {};
+    }
+    const auto first = [&](const std::string& sql) { return joined(texts_of(session.run(sql))); };
+    std::vector<Translation> all;
+    // A uuid is in one map only, which tells us the table that a column of the receipts refers to.
+    for (const char* column : {"pour_id", "guest_id", "keg_id"}) {
+        const std::string in_rules = first(fmt::format(some_key_sql, column, rules->pours.sql));
+        if (const auto map = map_with(session, conversion, in_rules); !map.empty()) {
+            all.push_back({column, fmt::format(to_new_sql, map, column)});
+        } else if (!in_rules.empty() && in_rules.size() != 36) {
+            const std::string in_receipts = first(fmt::format(
+                "SELECT {0} FROM tapline.receipt WHERE length({0}) = 36 LIMIT 1", column
+            ));
+            if (const auto back = map_with(session, conversion, in_receipts); !back.empty()) {
+                all.push_back({column, fmt::format(to_old_sql, back, column)});
+            }
+        }
+    }
+    return all;
+}
+
+}  // namespace tapline::rekey

@@ -1,0 +1,131 @@
+#include "central/schema/revision/own_tables.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "central/schema/revision/embedded_files.hpp"
+#include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/known_heads.hpp"
+#include "common/error.hpp"
+
+namespace tapline::revision {
+
+namespace {
+
+/// The revision that the start script stands for. Later ones run as everywhere.
+constexpr const char* begun_at = "t0008_rules";
+
+// Not to_regclass: that fails for a role without USAGE on the schema.
+constexpr std::string_view has_settings_sql =
+    "SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    "WHERE n.nspname = 'tapline' AND c.relname = 'setting' "
+    "AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))";
+constexpr std::string_view keep_alembic_sql =
+    "INSERT INTO tapline.setting (key, value) VALUES ('tables', 'alembic') ON CONFLICT DO NOTHING";
+constexpr std::string_view leave_alembic_sql = "DELETE FROM tapline.setting WHERE key = 'tables'";
+constexpr std::string_view tables_are_sql =
+    "SELECT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = $1)";
+constexpr std::string_view has_settled_sql = "SELECT EXISTS (SELECT FROM tapline.receipt)";
+constexpr std::string_view has_bar_tables_sql =
+    "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.pours')"
+    " AND attname = 'client_tx_id' AND NOT attisdropped) AND to_regclass('public.beverages') IS "
+    "NOT NULL";
+
+/// Triggers on the bar's tables, and openings read from them. The files are frozen, so this is
+/// always the same choice.
+bool names_bar_tables(const std::string& sql) {
+    constexpr std::array<std::string_view, 5> tables{
+        "public.taps", "public.cards", "public.kegs", "public.guests", "public.beverages"};
+    return std::any_of(tables.begin(), tables.end(), [&sql](std::string_view table) {
+        return sql.find(table) != std::string::npos;
+    });
+}
+
+void make_schema(pg::Session& session, const Lineage& lineage) {
+    for (const Revision& revision : lineage.revisions()) {
+        for (const Statement& statement : revision.upgrade.statements) {
+            if (!names_bar_tables(statement.text)) {
+                session.run(statement.text);
+            }
+        }
+        if (revision.id == begun_at) {
+            break;
+        }
+    }
+    for (const EmbeddedFile& file : embedded_start()) {
+        session.run(file.body);
+    }
+}
+
+void refuse_what_is_there(pg::Session& session) {
+    if (session.run(has_settings_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "started_already",
+            "this database has the schema tapline already",
+            "nothing was changed; `tapline-central rules list` shows the rules in use"
+        );
+    }
+    if (has_standard_tables(session)) {
+        throw Error(
+            ErrorKind::refused,
+            "bar_tables",
+            "this database has the bar's standard tables, for which tapline already has settling "
+            "rules",
+            "nothing was changed; `tapline-central upgrade` creates the schema tapline for them"
+        );
+    }
+}
+
+}  // namespace
+
+bool has_own_tables(pg::Session& session) {
+    return session.run(has_settings_sql)[0].boolean(0) &&
+           session.query(tables_are_sql, "own")[0].boolean(0);
+}
+
+bool is_being_connected(pg::Session& session) {
+    return has_own_tables(session) && !session.run(has_settled_sql)[0].boolean(0);
+}
+
+bool has_standard_tables(pg::Session& session) {
+    return session.run(has_bar_tables_sql)[0].boolean(0);
+}
+
+bool keeps_alembic(pg::Session& session) {
+    return session.run(has_settings_sql)[0].boolean(0) &&
+           session.query(tables_are_sql, "alembic")[0].boolean(0);
+}
+
+void set_keeps_alembic(pg::Session& session, bool keeps) {
+    if (keeps != keeps_alembic(session) && session.run(has_settings_sql)[0].boolean(0)) {
+        session.run(keeps ? keep_alembic_sql : leave_alembic_sql);
+    }
+}
+
+bool is_at_foreign_revision(pg::Session& session) {
+    const LineageSet built_in = load_lineages({std::nullopt, LineageName::app});
+    const std::vector<std::string> heads = Ledger(session).heads(LineageName::app);
+    return heads_with_files(built_in.front().lineage, heads) != heads;
+}
+
+LineageSet without_foreign_app(LineageSet set, pg::Session& session) {
+    if (has_own_tables(session) || keeps_alembic(session)) {
+        std::erase_if(set, [](const DatabaseLineage& one) { return one.name == LineageName::app; });
+    }
+    return set;
+}
+
+void begin_with_own_tables(const RunOptions& options, const std::string& target) {
+    LineageOptions only;
+    only.only = LineageName::tapline;
+    const LineageSet set = load_lineages(only);
+    Runner runner(set, options);
+    refuse_what_is_there(runner.session());
+    StampRequest request{{begun_at}, false, {}, {}};
+    request.beside = [&set](pg::Session& session) { make_schema(session, set.front().lineage); };
+    runner.stamp_if(request);
+    runner.upgrade(target);
+}
+
+}  // namespace tapline::revision

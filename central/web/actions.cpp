@@ -1,0 +1,223 @@
+#include "central/web/actions.hpp"
+
+#include <algorithm>
+
+#include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/controllers.hpp"
+#include "central/ops/change/approve.hpp"
+#include "central/web/changes.hpp"
+#include "central/web/deciding.hpp"
+#include "central/web/read.hpp"
+#include "central/web/views.hpp"
+#include "common/log.hpp"
+#include "common/spdlog.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+/// Stricter than the verb: accounts have no capitals, and the author may have used `sudo -u`.
+bool is_author(const change::Change& found, const std::string& who) {
+    std::string_view author = found.people.at("author").who;
+    const std::string me = account_name(change::person_of(who));
+    const std::string user = change::person_of(std::string(take_until(author, '(')));
+    return me == account_name(user) || me == account_name(take_until(author, ')'));
+}
+
+http::Response approve_change(Action& action) {
+    const change::Settings& settings = action.visit.options.change;
+    const std::string role = action.fields.text("as");
+    const std::string id = action.fields.text("id");
+    // Before the lock, which would create the directory on a central that has only copies.
+    const auto [summary, details] = read_change(action.session, settings.directory, id);
+    if (role == "author" || !has_item(change::roles, role) || !summary.here) {
+        refuse("not_found");
+    }
+    if (details.clipped) {
+        refuse("clipped");
+    }
+    const change::Lock lock(settings.directory);
+    change::Record record(
+        settings.directory, id, {action.who(), action.visit.request.peer.address}
+    );
+    const change::Change found = change::fold(id, record.events());
+    if (found.planned().digest != action.fields.text("plan")) {
+        refuse("other_plan");
+    }
+    if (role == "reviewer" && !settings.one_person && is_author(found, action.who())) {
+        refuse("own_review");
+    }
+    change::check_approval(found, role, action.who(), settings);
+    change::approve(record, found, role);
+    return redirect_to("/change?id=" + url_encoded(id) + "#approvals");
+}
+
+http::Response make_token(Action& action) {
+    const auto& root = action.visit.options.fleet_root;
+    if (!root) {
+        refuse("no_authority");
+    }
+    const std::string listed = action.fields.trimmed("taps");
+    std::vector<std::int64_t> taps;
+    for (std::string_view rest = listed; !rest.empty();) {
+        taps.push_back(whole_number("tap", take_until(rest, ','), 1, INT32_MAX));
+    }
+    const std::string name = action.fields.trimmed("name");
+    const auto namesakes = read_devices(action.session, name);
+    const bool taken = std::ranges::any_of(namesakes, [](const Device& device) {
+        return device.status != "pending" && device.status != "revoked";
+    });
+    const auto made = fleet::invite(
+        action.session, name, taps, std::chrono::minutes(token_minutes), action.who()
+    );
+    return answer_with(
+        action.visit, token_page(action.visit.view, name, fleet::token_of(*root, made.code), taken)
+    );
+}
+
+http::Response log_out(Action& action) {
+    end_session(action.session, action.visit.cookie);
+    http::Response response = redirect_to("/");
+    response.headers.push_back(session_cookie(action.visit.options, ""));
+    return response;
+}
+
+struct Route {
+    std::string_view target;
+    Role role;
+    http::Response (*run)(Action&);
+};
+
+constexpr Route routes[] = {
+    {"/logout", Role::see, log_out},
+    {"/quarantine/retry", Role::settle, decide_on_pours},
+    {"/quarantine/resolve", Role::settle, decide_on_pours},
+    {"/quarantine/dismiss", Role::settle, decide_on_pours},
+    {"/change/approve", Role::approve, approve_change},
+    {"/enrol", Role::approve, make_token},
+};
+
+/// Only fields that are named here, so that no secret gets into the record.
+std::string recorded_fields(const Fields& fields) {
+    std::vector<std::string> parts;
+    for (const std::string name :
+         {"id",
+          "code",
+          "after",
+          "through",
+          "as",
+          "name",
+          "taps",
+          "card",
+          "tap",
+          "keg",
+          "volume",
+          "reason"}) {
+        if (const std::string value = fields.text(name); !value.empty()) {
+            parts.push_back(name + ": " + value);
+        }
+    }
+    return joined(parts, "; ");
+}
+
+}  // namespace
+
+Deed deed_of(const Visit& visit) {
+    const auto& account = visit.view.account;
+    const std::string& target = visit.request.target;
+    return {
+        account ? account->name : visit.named_by_proxy,
+        visit.request.peer.address,
+        target.substr(0, target.find('?')),
+        "",
+        ""};
+}
+
+http::Response Actions::log_in(
+    const Visit& visit, pg::Session& session, const Fields& fields, Deed& deed
+) {
+    const std::string name = account_name(fields.trimmed("name"));
+    const auto account = find_account(session, name);
+    // An unknown name may be a password that was typed into the wrong field.
+    deed.who = account ? name : "";
+    const MonoTime now = system_clock().now_mono();
+    // Behind a proxy everybody has the same address.
+    const std::string& guesser = visit.options.settings.url.empty() ? deed.address : name;
+    forget_past_minute();
+    if (!attempts_.may_try(guesser, now) || wrong_passwords_ >= max_wrong_passwords) {
+        refuse("too_many_attempts");
+    }
+    if (!is_password(account ? account->password_hash : "", fields.text("password")) || !account) {
+        attempts_.failed(guesser, now);
+        ++wrong_passwords_;
+        refuse("wrong_password");
+    }
+    const std::string cookie =
+        begin_session(session, *account, visit.options.settings.session_minutes);
+    deed.outcome = "done";
+    record_deed(session, deed);
+    http::Response response = redirect_to(fields.text("next"));
+    response.headers.push_back(session_cookie(visit.options, cookie));
+    return response;
+}
+
+void Actions::record_refusal(pg::Session& session, const Deed& deed) {
+    spdlog::warn(
+        "page: {} of '{}' from {}: {}", printable(deed.action), deed.who, deed.address, deed.outcome
+    );
+    forget_past_minute();
+    // At the login, anybody can give an account's name.
+    if (++refusals_[deed.action == "/login" ? "" : deed.who] <= max_recorded_refusals) {
+        record_deed(session, deed);
+    }
+}
+
+void Actions::forget_past_minute() {
+    if (const MonoTime now = system_clock().now_mono();
+        now - minute_began_ >= std::chrono::minutes(1)) {
+        minute_began_ = now;
+        refusals_.clear();
+        wrong_passwords_ = 0;
+    }
+}
+
+Actions::Answer Actions::answer(Visit& visit, pg::Session& session) {
+    Deed deed = deed_of(visit);
+    Fields fields;
+    try {
+        identify(visit, session);
+        deed = deed_of(visit);
+        check_origin(visit);
+        fields = Fields(visit.request.body);
+        if (visit.request.target == "/login") {
+            return {log_in(visit, session, fields, deed)};
+        }
+        const auto* route = std::ranges::find(routes, visit.request.target, &Route::target);
+        if (route == std::end(routes)) {
+            refuse("not_found");
+        }
+        deed.detail = visit.view.account ? recorded_fields(fields) : "";
+        check_form(visit, fields, route->role);
+        // First the record, so that a kill leaves no action without its line.
+        deed.outcome = "begun";
+        deed.id = record_deed(session, deed);
+        Action action{visit, session, fields};
+        http::Response response = route->run(action);
+        record_outcome(session, deed.id, action.outcome);
+        return {std::move(response), route->role != Role::see};
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        deed.outcome = error.code();
+        if (deed.id == 0) {
+            record_refusal(session, deed);
+        } else {
+            record_outcome(session, deed.id, deed.outcome);
+        }
+        return {answer_with(visit, error, fields.text("next"))};
+    }
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,29 @@
+// Changes for the page. Their record is a directory on one machine. The central that has it copies
+// what the page shows into tapline.change_copy, where the other centrals read it. Blocking.
+#pragma once
+
+#include <utility>
+
+#include "central/db/pg/session.hpp"
+#include "central/web/facts.hpp"
+
+namespace tapline::page {
+
+inline constexpr std::size_t max_changes = 100;
+/// Of the SQL, the review and the report, each.
+inline constexpr std::size_t max_change_text_bytes = std::size_t{256} * 1024;
+
+/// The newest changes of this database, newest first, with times in the session's zone.
+[[nodiscard]] std::vector<ChangeSummary> read_changes(
+    pg::Session& session, const std::string& directory, std::size_t most
+);
+
+/// Error{usage, "not_found"}.
+[[nodiscard]] std::pair<ChangeSummary, ChangeDetails> read_change(
+    pg::Session& session, const std::string& directory, const std::string& id
+);
+
+/// Writes only those that differ from their copy.
+void copy_changes(pg::Session& session, const std::string& directory);
+
+}  // namespace tapline::page

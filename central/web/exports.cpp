@@ -1,0 +1,114 @@
+#include "central/web/exports.hpp"
+
+#include <fmt/format.h>
+
+namespace tapline::page {
+
+namespace {
+
+/// A spreadsheet that expects semicolons or tabs starts a cell after each of them, in spite of the
+/// quotes, so those places are guarded like the beginning.
+std::string csv_cell(const std::string& text) {
+    std::string cell = "\"";
+    bool at_start = true;
+    for (const char c : text) {
+        if (at_start && (c == '=' || c == '+' || c == '-' || c == '@')) {
+            cell += '\'';
+        }
+        cell.append(c == '"' ? 2 : 1, c);
+        at_start =
+            c == ';' || c == '\t' || c == '\n' || c == '\r' || (at_start && (c == ' ' || c == '"'));
+    }
+    return cell + '"';
+}
+
+void add_value(metrics::Gauge& gauge, const std::string& key, std::int64_t value, double per = 1) {
+    if (gauge.values.size() < max_labelled_bars) {
+        gauge.values[key] += static_cast<double>(value) / per;
+    }
+}
+
+metrics::Gauge time_gauge(const char* name, const char* help, When when) {
+    return {name, help, "", {{"", static_cast<double>(when.utc_s)}}};
+}
+
+}  // namespace
+
+std::string takings_csv(const Morning& morning) {
+    // Without the byte order mark, Excel reads Russian names in the machine's code page.
+    std::string text =
+        "\uFEFFday,bar,poured_ml,charged_ml,charged_cents,drawn_ml,difference_ml\r\n";
+    for (const auto& [name, one] : morning.takings) {
+        text += fmt::format(
+            "{},{},{},{},{},{},{}\r\n",
+            morning.yesterday.day(),
+            csv_cell(name),
+            one.poured_ml(),
+            one.charged_ml,
+            one.charged_cents,
+            one.drawn_ml,
+            one.difference_ml()
+        );
+    }
+    return text;
+}
+
+std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& findings) {
+    metrics::Gauge needs{"tapline_needs", "Problems that need attention.", "kind", {}};
+    for (const auto& [kind, count] : findings.counts) {
+        add_value(needs, kind, count);
+    }
+    metrics::Gauge troubled{
+        "tapline_bar_troubled_devices", "Devices that need attention.", "bar", {}};
+    for (const BarState& state : findings.bars) {
+        add_value(troubled, state.name, std::ssize(state.troubled));
+    }
+    metrics::Gauge kegs{"tapline_keg_lasts_seconds", "Time until the keg is empty.", "tap", {}};
+    for (const Keg& keg : morning.kegs) {
+        if (const auto seconds = keg.lasts_s()) {
+            kegs.values.emplace(keg.tap, static_cast<double>(*seconds));
+        }
+    }
+    metrics::Gauge poured{"tapline_yesterday_poured_litres", "Poured yesterday.", "bar", {}};
+    metrics::Gauge money{"tapline_yesterday_charged_money", "Charged for yesterday.", "bar", {}};
+    metrics::Gauge open{
+        "tapline_yesterday_difference_litres", "Poured but not charged.", "bar", {}};
+    for (const auto& [name, one] : morning.takings) {
+        add_value(poured, name, one.poured_ml(), 1'000);
+        add_value(money, name, one.charged_cents, 100);
+        add_value(open, name, one.difference_ml(), 1'000);
+    }
+    metrics::Gauge arrived{
+        "tapline_recent_pours", "Settled pours of the last 24 hours.", "delay", {}};
+    for (const Hour& hour : morning.hours) {
+        for (std::size_t i = 0; i < delays.size(); ++i) {
+            add_value(arrived, delays[i], hour.pours[i]);
+        }
+    }
+    metrics::Gauge backup = time_gauge(
+        "tapline_backup_timestamp_seconds", "The last verified backup; 0: none.", morning.backup
+    );
+    metrics::Gauge window = time_gauge(
+        "tapline_window_timestamp_seconds", "The next change window; 0: none.", morning.window_from
+    );
+    // A zero would say that there is none.
+    if (morning.unread.contains("safety")) {
+        backup.values.clear();
+        window.values.clear();
+    }
+    return {
+        needs,
+        troubled,
+        kegs,
+        poured,
+        money,
+        open,
+        arrived,
+        backup,
+        window,
+        time_gauge(
+            "tapline_page_read_timestamp_seconds", "When these figures were read.", morning.now
+        )};
+}
+
+}  // namespace tapline::page

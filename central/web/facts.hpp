@@ -1,0 +1,196 @@
+// What the pages show, as it was read. read.hpp fills these, needs.hpp judges them, and the views
+// print them.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/web/when.hpp"
+
+namespace tapline::page {
+
+/// Of every list that has a link to its next part.
+inline constexpr std::size_t rows_per_page = 50;
+
+/// What `tapline-agent report` found, in its own words.
+struct DeviceFinding {
+    std::string text;
+    std::string advice;
+    When since;
+};
+
+/// A controller, by its last report.
+struct Device {
+    std::string name;
+    std::string bar;  ///< empty: nobody has said
+    std::string status;
+    When heard;                   ///< by a hello or by pours
+    std::int64_t waiting = 0;     ///< pours on the device
+    std::int64_t free_bytes = 0;  ///< 0: it didn't say
+    When stuck_since;             ///< it reports waiting pours, and none has arrived since then
+    When certificate_ends;        ///< only if it should have been renewed by now
+    When pending_since;           ///< of a certificate that waits for approval
+    std::string fork;             ///< a state of fleet::ListedFork; empty: none
+    When fork_since;
+    std::vector<DeviceFinding> findings;  ///< in a list of devices, only the gravest
+};
+
+/// For how many seconds a device can keep pours, by its name.
+using KeepTimes = std::map<std::string, std::int64_t>;
+
+/// A pour as its receipt or its raw row has it.
+struct PourLine {
+    std::int64_t id = 0;  ///< the seq of a receipt, or the id in quarantine
+    When poured;
+    When arrived;
+    std::string device;
+    std::string card;
+    std::string tap;
+    std::string volume_ml;  ///< in quarantine it may be anything
+    std::int64_t cents = 0;
+    std::string code;
+};
+
+/// What a pour from quarantine has cost whom, by its receipt.
+struct Charge {
+    std::string guest;  ///< the key in the bar's table
+    std::string card;   ///< as the tap wrote it; a receipt names no card
+    std::int64_t volume_ml = 0;
+    std::int64_t cents = 0;
+};
+
+/// By the id in quarantine.
+using Charges = std::map<std::int64_t, Charge>;
+
+struct JournalLine {
+    std::string id;
+    std::string revision;
+    When reported;
+};
+
+struct DeviceDetails {
+    Device device;
+    bool held = false;
+    std::string agent_version;
+    std::string taps;  ///< "3, 4"; empty: every tap
+    When certificate_until;
+    When examined;
+    std::int64_t quarantined = 0;
+    KeepTimes keeps;
+    std::vector<JournalLine> journals;
+    std::vector<PourLine> pours;
+};
+
+struct QuarantineKind {
+    std::string code;
+    std::int64_t pours = 0;
+    When since;
+    std::int64_t newest_id = 0;
+};
+
+/// A keg that will be empty sooner than this needs somebody.
+inline constexpr std::int64_t keg_warning_s = 6 * hour_s;
+
+struct Keg {
+    std::string tap;
+    std::string beer;
+    std::string bar;
+    std::int64_t left_ml = 0;
+    std::int64_t day_ml = 0;  ///< poured in the last 24 hours
+    When last_pour;
+    std::int64_t pace_s = day_s;  ///< in which day_ml was poured; less for a fresh keg
+    std::string id{};
+
+    /// nullopt: it isn't empty, and nobody drinks from it.
+    [[nodiscard]] std::optional<std::int64_t> lasts_s() const {
+        if (left_ml <= 0) {
+            return 0;
+        }
+        return day_ml > 0 ? std::optional(left_ml * pace_s / day_ml) : std::nullopt;
+    }
+};
+
+/// Yesterday's pours of the taps of one bar.
+struct Takings {
+    std::int64_t drawn_ml = 0;    ///< by the receipts
+    std::int64_t charged_ml = 0;  ///< by the bar's own rows of these pours
+    std::int64_t charged_cents = 0;
+    std::int64_t quarantined_ml = 0;  ///< waiting, not dismissed
+    std::int64_t altered = 0;         ///< pours whose row is gone or differs from its receipt
+
+    [[nodiscard]] std::int64_t poured_ml() const { return drawn_ml + quarantined_ml; }
+
+    [[nodiscard]] std::int64_t difference_ml() const { return poured_ml() - charged_ml; }
+};
+
+/// Within a minute, within an hour, later, and with a time that isn't known.
+inline constexpr std::array<const char*, 4> delays{"prompt", "late", "later", "unknown"};
+
+struct Hour {
+    When start;
+    std::array<std::int64_t, delays.size()> pours{};
+};
+
+struct ChangeSummary {
+    std::string id;
+    std::string title;
+    std::string state;  ///< a change::State, or "cut", "recovering" or "broken"
+    std::string at;     ///< of its last event, ISO 8601
+    std::string window_from;
+    std::string window_until;
+    bool here = false;  ///< its files are on this machine
+    /// When it was planned. Each directory counts from c0001, so the id alone may name two changes.
+    std::string origin{};
+    bool id_is_taken = false;  ///< by a change of another directory
+
+    /// Its name in addresses.
+    [[nodiscard]] std::string key() const { return id_is_taken ? id + "@" + origin : id; }
+};
+
+struct ChangeDetails {
+    std::string digest;
+    std::string way_back;  ///< "downgrade", "restore" or "unknown"
+    std::string failure;
+    std::string next;
+    std::string review;
+    std::string sql;
+    std::string report;  ///< Markdown
+    bool clipped = false;
+    std::map<std::string, std::string> people;     ///< by role; empty: it is missing
+    std::vector<std::vector<std::string>> events;  ///< time, kind, who
+};
+
+/// A part that couldn't be read must not look like one in which all is well.
+using Unread = std::map<std::string, std::string>;
+
+struct Morning {
+    When now;
+    When yesterday;  ///< its start
+    When today;
+    Unread unread;         ///< the error, by the name of the part
+    std::string no_rules;  ///< why no settling rules fit
+    std::vector<Device> devices;
+    KeepTimes keeps;
+    std::vector<QuarantineKind> quarantine;
+    std::optional<std::int64_t> kegs_on_tap;  ///< nullopt: the rules don't tell
+    std::vector<Keg> kegs;                    ///< those that are empty soonest
+    std::int64_t empty_kegs = 0;              ///< of all kegs on tap, also those not listed
+    std::int64_t low_kegs = 0;                ///< the same for those within keg_warning_s
+    std::map<std::string, Takings> takings;   ///< by bar
+    std::vector<Hour> hours;
+    When backup;  ///< when the newest verified one was begun
+    When hold_since;
+    When hold_until;
+    std::string hold_reason;
+    When window_from;
+    When window_until;
+    std::string window_title;
+    When server_certificate_ends;
+    std::vector<ChangeSummary> changes;  ///< the newest first
+};
+
+}  // namespace tapline::page

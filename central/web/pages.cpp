@@ -1,0 +1,212 @@
+#include "central/web/pages.hpp"
+
+#include <algorithm>
+
+#include "central/db/access/environment.hpp"
+#include "central/web/changes.hpp"
+#include "central/web/exports.hpp"
+#include "central/web/read.hpp"
+#include "central/web/views.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/revision/embedded.hpp"
+
+namespace tapline::page {
+
+std::span<const revision::EmbeddedFile> embedded_style();
+
+namespace {
+
+/// A reading is kept for so many times as long as it took, up to longest_cache.
+constexpr int rest_factor = 200;
+constexpr std::chrono::milliseconds longest_cache{60'000};
+/// Below so many devices a reading is too short to be worth a second connection.
+constexpr std::size_t large_fleet = 1'000;
+
+bool is_production(pg::Session& session) {
+    return access::environment_of(session).environment == access::Environment::production;
+}
+
+Page read_pour_page(const View& view, pg::Session& session) {
+    const auto item = settle::find_quarantined(session, view.query.number("id").value_or(0));
+    PourLine line = line_of(item.raw);
+    line.arrived = when_of(in_zone(session, item.created_at));
+    const auto from_here = read_waiting(session, "", item.id - 1);
+    if (!from_here.empty() && from_here.front().id == item.id) {
+        line.poured = from_here.front().poured;
+    }
+    auto decisions = settle::decisions_on(session, item.id);
+    for (settle::PastDecision& past : decisions) {
+        past.decided_at = in_zone(session, past.decided_at);
+    }
+    const Charges charges = item.state == "settled" ? read_charges(session, {item.id}) : Charges();
+    return pour_page(view, {item, line, decisions, charges}, is_production(session));
+}
+
+std::vector<std::string> named_in_bars(
+    const Snapshot& snapshot, std::size_t begin, std::size_t end
+) {
+    std::vector<std::string> names;
+    const auto& bars = snapshot.findings.bars;
+    for (std::size_t bar = begin; bar < std::min(bars.size(), end); ++bar) {
+        const BarState& state = bars[bar];
+        for (std::size_t i = 0; i < std::min(state.troubled.size(), morning_devices_per_bar); ++i) {
+            names.push_back(snapshot.morning.devices[state.troubled[i]].name);
+        }
+    }
+    return names;
+}
+
+http::Response download_takings(const Morning& morning) {
+    if (const auto failed = morning.unread.find("yesterday"); failed != morning.unread.end()) {
+        throw Error(
+            ErrorKind::unreachable,
+            "unread",
+            failed->second,
+            "use `tapline-central reconcile --day`"
+        );
+    }
+    http::Response response = answer_with("text/csv", takings_csv(morning));
+    response.headers.push_back(
+        {"Content-Disposition", "attachment; filename=tapline-" + morning.yesterday.day() + ".csv"}
+    );
+    return response;
+}
+
+}  // namespace
+
+const Snapshot& Pages::snapshot(pg::Session& session) {
+    const MonoTime began = system_clock().now_mono();
+    if (began < fresh_until_) {
+        return snapshot_;
+    }
+    Morning& morning = snapshot_.morning;
+    pg::Session* second = morning.devices.size() >= large_fleet ? second_() : nullptr;
+    morning = read_morning(session, second, options_.change.directory);
+    morning.server_certificate_ends = options_.fleet_certificate_ends;
+    snapshot_.findings = judge(morning, options_.change.backup_age_h);
+    try {
+        morning.keeps = read_keep_times(session, named_in_bars(snapshot_, 0, morning_bars));
+    } catch (const Error& error) {
+        if (!session.is_open()) {
+            throw;
+        }
+        morning.unread["bars"] = printable_message(error.what());
+        snapshot_.findings = judge(morning, options_.change.backup_age_h);
+    }
+    if (const std::chrono::milliseconds least(options_.settings.cache_s * 1'000);
+        least.count() > 0) {
+        const MonoTime now = system_clock().now_mono();
+        fresh_until_ = now + std::clamp((now - began) * rest_factor, least, longest_cache);
+    }
+    return snapshot_;
+}
+
+Page Pages::overview(View& view, pg::Session& session) {
+    const auto& [morning, findings] = snapshot(session);
+    view.now = morning.now;
+    if (view.path == "/bars") {
+        // They join the snapshot, so that each is read once for everybody who looks.
+        const Slice slice = slice_of(view, findings.bars.size());
+        auto names = named_in_bars(snapshot_, slice.begin, slice.end);
+        std::erase_if(names, [this](const std::string& name) {
+            return snapshot_.morning.keeps.contains(name);
+        });
+        if (!names.empty() && !morning.unread.contains("bars")) {
+            snapshot_.morning.keeps.merge(read_keep_times(session, names));
+        }
+        return bars_page(view, morning, findings);
+    }
+    if (view.path == "/kegs") {
+        return kegs_page(view, morning);
+    }
+    if (view.path == "/devices") {
+        const auto devices = selected_devices(view, morning);
+        const Slice slice = slice_of(view, devices.size());
+        std::vector<std::string> names;
+        for (std::size_t i = slice.begin; i < slice.end; ++i) {
+            names.push_back(devices[i]->name);
+        }
+        return devices_page(view, morning, findings, devices, read_keep_times(session, names));
+    }
+    return morning_page(view, morning, findings);
+}
+
+Page Pages::page_for(View& view, pg::Session& session) {
+    const std::string& path = view.path;
+    const Fields& query = view.query;
+    if (path == "/" || path == "/bars" || path == "/kegs" || path == "/devices") {
+        return overview(view, session);
+    }
+    view.now = read_now(session);
+    if (path == "/device") {
+        return device_page(view, read_device(session, query.text("name")));
+    }
+    if (path == "/quarantine") {
+        const auto kinds = read_quarantine_kinds(session);
+        const auto pours =
+            read_waiting(session, query.text("code"), query.number("after").value_or(0));
+        return quarantine_page(view, kinds, pours, is_production(session));
+    }
+    if (path == "/pour") {
+        return read_pour_page(view, session);
+    }
+    if (path == "/changes") {
+        return changes_page(view, read_changes(session, options_.change.directory, max_changes));
+    }
+    if (path == "/change") {
+        const auto [summary, details] =
+            read_change(session, options_.change.directory, query.text("id"));
+        return change_page(view, summary, details);
+    }
+    if (path != "/enrol" && path != "/record") {
+        refuse("not_found");
+    }
+    if (!view.may(Role::approve)) {
+        refuse("role_too_low");
+    }
+    if (path == "/enrol") {
+        return enrol_page(view);
+    }
+    return record_page(
+        view, list_deeds(session, query.number("before").value_or(INT64_MAX), rows_per_page + 1)
+    );
+}
+
+std::optional<http::Response> Pages::answer_at_once(Visit& visit) {
+    std::string_view target = visit.request.target;
+    const std::string_view path = take_until(target, '?');
+    // The path goes into links.
+    if (!is_local_target(path)) {
+        refuse("not_found");
+    }
+    visit.view.path = path;
+    visit.view.query = Fields(target);
+    if (path == "/page.css") {
+        return answer_with("text/css", std::string(embedded_style().front().body));
+    }
+    return visit.view.query.has("lang") ? std::optional(choose_language(visit.view)) : std::nullopt;
+}
+
+http::Response Pages::answer(Visit& visit, pg::Session& session) {
+    View& view = visit.view;
+    identify(visit, session);
+    if (!view.admitted) {
+        return answer_with(visit, login_page(view, visit.request.target, {}), 403);
+    }
+    if (view.path == "/login") {
+        return redirect_to("/");
+    }
+    if (view.path == "/yesterday.csv") {
+        return download_takings(snapshot(session).morning);
+    }
+    if (view.path == "/change.md") {
+        return answer_with(
+            "text/plain",
+            read_change(session, options_.change.directory, view.query.text("id")).second.report
+        );
+    }
+    return answer_with(visit, page_for(view, session));
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,53 @@
+// Reads what the pages show. Blocking. The session's TimeZone is the bar's. No transaction spans
+// two statements, so that the page holds no lock for long.
+#pragma once
+
+#include "central/db/pg/session.hpp"
+#include "central/web/facts.hpp"
+
+namespace tapline::page {
+
+inline constexpr std::int64_t max_devices = 100'000;
+inline constexpr std::int64_t max_kegs = 200;
+inline constexpr std::int64_t max_quarantined_a_day = 20'000;
+
+[[nodiscard]] When read_now(pg::Session& session);
+
+/// A time in any form that PostgreSQL reads, as it prints it in the bar's zone. Empty stays empty.
+[[nodiscard]] std::string in_zone(pg::Session& session, const std::string& time);
+
+/// All but `keeps` and the server's certificate. A part that fails is named in Morning::unread;
+/// only a lost connection throws. `second`, unless it is null, reads yesterday's takings and the
+/// hours on another thread meanwhile; in a large chain they are half of the work.
+[[nodiscard]] Morning read_morning(
+    pg::Session& session, pg::Session* second, const std::string& changes_directory
+);
+
+/// By name. only: one name, or nullopt for all. Error{data, "too_many_rows"} beyond max_devices.
+[[nodiscard]] std::vector<Device> read_devices(
+    pg::Session& session, const std::optional<std::string>& only
+);
+
+/// As `hold status` has them. It reads 500 receipts of each, so ask only for what is shown.
+[[nodiscard]] KeepTimes read_keep_times(
+    pg::Session& session, const std::vector<std::string>& names
+);
+
+/// Error{usage, "not_found"}.
+[[nodiscard]] DeviceDetails read_device(pg::Session& session, const std::string& name);
+
+/// The 100 codes that have waited longest.
+[[nodiscard]] std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session);
+
+/// Waiting pours, the oldest first; one more than rows_per_page if there are more. Empty code: all.
+[[nodiscard]] std::vector<PourLine> read_waiting(
+    pg::Session& session, const std::string& code, std::int64_t after_id
+);
+
+/// Of those among these ids in quarantine that a decision has charged.
+[[nodiscard]] Charges read_charges(pg::Session& session, const std::vector<std::int64_t>& ids);
+
+/// Card, tap and volume of a row as it came.
+[[nodiscard]] PourLine line_of(const std::string& raw);
+
+}  // namespace tapline::page

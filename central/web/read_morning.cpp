@@ -1,0 +1,311 @@
+#include <functional>
+#include <future>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/array.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/web/changes.hpp"
+#include "central/web/read.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/wire.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+// Keys of the bar are uuids beside its own revisions, and texts beside tables of somebody's own.
+constexpr std::string_view calendar_sql = R"sql(
+SELECT now(), (current_date - 1)::timestamptz, current_date::timestamptz, pg_typeof((NULL::tapline.receipt).pour_id)
+)sql";
+
+constexpr std::string_view safety_sql = R"sql(
+SELECT (SELECT max(begun_at) FROM tapline.backup WHERE verified_at IS NOT NULL),
+    h.opened_at, h.ends_at, left(h.reason, 300), w.opens, w.closes, left(w.title, 300)
+FROM (SELECT) one
+LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends_at > now())
+LEFT JOIN (SELECT (value::json ->> 'from')::timestamptz AS opens, value::json ->> 'title' AS title,
+        nullif(value::json ->> 'until', '')::timestamptz AS closes
+    FROM tapline.setting WHERE key = 'planned_window' OFFSET 0) w ON w.closes IS NULL OR w.closes > now()
+)sql";
+
+// Only settled_at has an index. A pour is settled after it was poured, so each of these statements
+// finds its receipts by that column, with time to spare for clocks. Settling believes an unchecked
+// clock that is up to a day ahead.
+
+// {0} the rules' `pours`, {1} the type of keys; $1 from, $2 until. The last condition is written so
+// that the planner expects many rows and joins the fleet by hash.
+constexpr std::string_view takings_sql = R"sql(
+SELECT coalesce(c.bar, ''), sum(r.volume_ml), coalesce(sum(p.ml::int), 0), coalesce(sum(p.amount::numeric) * 100, 0)::bigint,
+    count(*) FILTER (WHERE (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount))
+FROM tapline.receipt r
+LEFT JOIN ({0}
+) AS p (id, tap, payer, keg, ml, amount, poured, made) ON p.id::{1} = r.pour_id
+LEFT JOIN tapline.journal j ON j.journal_id = r.journal_id LEFT JOIN tapline.controller c ON c.name = j.controller
+WHERE r.settled_at >= $1::timestamptz - interval '1 day'
+AND coalesce(r.corrected_at >= $1::timestamptz AND r.corrected_at < $2::timestamptz, true)
+AND (r.corrected_at IS NOT NULL
+    OR coalesce(p.poured::timestamptz, r.settled_at) <@ tstzrange($1::timestamptz, $2::timestamptz))
+GROUP BY c.bar
+)sql";
+
+/// Stands for `pours` where the rules have no such section.
+constexpr std::string_view receipts_as_pours_sql =
+    "SELECT pour_id, 0, guest_id, keg_id, volume_ml, amount, corrected_at, settled_at FROM "
+    "tapline.receipt";
+
+constexpr std::string_view quarantined_sql = R"sql(
+SELECT c.bar, q.raw FROM tapline.quarantine q
+JOIN tapline.journal j ON j.journal_id = q.journal_id JOIN tapline.controller c ON c.name = j.controller
+WHERE q.state = 'waiting'
+AND coalesce(q.corrected_at, q.recorded_at, q.created_at) <@ tstzrange($1::timestamptz, $2::timestamptz) LIMIT $3
+)sql";
+
+// {0} the rules' `on tap`, {1} the type of keys; $1 now, $2 limit, $3 keg_warning_s. A keg is in
+// the bar that pours it. The pace of a fresh keg is that since it was tapped, over at least an
+// hour.
+constexpr std::string_view kegs_sql = R"sql(
+SELECT left(coalesce(k.name::text, k.tap::text), 100), left(k.beer::text, 100), coalesce(k.ml::int, 0), coalesce(k.day_ml, 0), k.last_pour, k.kegs,
+    (SELECT c.bar FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller WHERE j.journal_id = k.journal::uuid),
+    k.pace_s, k.empty, k.low, left(k.keg::text, 100), k.tap
+FROM (SELECT t.tap, t.name, t.keg, t.beer, t.ml, r.day_ml, r.last_pour, r.journal, count(*) OVER () AS kegs,
+        count(*) FILTER (WHERE t.ml <= 0) OVER () AS empty,
+        count(*) FILTER (WHERE t.ml > 0 AND t.ml::float8 * coalesce(h.pace_s, 86400) < $3::float8 * r.day_ml) OVER () AS low,
+        coalesce(h.pace_s, 86400) AS pace_s,
+        CASE WHEN t.ml <= 0 THEN 0 ELSE t.ml::float8 * coalesce(h.pace_s, 86400) / nullif(r.day_ml, 0) END AS lasts_s
+    FROM ({0}
+    ) AS t (tap, name, keg, beer, ml)
+    LEFT JOIN (SELECT keg_id, sum(volume_ml) AS day_ml, max(coalesce(corrected_at, settled_at)) AS last_pour,
+            min(coalesce(corrected_at, settled_at)) AS first_pour, min(journal_id::text COLLATE "C") AS journal
+        FROM tapline.receipt WHERE settled_at >= $1::timestamptz - interval '25 hours'
+        AND coalesce(corrected_at, recorded_at, settled_at) >= $1::timestamptz - interval '24 hours'
+        GROUP BY keg_id) r ON r.keg_id = t.keg::{1}
+    LEFT JOIN (SELECT new_keg_id, greatest(3600, date_part('epoch', $1::timestamptz - min(changed_at)))::bigint AS pace_s
+        FROM tapline.tap_keg_history WHERE changed_at > $1::timestamptz - interval '24 hours' GROUP BY new_keg_id) h
+        ON h.new_keg_id = t.keg::{1} AND $1::timestamptz - make_interval(secs => h.pace_s + 1) <= r.first_pour
+    ORDER BY lasts_s, t.ml, t.tap LIMIT $2) k
+ORDER BY k.lasts_s, k.ml, k.tap
+)sql";
+
+// $1 taps -> those whose enrolled devices are all in one bar, and that bar
+constexpr std::string_view enrolled_bars_sql = R"sql(
+SELECT t.tap_id, min(c.bar) FROM tapline.controller_tap t JOIN tapline.controller c ON c.name = t.controller
+WHERE t.tap_id::text = ANY($1::text[]) AND c.status NOT IN ('revoked', 'retired')
+GROUP BY t.tap_id HAVING count(DISTINCT c.bar) = 1
+)sql";
+
+constexpr std::string_view hour_starts_sql =
+    "SELECT date_trunc('hour', $1::timestamptz) - make_interval(hours => n) FROM "
+    "generate_series(23, 0, -1) n";
+
+// $1 the start of the first hour -> the hour's number, the place in `delays`, pours
+constexpr std::string_view arrivals_sql = R"sql(
+SELECT floor(date_part('epoch', coalesce(corrected_at, settled_at) - $1::timestamptz) / 3600)::bigint,
+    CASE WHEN time_quality NOT IN ('exact', 'corrected') THEN 3 WHEN settled_at - corrected_at < interval '1 minute' THEN 0
+        WHEN settled_at - corrected_at < interval '1 hour' THEN 1 ELSE 2 END, count(*)
+FROM tapline.receipt WHERE settled_at >= $1::timestamptz - interval '1 hour'
+AND coalesce(corrected_at, settled_at) >= $1::timestamptz GROUP BY 1, 2
+)sql";
+
+class MorningReader {
+  public:
+    MorningReader(pg::Session& session, pg::Result calendar)
+        : session_(session), calendar_(std::move(calendar)) {
+        morning_.now = when_of(now());
+        morning_.yesterday = when_of(yesterday());
+        morning_.today = when_of(today());
+    }
+
+    Morning read_present(const std::string& changes_directory) {
+        constexpr std::size_t recent_changes = 10;
+        part("safety", [&] { read_safety(); });
+        part("devices", [&] { morning_.devices = read_devices(session_, std::nullopt); });
+        part("quarantine", [&] { morning_.quarantine = read_quarantine_kinds(session_); });
+        part("kegs", [&] { read_kegs(); });
+        part("changes", [&] {
+            morning_.changes = read_changes(session_, changes_directory, recent_changes);
+        });
+        return std::move(morning_);
+    }
+
+    Morning read_past() {
+        part("yesterday", [&] { read_takings(); });
+        part("arrival", [&] { read_hours(); });
+        return std::move(morning_);
+    }
+
+  private:
+    [[nodiscard]] std::string_view now() const { return calendar_[0].text(0); }
+
+    [[nodiscard]] std::string_view yesterday() const { return calendar_[0].text(1); }
+
+    [[nodiscard]] std::string_view today() const { return calendar_[0].text(2); }
+
+    [[nodiscard]] std::string_view key_type() const { return calendar_[0].text(3); }
+
+    /// While a migration locks the bar's tables, the rest of the page is needed most.
+    void part(const char* name, const std::function<void()>& read_it) {
+        try {
+            read_it();
+        } catch (const Error& error) {
+            if (!session_.is_open()) {
+                throw;
+            }
+            morning_.unread[name] = printable_message(error.what());
+        }
+    }
+
+    /// Not choose_rules: settling shares what that remembers, and has another role's rights.
+    std::string_view section(bar::Text bar::Rules::*text) {
+        if (!rules_) {
+            const bar::Situation there = bar::look(session_);
+            const auto fit = bar::usable(there.rules, there.schema);
+            if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+                morning_.no_rules = *obstacle;
+            }
+            rules_ = bar::readable(there.rules, there.schema);
+        }
+        return *rules_ == nullptr ? std::string_view() : ((*rules_)->*text).sql;
+    }
+
+    void read_safety() {
+        const pg::Result found = session_.run(safety_sql);
+        morning_.backup = when_of(found[0].text(0));
+        morning_.hold_since = when_of(found[0].text(1));
+        morning_.hold_until = when_of(found[0].text(2));
+        morning_.hold_reason = found[0].text(3);
+        morning_.window_from = when_of(found[0].text(4));
+        morning_.window_until = when_of(found[0].text(5));
+        morning_.window_title = found[0].text(6);
+    }
+
+    void read_kegs() {
+        const std::string_view on_tap = section(&bar::Rules::on_tap);
+        if (on_tap.empty()) {
+            return;
+        }
+        const pg::Result rows = session_.query(
+            fmt::format(kegs_sql, on_tap, key_type()), now(), max_kegs, keg_warning_s
+        );
+        morning_.kegs_on_tap = rows.empty() ? 0 : rows[0].integer(5);
+        morning_.empty_kegs = rows.empty() ? 0 : rows[0].integer(8);
+        morning_.low_kegs = rows.empty() ? 0 : rows[0].integer(9);
+        for (const pg::Row row : rows) {
+            morning_.kegs.push_back(
+                {std::string(row.text(0)),
+                 std::string(row.text(1)),
+                 std::string(row.text(6)),
+                 row.integer(2),
+                 row.integer(3),
+                 when_of(row.text(4)),
+                 row.integer(7),
+                 std::string(row.text(10))}
+            );
+        }
+        place_idle_kegs(rows);
+    }
+
+    /// A keg without a pour in the last day gets the bar of the device that is enrolled for its
+    /// tap.
+    void place_idle_kegs(const pg::Result& rows) {
+        std::multimap<std::string_view, Keg*> by_tap;
+        pg::ArrayBuilder taps;
+        for (int i = 0; i < rows.rows(); ++i) {
+            if (Keg& keg = morning_.kegs[static_cast<std::size_t>(i)]; !keg.last_pour.known()) {
+                by_tap.emplace(rows[i].text(11), &keg);
+                taps.text(rows[i].text(11));
+            }
+        }
+        if (taps.empty()) {
+            return;
+        }
+        for (const pg::Row row : session_.query(enrolled_bars_sql, taps)) {
+            for (auto [one, end] = by_tap.equal_range(row.text(0)); one != end; ++one) {
+                one->second->bar = row.text(1);
+            }
+        }
+    }
+
+    void read_takings() {
+        const std::string_view pours = section(&bar::Rules::pours);
+        const std::string sql =
+            fmt::format(takings_sql, pours.empty() ? receipts_as_pours_sql : pours, key_type());
+        std::map<std::string, Takings> takings;
+        for (const pg::Row row : session_.query(sql, yesterday(), today())) {
+            takings[std::string(row.text(0))] = {
+                row.integer(1), row.integer(2), row.integer(3), 0, row.integer(4)};
+        }
+        const pg::Result rows =
+            session_.query(quarantined_sql, yesterday(), today(), max_quarantined_a_day + 1);
+        if (rows.rows() > max_quarantined_a_day) {
+            throw Error(
+                ErrorKind::data,
+                "too_many_rows",
+                fmt::format(
+                    "more than {} of yesterday's pours are in quarantine", max_quarantined_a_day
+                ),
+                "use `tapline-central reconcile --day`"
+            );
+        }
+        constexpr std::int64_t believable_ml = 1'000'000;  // as `reconcile --day` has it
+        for (const pg::Row row : rows) {
+            const RawPour pour = wire::decode_row(row.bytes(1));
+            const auto* ml = std::get_if<std::int64_t>(pour.find("volume_ml"));
+            if (ml != nullptr && *ml > 0 && *ml <= believable_ml) {
+                takings[std::string(row.text(0))].quarantined_ml += *ml;
+            }
+        }
+        morning_.takings = std::move(takings);
+    }
+
+    void read_hours() {
+        const pg::Result starts = session_.query(hour_starts_sql, now());
+        const pg::Result counts = session_.query(arrivals_sql, starts[0].text(0));
+        auto& hours = morning_.hours;
+        for (const pg::Row row : starts) {
+            hours.push_back({when_of(row.text(0))});
+        }
+        for (const pg::Row row : counts) {
+            // A device's clock may be a little ahead.
+            const auto hour = std::min(static_cast<std::size_t>(row.integer(0)), hours.size() - 1);
+            hours[hour].pours.at(static_cast<std::size_t>(row.integer(1))) += row.integer(2);
+        }
+    }
+
+    pg::Session& session_;
+    pg::Result calendar_;
+    std::optional<const bar::Rules*> rules_;
+    Morning morning_;
+};
+
+}  // namespace
+
+When read_now(pg::Session& session) {
+    return when_of(session.run("SELECT now()")[0].text(0));
+}
+
+std::string in_zone(pg::Session& session, const std::string& time) {
+    return time.empty() ? time
+                        : std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
+}
+
+Morning read_morning(
+    pg::Session& session, pg::Session* second, const std::string& changes_directory
+) {
+    const pg::Result calendar = session.run(calendar_sql);
+    MorningReader of_past(second != nullptr ? *second : session, calendar);
+    auto reading =
+        std::async(second != nullptr ? std::launch::async : std::launch::deferred, [&of_past] {
+            return of_past.read_past();
+        });
+    Morning morning = MorningReader(session, calendar).read_present(changes_directory);
+    Morning past = reading.get();
+    morning.takings = std::move(past.takings);
+    morning.hours = std::move(past.hours);
+    morning.unread.merge(past.unread);
+    return morning;
+}
+
+}  // namespace tapline::page

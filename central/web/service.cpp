@@ -1,0 +1,347 @@
+#include "central/web/service.hpp"
+
+#include <atomic>
+#include <mutex>
+#include <thread>
+
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/thread_pool.hpp>
+
+#include "central/ingest/gateway/server.hpp"
+#include "central/web/actions.hpp"
+#include "central/web/changes.hpp"
+#include "central/web/exports.hpp"
+#include "central/web/pages.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/run_on.hpp"
+#include "common/spdlog.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+namespace asio = boost::asio;
+
+constexpr int max_waiting = 32;
+constexpr std::size_t max_browser_connections = 256;
+constexpr std::size_t max_connections_of_address = 64;
+constexpr std::size_t max_form_bytes = std::size_t{8} * 1024;
+constexpr std::chrono::seconds upkeep_pause{30};
+
+// One process and no compiler for each statement: either would cost more than it saves. The page
+// reads recent rows, which are in memory, so looking them up beats scanning a year of pours.
+constexpr const char* reading_sql =
+    "SET default_transaction_read_only = on; SET statement_timeout = '2s'; SET lock_timeout = "
+    "'200ms';"
+    " SET max_parallel_workers_per_gather = 0; SET jit = off; SET work_mem = '16MB';"
+    " SET random_page_cost = 1.1";
+constexpr const char* acting_sql =
+    "SET statement_timeout = '10s'; SET lock_timeout = '2s'; SET synchronous_commit = on";
+constexpr std::string_view set_zone_sql = "SELECT set_config('TimeZone', $1, false)";
+// PostgreSQL reads Etc/GMT+1 and UTC+1 as west of Greenwich, which nobody means.
+constexpr std::string_view known_zone_sql =
+    "SELECT FROM pg_timezone_names WHERE name = $1 AND name !~ '[+-][0-9]'";
+constexpr std::string_view has_rights_sql = R"sql(
+SELECT current_user, CASE WHEN has_schema_privilege('tapline', 'USAGE')
+    THEN has_table_privilege('tapline.page_account', 'SELECT') ELSE false END
+)sql";
+
+pg::ConnectOptions connect_options(const Settings& settings) {
+    pg::ConnectOptions options;
+    options.url = settings.database_url;
+    options.application_name = "tapline page";
+    return options;
+}
+
+/// A database session that connects again after a failover or a restore.
+class KeptSession {
+  public:
+    KeptSession(const Settings& settings, const char* setup_sql, std::string zone)
+        : connect_(connect_options(settings)), setup_sql_(setup_sql), zone_(std::move(zone)) {}
+
+    pg::Session& get() {
+        if (!session_ || !session_->is_alive()) {
+            session_.reset();
+            pg::Session fresh(connect_);
+            fresh.run(setup_sql_);
+            fresh.query(set_zone_sql, zone_);
+            session_ = std::move(fresh);
+        }
+        return *session_;
+    }
+
+    void drop() { session_.reset(); }
+
+  private:
+    pg::ConnectOptions connect_;
+    const char* setup_sql_;
+    std::string zone_;
+    std::optional<pg::Session> session_;
+};
+
+/// A thread with a database session and options that only it uses.
+class Worker {
+  public:
+    Worker(Options of_page, const char* setup_sql, std::string zone)
+        : options(std::move(of_page)), session_(options.settings, setup_sql, std::move(zone)) {}
+
+    pg::Session& session() { return session_.get(); }
+
+    /// An error ends one request or one round of upkeep, never the process that settles.
+    std::optional<Error> attempt(const std::function<void()>& work) {
+        std::optional<Error> failure;
+        try {
+            work();
+        } catch (const Error& error) {
+            failure = error;
+        } catch (const std::exception& other) {
+            failure.emplace(ErrorKind::bug, "internal", other.what(), "report it");
+        }
+        if (failure && failure->kind() != ErrorKind::usage &&
+            failure->kind() != ErrorKind::refused) {
+            spdlog::warn("page: {}", printable_message(failure->what()));
+            session_.drop();
+        }
+        return failure;
+    }
+
+    /// Work that nobody waits for; it is left out while the queue is full.
+    void later(std::function<void()> work) {
+        if (waiting < max_waiting) {
+            ++waiting;
+            asio::post(thread, [this, job = std::move(work)] {
+                attempt(job);
+                --waiting;
+            });
+        }
+    }
+
+    Options options;
+    std::atomic<int> waiting = 0;
+    asio::thread_pool thread{1};
+
+  private:
+    KeptSession session_;
+};
+
+gateway::ServerOptions server_options(const Options& options) {
+    gateway::ServerOptions made;
+    made.address = options.host;
+    made.port = options.port;
+    made.option = "--page";
+    made.max_connections = made.max_connections_per_device = max_browser_connections;
+    // Behind a proxy everybody has the same address.
+    if (options.settings.url.empty()) {
+        made.max_connections_per_address = max_connections_of_address;
+    }
+    made.max_body_bytes = made.max_stranger_body_bytes = max_form_bytes;
+    // A proxy with OpenID Connect passes its tokens and claims along.
+    made.max_header_bytes = std::size_t{32} * 1024;
+    if (!options.tls_key.empty()) {
+        made.tls = gateway::ServerTls{options.tls_key, options.tls_chain, options.proxy_roots};
+    }
+    return made;
+}
+
+Error busy() {
+    return {ErrorKind::unreachable, "busy", "too many requests wait", "try again"};
+}
+
+void check_database(const Settings& settings) {
+    pg::Session session(connect_options(settings));
+    require_page_tables(session);
+    if (const pg::Result rights = session.run(has_rights_sql); !rights[0].boolean(1)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            fmt::format("the role {} may not read the page's tables", rights[0].text(0)),
+            "give the page a role of its own with `tapline-central grants --page-role ROLE`, and "
+            "name it in database_url under [page] (docs/page.md)"
+        );
+    }
+    require_zone(session, settings.zone);
+}
+
+}  // namespace
+
+void require_zone(pg::Session& session, const std::string& zone) {
+    if (zone != "UTC" && session.query(known_zone_sql, zone).empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_zone",
+            fmt::format("zone under [page]: '{}' isn't the name of a time zone", printable(zone)),
+            "use a time zone name such as Europe/Berlin"
+        );
+    }
+}
+
+class Service::Impl {
+  public:
+    explicit Impl(Options options)
+        : options_(std::move(options)),
+          server_(io_.get_executor(), server_options(options_), [this](http::Request request) {
+              return handle(std::move(request));
+          }) {
+        asio::co_spawn(io_, server_.run(), [](const std::exception_ptr& failure) {
+            if (failure) {
+                std::rethrow_exception(failure);
+            }
+        });
+        keep_up();
+        spdlog::info(
+            "the page listens on {}:{}{}",
+            options_.host,
+            server_.port(),
+            options_.tls_key.empty() ? "" : " with TLS"
+        );
+        thread_ = std::thread([this] { run(); });
+    }
+
+    ~Impl() {
+        stopping_ = true;
+        asio::post(io_, [this] {
+            timer_.cancel();
+            server_.stop();
+        });
+        thread_.join();
+        // Requests are answered by now, and upkeep can wait for the next start.
+        for (Worker* worker : {&reader_, &actor_}) {
+            worker->thread.stop();
+            worker->thread.join();
+        }
+    }
+
+    std::vector<metrics::Gauge> gauges() const {
+        const std::lock_guard lock(mutex_);
+        return gauges_;
+    }
+
+    void use_fleet(const RowHash& root, When ends) {
+        asio::post(actor_.thread, [this, root] { actor_.options.fleet_root = root; });
+        asio::post(reader_.thread, [this, ends] { reader_.options.fleet_certificate_ends = ends; });
+    }
+
+  private:
+    void run() {
+        while (!io_.stopped()) {
+            try {
+                io_.run();
+            } catch (const std::exception& failure) {
+                spdlog::error("page: a connection failed: {}", printable_message(failure.what()));
+            }
+        }
+    }
+
+    asio::awaitable<http::Response> handle(http::Request request) {
+        const bool acts = request.method == "POST";
+        if (!acts && request.method != "GET" && request.method != "HEAD") {
+            http::Response refused = answer_with("text/plain", "Use GET or POST.\n", 405);
+            refused.headers.push_back(http::Header{"Allow", "GET, HEAD, POST"});
+            co_return refused;
+        }
+        Worker& worker = acts ? actor_ : reader_;
+        if (worker.waiting >= max_waiting) {
+            co_return answer_with(Visit(options_, request), busy());
+        }
+        ++worker.waiting;
+        auto job = [this, &worker, &request] { return answer(worker, request); };
+        co_return co_await run_on(worker.thread.get_executor(), std::move(job));
+    }
+
+    http::Response answer(Worker& worker, const http::Request& request) {
+        --worker.waiting;
+        Visit visit(worker.options, request);
+        http::Response response;
+        const auto work = [&] { response = &worker == &actor_ ? act(visit) : show(visit); };
+        const std::optional<Error> failure = stopping_ ? busy() : worker.attempt(work);
+        if (!failure) {
+            return response;
+        }
+        if (failure->kind() == ErrorKind::refused && failure->code() != "not_found") {
+            Deed deed = deed_of(visit);
+            deed.outcome = failure->code();
+            actor_.later([this, deed] { actions_.record_refusal(actor_.session(), deed); });
+        }
+        return answer_with(visit, *failure);
+    }
+
+    http::Response show(Visit& visit) {
+        auto ready = Pages::answer_at_once(visit);
+        return ready ? std::move(*ready) : pages_.answer(visit, reader_.session());
+    }
+
+    http::Response act(Visit& visit) {
+        Actions::Answer done = actions_.answer(visit, actor_.session());
+        if (done.acted) {
+            asio::post(reader_.thread, [this] { pages_.forget(); });
+            share_changes();
+        }
+        return std::move(done.response);
+    }
+
+    /// It only saves time, so the page does without it where connections are scarce.
+    pg::Session* second_session() {
+        try {
+            return &second_reader_.get();
+        } catch (const Error& failure) {
+            spdlog::debug("page: no second session: {}", printable_message(failure.what()));
+            return nullptr;
+        }
+    }
+
+    void share_changes() {
+        actor_.later([this] { copy_changes(actor_.session(), options_.change.directory); });
+    }
+
+    void keep_up() {
+        share_changes();
+        if (options_.gauges) {
+            reader_.later([this] {
+                const Snapshot& now = pages_.snapshot(reader_.session());
+                auto fresh = gauges_of(now.morning, now.findings);
+                const std::lock_guard lock(mutex_);
+                gauges_.swap(fresh);
+            });
+        }
+        timer_.expires_after(upkeep_pause);
+        timer_.async_wait([this](const boost::system::error_code&) {
+            if (!stopping_) {
+                keep_up();
+            }
+        });
+    }
+
+    const Options options_;
+    asio::io_context io_{1};
+    asio::steady_timer timer_{io_};
+    gateway::Server server_;
+    Worker reader_{options_, reading_sql, options_.settings.zone};
+    Worker actor_{options_, acting_sql, "UTC"};  // as the verbs have it
+    KeptSession second_reader_{options_.settings, reading_sql, options_.settings.zone};
+    Pages pages_{reader_.options, [this] { return second_session(); }};
+    Actions actions_;
+    mutable std::mutex mutex_;
+    std::vector<metrics::Gauge> gauges_;
+    std::atomic<bool> stopping_ = false;
+    std::thread thread_;
+};
+
+Service::Service(Options options) {
+    check_database(options.settings);
+    impl_ = std::make_unique<Impl>(std::move(options));
+}
+
+Service::~Service() = default;
+
+std::vector<metrics::Gauge> Service::gauges() const {
+    return impl_->gauges();
+}
+
+void Service::use_fleet(const RowHash& root, When certificate_ends) {
+    impl_->use_fleet(root, certificate_ends);
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,263 @@
+#include "central/web/view.hpp"
+
+#include <algorithm>
+
+namespace tapline::page {
+
+namespace {
+
+Html navigation(const View& view) {
+    Html links;
+    for (const std::string name : {"morning", "devices", "quarantine", "changes", "record"}) {
+        const std::string path = name == "morning" ? "/" : "/" + name;
+        // The answer to a form keeps the default path, and has no time of reading.
+        const bool current = view.path == path && view.now.known();
+        if (name != "record" || view.may(Role::approve)) {
+            links += html(
+                "<a href='{}' aria-current='{}'>{}</a>",
+                {path, current ? "page" : "false", view.say("part." + name)}
+            );
+        }
+    }
+    return html("<nav>{}</nav>", {links});
+}
+
+Html footer(const View& view) {
+    Html parts;
+    for (const Words& words : all_languages()) {
+        parts += html(
+            "<a lang='{}' href='{}'>{}</a>",
+            {words.language(),
+             view.here_with("lang", std::string(words.language())),
+             words("language")}
+        );
+    }
+    if (view.account) {
+        parts += html("<span>{} ({})</span>", {view.account->name, to_string(view.account->role)});
+        parts += view.by_proxy ? Html() : form(view, "/logout", {}, view.say("login.out"));
+    }
+    return html("<footer>{}</footer>", {parts});
+}
+
+Html freshness(const View& view, bool refreshes) {
+    if (!view.now.known()) {
+        return {};
+    }
+    Html line = view.say("frame.as_of", {time_of(view.now), view.zone});
+    if (refreshes) {
+        const bool still = view.query.has("still");
+        line += html(
+            " <a class='screen' href='{}'>{}</a>",
+            {view.here_with("still", still ? "" : "1"),
+             view.say(still ? "frame.refresh" : "frame.still")}
+        );
+    }
+    return note(line);
+}
+
+Html need_line(const View& view, const Need& need) {
+    const auto& say = view.say;
+    const bool quarantine = need.kind == "quarantine";
+    const Html what =
+        say("need." + need.kind,
+            {need.kind == "unread" ? say("part." + need.subject) : Html(need.subject),
+             quarantine ? code_text(view, "why", need.detail) : Html(need.detail)});
+    Html where = need.bar;
+    if (need.since.known()) {
+        where +=
+            Html(where.empty() ? "" : " · ") + say("needs.since", {time_ago(view, need.since)});
+    }
+    Html help =
+        quarantine ? code_text(view, "fix", need.detail) : say("help." + need.kind, {need.advice});
+    if (!need.command.empty()) {
+        help += html(" <code>{}</code>", {need.command});
+    }
+    if (need.more > 0) {
+        const std::string list = need.link.starts_with("/device")   ? "/devices?need=" + need.kind
+                                 : need.link.starts_with("/change") ? "/changes"
+                                 : need.link.empty()                ? "/bars"
+                                                     : need.link.substr(0, need.link.find('?'));
+        help += html("<br><b>{}</b>", {link_to(list, say("needs.more", {say.number(need.more)}))});
+    }
+    const bool linked = !need.link.empty() && view.path == "/";
+    return html(
+        "<li data-need='{}'><b>{}</b> <span class='note'>{}</span><br>{}</li>",
+        {need.kind, linked ? link_to(need.link, what) : what, where, help}
+    );
+}
+
+}  // namespace
+
+std::string document(const View& view, const Page& page) {
+    return html(
+               "<!doctype html><html lang='{0}'><head><meta charset='utf-8'><title>{1} · "
+               "tapline</title>"
+               "<meta name='viewport' content='width=device-width, initial-scale=1'>"
+               "<link rel='stylesheet' href='/page.css'></head><body>"
+               "<header><b>tapline</b>{2}</header><main><h1>{1}</h1>{3}{4}</main>{5}</body></"
+               "html>\n",
+               {view.say.language(),
+                page.title,
+                view.admitted ? navigation(view) : Html(),
+                freshness(view, page.refreshes),
+                page.body,
+                footer(view)}
+    )
+        .markup();
+}
+
+Table::Table(const View& view, std::initializer_list<std::string_view> headings) : view_(view) {
+    for (const std::string_view key : headings) {
+        const bool numbers = key.starts_with('#');
+        columns_.emplace_back(
+            view.say(key.substr(numbers ? 1 : 0)), numbers ? html(" class='number'") : Html()
+        );
+    }
+}
+
+void Table::add(std::initializer_list<Html> cells) {
+    Html row;
+    std::size_t column = 0;
+    for (const Html& cell : cells) {
+        const auto& [heading, kind] = columns_.at(column++);
+        row += html("<td data-label='{}'{}><div>{}</div></td>", {heading, kind, cell});
+    }
+    rows_ += html("<tr>{}</tr>", {row});
+}
+
+Html Table::whole(std::string_view without_rows) const {
+    if (rows_.empty()) {
+        return paragraph(view_.say(without_rows));
+    }
+    Html head;
+    for (const auto& [heading, kind] : columns_) {
+        head += html("<th scope='col'{}>{}</th>", {kind, heading});
+    }
+    return html("<table><thead><tr>{}</tr></thead><tbody>{}</tbody></table>", {head, rows_});
+}
+
+Html paragraph(const Html& text) {
+    return html("<p>{}</p>", {text});
+}
+
+Html note(const Html& text) {
+    return html("<p class='note'>{}</p>", {text});
+}
+
+Html warning(const Html& text) {
+    return html("<strong>{}</strong>", {text});
+}
+
+Html link_to(const std::string& address, const Html& text) {
+    return html("<a href='{}'>{}</a>", {address, text});
+}
+
+Html device_link(const std::string& name) {
+    return link_to("/device?name=" + url_encoded(name), name);
+}
+
+Html section(const View& view, const std::string& name, const Html& body) {
+    return html("<section id='{}'><h2>{}</h2>{}</section>", {name, view.say("part." + name), body});
+}
+
+Html fact(const Html& name, const Html& value) {
+    return html("<dt>{}</dt><dd>{}</dd>", {name, value});
+}
+
+Html verbatim(const std::string& text) {
+    return text.empty() ? Html() : html("<pre lang='en'>{}</pre>", {text});
+}
+
+Html bar_name(const View& view, const std::string& name) {
+    return link_to(
+        "/devices?bar=" + url_encoded(name), name.empty() ? view.say("bars.unnamed") : Html(name)
+    );
+}
+
+Html time_of(When when) {
+    return when.known() ? html("<time>{}</time>", {when.local()}) : Html("–");
+}
+
+Html time_ago(const View& view, When when) {
+    return when.known()
+               ? view.say(
+                     "time.ago", {time_of(when), view.say.duration(view.now.utc_s - when.utc_s)}
+                 )
+               : view.say("time.never");
+}
+
+Html keep_time(const View& view, const KeepTimes& keeps, const std::string& device) {
+    const auto found = keeps.find(device);
+    if (found == keeps.end()) {
+        return view.say("time.unknown");
+    }
+    return found->second > 365 * day_s ? view.say("time.over_a_year")
+                                       : view.say.duration(found->second);
+}
+
+Html code_text(const View& view, const std::string& part, const std::string& code) {
+    const std::string family =
+        code.ends_with("_out_of_bounds") ? "bounds" : code.substr(0, code.find('_'));
+    for (const std::string& name : {code, family}) {
+        if (view.say.has(part + "." + name)) {
+            return view.say(part + "." + name);
+        }
+    }
+    return view.say(part + ".other");
+}
+
+Html needs_list(const View& view, const std::vector<Need>& needs) {
+    Html lines;
+    for (const Need& need : needs) {
+        lines += need_line(view, need);
+    }
+    return lines.empty() ? html("<p class='well'>{}</p>", {view.say("needs.nothing")})
+                         : html("<ol class='needs'>{}</ol>", {lines});
+}
+
+Html form(const View& view, const std::string& action, const Html& fields, const Html& button) {
+    return html(
+        "<form method='post' action='{}'>{}{}<button>{}</button></form>",
+        {action, hidden("token", view.form_token), fields, button}
+    );
+}
+
+Html hidden(const char* name, const Html& value) {
+    return html("<input type='hidden' name='{}' value='{}'>", {name, value});
+}
+
+Html input(const Html& label, const char* name, Literal attributes) {
+    return html("<label>{}<input name='{}' {}></label>", {label, name, html(attributes)});
+}
+
+Html needs_role(const View& view, Role role) {
+    return note(view.say("frame.needs_role", {to_string(role)}));
+}
+
+Slice slice_of(const View& view, std::size_t rows) {
+    Slice slice;
+    const auto wanted = static_cast<std::size_t>(view.query.number("from").value_or(0));
+    // The list may have become shorter since the link was made.
+    slice.begin = wanted < rows ? wanted : 0;
+    slice.end = std::min(rows, slice.begin + rows_per_page);
+    if (slice.end - slice.begin == rows) {
+        return slice;
+    }
+    Html line = view.say(
+        "list.part",
+        {std::to_string(slice.begin + 1), std::to_string(slice.end), std::to_string(rows)}
+    );
+    if (slice.begin > 0) {
+        const std::size_t before = slice.begin - std::min(slice.begin, rows_per_page);
+        line += " · " +
+                link_to(view.here_with("from", std::to_string(before)), view.say("list.before"));
+    }
+    if (slice.end < rows) {
+        line += " · " +
+                link_to(view.here_with("from", std::to_string(slice.end)), view.say("list.next"));
+    }
+    slice.links = paragraph(line);
+    return slice;
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,134 @@
+#include <algorithm>
+#include <set>
+
+#include "central/web/views.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+Html state_text(const View& view, const std::string& state) {
+    const Html text = view.say.term("state.", state);
+    return state == "failed" || state == "cut" || state == "broken" ? warning(text) : text;
+}
+
+Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
+    const auto& say = view.say;
+    const bool waits =
+        summary.state == "planned" || summary.state == "rehearsed" || summary.state == "approved";
+    const Html obstacle = !view.may(Role::approve) ? needs_role(view, Role::approve)
+                          : !summary.here          ? note(say("change.elsewhere"))
+                          : details.clipped        ? note(say("error.clipped"))
+                                                   : Html();
+    Html facts;
+    for (const auto& [role, who] : details.people) {
+        Html value = who.empty() ? say("change.nobody") : Html(who);
+        if (waits && obstacle.empty() && who.empty() &&
+            (role != "reviewer" || summary.state != "planned")) {
+            const Html fields =
+                hidden("id", summary.id) + hidden("plan", details.digest) + hidden("as", role);
+            value = form(
+                view, "/change/approve", fields, say("change.approve", {say.term("role.", role)})
+            );
+        }
+        facts += fact(say.term("role.", role), value);
+    }
+    const Html list = html("<dl>{}</dl>", {facts});
+    return waits ? paragraph(say("change.terminal")) + list + obstacle + note(say("change.roles"))
+                 : list;
+}
+
+/// The review is the verb's English text, and other centrals have only that. So its warnings are
+/// picked from it, and said again above it.
+Html review_warnings(const View& view, const ChangeDetails& details) {
+    constexpr std::pair<std::string_view, std::string_view> locks[] = {
+        {"    meanwhile nobody can use ", "lock.use"},
+        {"    meanwhile nobody can write to ", "lock.write"},
+        {"    meanwhile only the rows being written are locked in ", "lock.rows"},
+        {"    it takes longer with a larger ", "lock.grows"},
+    };
+    Html warnings;
+    for (const auto& [start, key] : locks) {
+        std::set<std::string_view> tables;
+        for (std::string_view rest = details.review; !rest.empty();) {
+            std::string_view line = rest.substr(0, rest.find('\n'));
+            rest.remove_prefix(std::min(line.size() + 1, rest.size()));
+            if (take_prefix(line, start)) {
+                while (!line.empty()) {
+                    tables.insert(take_until(line, ','));
+                }
+            }
+        }
+        Html names;
+        for (const std::string_view table : tables) {
+            names += html("{}<code>{}</code>", {names.empty() ? "" : ", ", table});
+        }
+        warnings += tables.empty() ? Html() : paragraph(view.say(key, {names}));
+    }
+    const std::string loss = "loss." + details.way_back;
+    return view.say.has(loss) ? warnings + paragraph(view.say(loss)) : warnings;
+}
+
+}  // namespace
+
+Page changes_page(const View& view, const std::vector<ChangeSummary>& changes) {
+    Table table(view, {"column.change", "column.state", "column.time"});
+    for (const ChangeSummary& one : changes) {
+        table.add(
+            {link_to("/change?id=" + url_encoded(one.key()), one.id + " " + one.title),
+             state_text(view, one.state),
+             time_of(when_of(one.at))}
+        );
+    }
+    return {
+        view.say("part.changes"),
+        html("<section>{}</section>", {table.whole("change.none")}),
+        true};
+}
+
+Page change_page(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
+    const auto& say = view.say;
+    if (summary.state == "broken") {
+        return {
+            summary.id,
+            needs_list(
+                view, {{"change_broken", {}, summary.id, "", "tapline-central audit verify"}}
+            )};
+    }
+    Html facts =
+        fact(say("column.state"), state_text(view, summary.state) + verbatim(details.failure));
+    facts += fact(say("change.way_back"), say.term("way_back.", details.way_back));
+    if (!summary.window_from.empty() || !summary.window_until.empty()) {
+        facts += fact(
+            say("change.window"),
+            time_of(when_of(summary.window_from)) + " … " + time_of(when_of(summary.window_until))
+        );
+    }
+    facts += fact(say("change.next"), verbatim(details.next));
+    Table events(view, {"column.time", "column.action", "column.who"});
+    for (const auto& event : details.events) {
+        events.add({time_of(when_of(event.at(0))), say.term("event.", event.at(1)), event.at(2)});
+    }
+    const Html sql = html(
+        "<details><summary>{}</summary>{}</details>", {say("change.sql"), verbatim(details.sql)}
+    );
+    const Html evidence =
+        paragraph(link_to("/change.md?id=" + url_encoded(summary.key()), say("change.report"))) +
+        note(say("change.digest", {details.digest}));
+    Html body = html(
+        "<section><dl>{}</dl>{}</section>",
+        {facts, summary.here ? Html() : note(say("change.copy"))}
+    );
+    body +=
+        section(view, "review", review_warnings(view, details) + verbatim(details.review) + sql);
+    body += section(view, "approvals", approvals(view, summary, details));
+    body += section(view, "history", events.whole("list.none") + evidence);
+    return {
+        summary.id + " " + summary.title,
+        body,
+        summary.state == "running" || summary.state == "verifying" ||
+            summary.state == "recovering"};
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,268 @@
+#include <algorithm>
+#include <utility>
+
+#include "central/web/qr_code.hpp"
+#include "central/web/views.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+/// For the letters of the page's languages: ASCII, Latin-1 and Cyrillic, in UTF-8.
+std::string in_lower_case(std::string text) {
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const auto lead = static_cast<unsigned char>(text[at]);
+        if (lead >= 'A' && lead <= 'Z') {
+            text[at] = static_cast<char>(lead - 'A' + 'a');
+        } else if ((lead == 0xC3 || lead == 0xD0) && at + 1 < text.size()) {
+            int letter = (lead & 0x1F) << 6 | (text[at + 1] & 0x3F);
+            if ((letter >= u'À' && letter <= u'Þ') || (letter >= u'А' && letter <= u'Я')) {
+                letter += u'а' - u'А';
+            } else if (letter >= u'Ѐ' && letter <= u'Џ') {
+                letter += u'ё' - u'Ё';
+            }
+            text[at] = static_cast<char>(0xC0 | letter >> 6);
+            text[++at] = static_cast<char>(0x80 | (letter & 0x3F));
+        }
+    }
+    return text;
+}
+
+Html device_state(const View& view, const Device& device, bool held) {
+    const Html troubles = troubles_in_short(view, needs_of(device, view.now, held));
+    return troubles.empty() ? view.say.term("status.", device.status) : warning(troubles);
+}
+
+/// One link for each kind of trouble that some device has.
+Html trouble_links(const View& view, const Findings& findings) {
+    Html links;
+    for (const std::string_view name : device_need_kinds) {
+        const std::string kind(name);
+        if (findings.counts.contains(kind)) {
+            links += Html(links.empty() ? "" : " · ") +
+                     link_to("/devices?need=" + kind, view.say("short." + kind));
+        }
+    }
+    return links.empty() ? links : paragraph(view.say("devices.only", {links}));
+}
+
+/// Central hears only what a hello says, so the section names the time of that.
+Html last_report(const View& view, const DeviceDetails& details) {
+    const auto& say = view.say;
+    const Device& device = details.device;
+    const Html room = device.free_bytes <= 0
+                          ? say("time.unknown")
+                          : say("device.free",
+                                {say.number(device.free_bytes >> 20),
+                                 say.term("room.", std::string(room_of(device.free_bytes)))});
+    Html facts = fact(say("column.heard"), time_ago(view, device.heard));
+    if (device.heard.known()) {
+        facts += fact(say("column.waiting"), say.number(device.waiting));
+        facts += fact(say("device.room"), room);
+        facts += fact(say("column.keeps"), keep_time(view, details.keeps, device.name));
+    }
+    facts += fact(say("device.examined"), time_ago(view, details.examined));
+    return html("<dl>{}</dl>", {facts}) + note(
+                                              say("device.more",
+                                                  {html("<code>tapline-agent status</code>"),
+                                                   html("<code>tapline-agent doctor</code>")})
+                                          );
+}
+
+Html identity(const View& view, const DeviceDetails& details) {
+    const auto& say = view.say;
+    Html facts = fact(say("column.bar"), bar_name(view, details.device.bar));
+    facts += fact(
+        say("device.taps"), details.taps.empty() ? say("device.every_tap") : Html(details.taps)
+    );
+    facts += fact(say("device.access"), say.term("status.", details.device.status));
+    facts += fact(say("device.certificate"), time_of(details.certificate_until));
+    facts += fact("tapline-agent", details.agent_version);
+    for (const JournalLine& journal : details.journals) {
+        facts += fact(
+            say("device.journal", {journal.revision}),
+            html("{}<br>{}", {journal.id, time_of(journal.reported)})
+        );
+    }
+    const bool offered = view.may(Role::approve) && details.device.status != "retired";
+    return html("<dl>{}</dl>", {facts}) +
+           (offered ? paragraph(link_to(
+                          "/enrol?name=" + url_encoded(details.device.name), say("enrol.again")
+                      ))
+                    : Html());
+}
+
+}  // namespace
+
+Html troubles_in_short(const View& view, const std::vector<Need>& needs) {
+    Html troubles;
+    std::string_view last;
+    for (const Need& need : needs) {
+        if (std::exchange(last, need.kind) != need.kind) {
+            troubles += Html(troubles.empty() ? "" : "; ") + view.say("short." + need.kind);
+        }
+        if (need.kind == "certificate") {
+            troubles +=
+                "; " + view.say("bars.certificate_ends", {html("<time>{}</time>", {need.detail})});
+        }
+    }
+    return troubles;
+}
+
+std::vector<const Device*> selected_devices(const View& view, const Morning& morning) {
+    const std::string kind = view.query.text("need");
+    const std::string part = in_lower_case(view.query.trimmed("find"));
+    const auto only_bar =
+        view.query.has("bar") ? std::optional(view.query.text("bar")) : std::nullopt;
+    std::vector<std::pair<Urgency, const Device*>> ranked;
+    for (const Device& device : morning.devices) {
+        const bool found = part.empty() ||
+                           in_lower_case(device.name).find(part) != std::string::npos ||
+                           in_lower_case(device.bar).find(part) != std::string::npos;
+        if (!found || (only_bar && device.bar != *only_bar)) {
+            continue;
+        }
+        const auto needs = needs_of(device, morning.now, morning.hold_since.known());
+        const auto need =
+            kind.empty() ? needs.begin() : std::ranges::find(needs, kind, &Need::kind);
+        if (need != needs.end()) {
+            ranked.emplace_back(urgency_of(*need), &device);
+        } else if (kind.empty()) {
+            ranked.emplace_back(Urgency{INT64_MAX}, &device);
+        }
+    }
+    // Equals stay in the order of their names, which is that of their addresses.
+    std::ranges::sort(ranked);
+    std::vector<const Device*> devices;
+    for (const auto& [urgency, device] : ranked) {
+        devices.push_back(device);
+    }
+    return devices;
+}
+
+Page devices_page(
+    const View& view,
+    const Morning& morning,
+    const Findings& findings,
+    const std::vector<const Device*>& devices,
+    const KeepTimes& keeps
+) {
+    const auto& say = view.say;
+    const Slice slice = slice_of(view, devices.size());
+    Table table(
+        view,
+        {"column.device",
+         "column.bar",
+         "column.state",
+         "column.heard",
+         "#column.waiting",
+         "#column.keeps"}
+    );
+    for (std::size_t i = slice.begin; i < slice.end; ++i) {
+        const Device& device = *devices[i];
+        table.add(
+            {device_link(device.name),
+             bar_name(view, device.bar),
+             device_state(view, device, morning.hold_since.known()),
+             time_ago(view, device.heard),
+             say.number(device.waiting),
+             keep_time(view, keeps, device.name)}
+        );
+    }
+    const Html search = html(
+        "<form action='/devices' role='search'><label>{}<input name='find' value='{}' "
+        "autocapitalize='none'></label><button>{}</button></form>",
+        {say("devices.find"), view.query.text("find"), say("devices.search")}
+    );
+    const Html enrol =
+        view.may(Role::approve) ? paragraph(link_to("/enrol", say("part.enrol"))) : Html();
+    const Html list =
+        table.whole(morning.unread.contains("devices") ? "frame.unread" : "devices.none");
+    Html title = say("part.devices");
+    if (view.query.has("bar")) {
+        const std::string name = view.query.text("bar");
+        title += ": " + (name.empty() ? say("bars.unnamed") : Html(name));
+    }
+    if (const std::string key = "short." + view.query.text("need"); say.has(key)) {
+        title += ": " + say(key);
+    }
+    return {
+        title,
+        html(
+            "{}<section>{}{}{}</section>",
+            {enrol, search + trouble_links(view, findings), list, slice.links}
+        )};
+}
+
+Page device_page(const View& view, const DeviceDetails& details) {
+    const auto& say = view.say;
+    const auto needs = needs_of(details.device, view.now, details.held);
+    Html others;
+    if (const std::string key = "device." + details.device.status; say.has(key) && needs.empty()) {
+        others += paragraph(warning(say(key)));
+    }
+    if (details.held) {
+        others += paragraph(say("device.held"));
+    }
+    if (details.quarantined > 0) {
+        others += paragraph(
+            link_to("/quarantine", say("device.quarantined", {say.number(details.quarantined)}))
+        );
+    }
+    Table pours(
+        view, {"column.poured_at", "column.arrived", "#column.ml", "#column.money", "#column.seq"}
+    );
+    for (const PourLine& pour : details.pours) {
+        pours.add(
+            {time_of(pour.poured),
+             time_of(pour.arrived),
+             pour.volume_ml,
+             say.number(pour.cents, 2),
+             pour.id}
+        );
+    }
+    Html body = section(
+        view, "needs", needs.empty() && !others.empty() ? others : needs_list(view, needs) + others
+    );
+    body += section(view, "report", last_report(view, details));
+    body += section(view, "identity", identity(view, details));
+    body += section(view, "pours", pours.whole("pours.none"));
+    return {details.device.name, body, true};
+}
+
+Page enrol_page(const View& view) {
+    const auto& say = view.say;
+    const Html fields = html(
+                            "<label>{}<input name='name' value='{}' required maxlength='64' "
+                            "autocapitalize='none'></label>",
+                            {say("column.device"), view.query.text("name")}
+                        ) +
+                        input(say("enrol.taps"), "taps", "");
+    return {
+        say("part.enrol"),
+        html(
+            "<section>{}{}</section>",
+            {paragraph(warning(say("enrol.about"))),
+             form(view, "/enrol", fields, say("enrol.button"))}
+        )};
+}
+
+Page token_page(const View& view, const std::string& name, const std::string& token, bool taken) {
+    const auto& say = view.say;
+    return {
+        say("enrol.token", {name}),
+        html(
+            "<section>{}<p>{} {}</p>{}<p><code id='token'>{}</code></p><p>{} <code>tapline-agent "
+            "enroll "
+            "https://HOST:PORT</code></p><p>{}</p></section>",
+            {taken ? html("<p role='alert'>{}</p>", {warning(say("enrol.taken", {name}))}) : Html(),
+             say("enrol.valid", {token_minutes}),
+             say("enrol.about"),
+             qr_code(token, say("enrol.token", {name})),
+             token,
+             say("enrol.how"),
+             device_link(name)}
+        )};
+}
+
+}  // namespace tapline::page

@@ -1,0 +1,78 @@
+// Each page, from what was read. Pure.
+#pragma once
+
+#include "central/ingest/settle/quarantine.hpp"
+#include "central/web/view.hpp"
+#include "common/error.hpp"
+
+namespace tapline::page {
+
+/// One form decides on at most so many pours, so that its answer comes in time.
+inline constexpr std::int64_t max_decided_at_once = 500;
+inline constexpr std::int64_t token_minutes = 60;
+
+// view_morning.cpp
+[[nodiscard]] Page morning_page(const View& view, const Morning& morning, const Findings& findings);
+[[nodiscard]] Page bars_page(const View& view, const Morning& morning, const Findings& findings);
+[[nodiscard]] Page kegs_page(const View& view, const Morning& morning);
+
+// view_devices.cpp
+/// The needs of one device, for a cell of a table.
+[[nodiscard]] Html troubles_in_short(const View& view, const std::vector<Need>& needs);
+/// Those that the fields `bar`, `need` and `find` of the query select; the most urgent first.
+[[nodiscard]] std::vector<const Device*> selected_devices(const View& view, const Morning& morning);
+[[nodiscard]] Page devices_page(
+    const View& view,
+    const Morning& morning,
+    const Findings& findings,
+    const std::vector<const Device*>& devices,
+    const KeepTimes& keeps
+);
+[[nodiscard]] Page device_page(const View& view, const DeviceDetails& details);
+[[nodiscard]] Page enrol_page(const View& view);
+/// taken: a device works under this name now.
+[[nodiscard]] Page token_page(
+    const View& view, const std::string& name, const std::string& token, bool taken
+);
+
+// view_quarantine.cpp
+[[nodiscard]] Page quarantine_page(
+    const View& view,
+    const std::vector<QuarantineKind>& kinds,
+    const std::vector<PourLine>& pours,
+    bool production
+);
+
+struct PourStory {
+    settle::QuarantineItem item;
+    PourLine line;
+    std::vector<settle::PastDecision> decisions;
+    Charges charges;  ///< empty unless it was charged
+};
+
+[[nodiscard]] Page pour_page(const View& view, const PourStory& story, bool production);
+/// next: the form that confirms, or that goes on behind pours of which none can be charged.
+[[nodiscard]] Page preview_page(
+    const View& view, const std::vector<settle::Preview>& previews, const Html& next
+);
+/// charges: with the cards that paid. more: what is to be said about pours that weren't tried.
+[[nodiscard]] Page decided_page(
+    const View& view,
+    const std::vector<settle::MoveResult>& results,
+    const Charges& charges,
+    const Html& more
+);
+
+// view_changes.cpp
+[[nodiscard]] Page changes_page(const View& view, const std::vector<ChangeSummary>& changes);
+[[nodiscard]] Page change_page(
+    const View& view, const ChangeSummary& summary, const ChangeDetails& details
+);
+
+// view_people.cpp
+/// problem: why it is shown again; may be empty.
+[[nodiscard]] Page login_page(const View& view, const std::string& next, const Html& problem);
+[[nodiscard]] Page record_page(const View& view, const std::vector<Deed>& deeds);
+[[nodiscard]] Html error_text(const View& view, const Error& error);
+
+}  // namespace tapline::page
