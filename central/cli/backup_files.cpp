@@ -12,7 +12,7 @@
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/backup/take.hpp"
-#include "central/ops/change/held_taps.hpp"
+#include "central/ops/plan/held_taps.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/clock.hpp"
 #include "common/command_line.hpp"

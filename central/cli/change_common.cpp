@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
-#include "central/ops/change/planned.hpp"
+#include "central/ops/plan/planned.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/output.hpp"

@@ -6,10 +6,10 @@
 #include "central/cli/backup_work.hpp"
 #include "central/cli/context.hpp"
 #include "central/cli/revision_options.hpp"
-#include "central/ops/change/change.hpp"
-#include "central/ops/change/held_taps.hpp"
-#include "central/ops/change/site.hpp"
 #include "central/ops/change/stages.hpp"
+#include "central/ops/plan/change.hpp"
+#include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/site.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

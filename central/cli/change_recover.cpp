@@ -14,7 +14,7 @@
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/standing.hpp"
-#include "central/ops/change/way_back.hpp"
+#include "central/ops/rollback/way_back.hpp"
 #include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"

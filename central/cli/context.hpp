@@ -9,7 +9,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/gateway/limits.hpp"
-#include "central/ops/change/settings.hpp"
+#include "central/ops/plan/settings.hpp"
 #include "central/web/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/config.hpp"

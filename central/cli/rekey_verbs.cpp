@@ -15,7 +15,7 @@
 #include "central/cli/typed_word.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/db/access/maintainers.hpp"
-#include "central/ops/change/planned.hpp"
+#include "central/ops/plan/planned.hpp"
 #include "central/schema/rekey/contract.hpp"
 #include "central/schema/rekey/files.hpp"
 #include "central/schema/rekey/phases.hpp"

@@ -1,3 +1,5 @@
 add_subdirectory(backup)
+add_subdirectory(plan)
+add_subdirectory(rollback)
 add_subdirectory(change)
 add_subdirectory(setup)

@@ -11,7 +11,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/metrics/gauge.hpp"
-#include "central/ops/change/settings.hpp"
+#include "central/ops/plan/settings.hpp"
 #include "central/web/settings.hpp"
 #include "central/web/when.hpp"
 #include "common/row_hash.hpp"

@@ -56,6 +56,10 @@ ALLOWED = {
                     "central/ingest/settle", "central/ingest/trust", "central/ingest/reconcile", "central/ingest/fleet", "central/ingest/offline", "central/ingest/gateway", "central/metrics", "central/web", "central/ops/setup"},
     "central": {"common", "central/cli"},
 }
+for new in ("central/ops/plan", "central/ops/rollback"):
+    ALLOWED[new] = set(ALLOWED["central/ops/change"])
+    for user in ("central/ops/change", "central/ops/setup", "central/web", "central/cli"):
+        ALLOWED[user].add(new)
 # Which folders may include a library's headers.
 FENCES = {
     r"<boost/beast": ("agent/sync/https_transport", "agent/endpoint/server", "central/ingest/gateway/server", "common/http_stream", "common/net_impl"),
@@ -68,7 +72,7 @@ FENCES = {
     r"<spdlog/spdlog.h": ("common/spdlog",),
     r"<zlib.h": ("agent/cli/whole_file", "central/ingest/offline/export_reader"),
     r"<CLI/": ("common/command_line.cpp", "bench/"),
-    r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/endpoint/", "agent/service/", "agent/journal/", "agent/salvage/", "central/ops/backup/", "central/schema/catalog/", "central/ops/change/",
+    r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/endpoint/", "agent/service/", "agent/journal/", "agent/salvage/", "central/ops/backup/", "central/schema/catalog/", "central/ops/",
                             "central/cli/", "central/ingest/gateway/", "central/schema/preflight/", "central/ingest/settle/", "central/schema/revision/alone", "central/schema/revision/cluster_wide",
                             "central/schema/lint/node", "bench/"),
 }

@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "central/ops/change/change.hpp"
-#include "central/ops/change/settings.hpp"
+#include "central/ops/plan/change.hpp"
+#include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "central/ops/change/planned.hpp"
-#include "central/ops/change/site.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/site.hpp"
 
 namespace tapline::change {
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/ops/change/plan.hpp"
+#include "central/ops/plan/plan.hpp"
 #include "central/schema/revision/lineage_set.hpp"
 #include "common/revision/plan.hpp"
 

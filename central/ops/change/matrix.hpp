@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "central/ops/change/health.hpp"
-#include "central/ops/change/settings.hpp"
+#include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "central/ops/change/held_taps.hpp"
-#include "central/ops/change/planned.hpp"
-#include "central/ops/change/site.hpp"
+#include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/site.hpp"
 
 namespace tapline::change {
 

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <string>
 
-#include "central/ops/change/planned.hpp"
-#include "central/ops/change/settings.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {
 

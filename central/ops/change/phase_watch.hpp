@@ -10,7 +10,7 @@
 
 #include "central/ops/change/matrix.hpp"
 #include "central/ops/change/notice.hpp"
-#include "central/ops/change/site.hpp"
+#include "central/ops/plan/site.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "central/ops/change/planned.hpp"
-#include "central/ops/change/settings.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {
 

@@ -7,7 +7,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/offline/replay.hpp"
 #include "central/ops/backup/sums.hpp"
-#include "central/ops/change/steps.hpp"
+#include "central/ops/plan/steps.hpp"
 #include "central/schema/rekey/status.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/settling_heads.hpp"

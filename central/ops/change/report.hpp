@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "central/ops/change/change.hpp"
+#include "central/ops/plan/change.hpp"
 
 namespace tapline::change {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "central/ops/change/planned.hpp"
+#include "central/ops/plan/planned.hpp"
 
 namespace tapline::change {
 

@@ -7,12 +7,12 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
-#include "central/ops/change/lost_files.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
-#include "central/ops/change/way_back.hpp"
+#include "central/ops/rollback/lost_files.hpp"
+#include "central/ops/rollback/way_back.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

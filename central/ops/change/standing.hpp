@@ -4,9 +4,9 @@
 #include <functional>
 #include <string>
 
-#include "central/ops/change/change.hpp"
-#include "central/ops/change/planned.hpp"
-#include "central/ops/change/settings.hpp"
+#include "central/ops/plan/change.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {
 

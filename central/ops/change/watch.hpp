@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "central/ops/change/health.hpp"
-#include "central/ops/change/record.hpp"
-#include "central/ops/change/site.hpp"
+#include "central/ops/plan/record.hpp"
+#include "central/ops/plan/site.hpp"
 
 namespace tapline::change {
 

@@ -1,5 +1,5 @@
 // A plan is read as its record has it, and written the same again.
-#include "central/ops/change/plan.hpp"
+#include "central/ops/plan/plan.hpp"
 
 #include <catch2/catch.hpp>
 

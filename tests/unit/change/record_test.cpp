@@ -1,5 +1,5 @@
 // A record tells of every byte that was changed, and a change stands where its events say.
-#include "central/ops/change/record.hpp"
+#include "central/ops/plan/record.hpp"
 
 #include <filesystem>
 #include <fstream>
@@ -10,7 +10,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "central/ops/change/change.hpp"
+#include "central/ops/plan/change.hpp"
 #include "common/error.hpp"
 
 namespace {

@@ -1,0 +1,96 @@
+// Derives the state of a change from its record. Pure.
+//
+//   planned ─> rehearsed ─> approved ─> running ─> verifying ─> closed
+//                                          └─> failed ─> recovered          abandoned
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "central/ops/plan/plan.hpp"
+#include "central/ops/plan/record.hpp"
+
+namespace tapline::change {
+
+enum class State {
+    planned,
+    rehearsed,
+    approved,
+    running,
+    verifying,
+    closed,
+    failed,
+    recovered,
+    abandoned,
+};
+
+[[nodiscard]] std::string_view to_string(State state) noexcept;
+
+/// Nothing more happens in it; the next one may be planned.
+[[nodiscard]] bool is_over(State state) noexcept;
+
+/// All four have to be named before it runs.
+inline constexpr std::string_view roles[] = {"author", "reviewer", "operator", "incident-owner"};
+
+struct Person {
+    std::string who;
+    std::string at;
+};
+
+struct Change {
+    std::string id;
+    State state = State::planned;
+    std::optional<Plan> plan;            ///< nullopt: the record is damaged; see planned()
+    std::optional<Rehearsal> rehearsal;  ///< the last one; nullopt: none, or it failed
+    std::string rehearsed_at;
+    std::string rehearsal_failure;  ///< why the last one failed; empty: it passed, or none ran
+    std::map<std::string, Person, std::less<>> people;  ///< by role
+    /// Of the last run that began where the change does: what a restore goes back to. Empty: none.
+    std::string backup;
+    Json columns;         ///< of the bar's tables then
+    Json began;           ///< what was in them then
+    Json left;            ///< what was in them when the last run ended; null: it was killed
+    std::string left_at;  ///< the snapshot of that moment (pg::snapshot_of); may be empty
+    /// What others wrote while it ran, in tables that its steps write as well.
+    std::set<std::string> others_wrote;
+    std::string failure;  ///< of the last "failed"; empty once it is taken back
+    /// A way back that was refused leaves it as it was.
+    std::pair<State, std::string> before_recovering;
+    Person taken_back_by;  ///< who began a way back that hasn't ended; empty: nobody
+    Json rollback;         ///< what the last "recovering" event says; null: there was none
+    /// The same of an earlier rollback that was interrupted and is still unfinished; null: none.
+    Json interrupted;
+    std::string refusal;  ///< why the last rollback changed nothing; empty: it wasn't refused
+
+    /// Throws Error{data, "record_broken"} where it can't be read any more.
+    [[nodiscard]] const Plan& planned() const;
+    [[nodiscard]] std::vector<std::string> missing_roles() const;
+
+    /// What the record says of the rollback that has to be finished; null: there is none.
+    [[nodiscard]] const Json& unfinished_rollback() const {
+        return taken_back_by.who.empty() ? interrupted : rollback;
+    }
+
+    /// It can't start, because its last rehearsal failed.
+    [[nodiscard]] bool is_stopped_by_rehearsal() const {
+        return state == State::planned && !rehearsal_failure.empty();
+    }
+
+    /// How many different people hold its roles.
+    [[nodiscard]] std::size_t persons() const;
+    /// "anna is author, operator": a line for each who has several roles.
+    [[nodiscard]] std::string several_roles() const;
+};
+
+/// "anna" of "anna@pi-shop" and of "root@pi-shop (anna)"; only root has that from sudo and not from
+/// an environment of his own making.
+[[nodiscard]] std::string person_of(const std::string& who);
+
+[[nodiscard]] Change fold(const std::string& id, const std::vector<Event>& events);
+
+}  // namespace tapline::change

@@ -1,0 +1,149 @@
+#include "central/ops/plan/held_taps.hpp"
+
+#include <exception>
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "central/ingest/hold/hold.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+/// A restored database that has taken the name has no hold.
+constexpr std::string_view lost_sql =
+    "SELECT oid::bigint = $1 AND tapline.hold_reason() IS DISTINCT FROM $2 FROM pg_database "
+    "WHERE datname = current_database()";
+constexpr std::string_view database_sql =
+    "SELECT oid::bigint FROM pg_database WHERE datname = current_database()";
+constexpr std::chrono::seconds least_left{30};
+constexpr std::chrono::seconds more_time{60};
+
+}  // namespace
+
+void end_hold(const pg::ConnectOptions& connect, const std::string& reason) {
+    pg::Session session(connect);
+    if (!has_holds(session)) {
+        return;
+    }
+    if (const auto open = hold::current(session);
+        open && (reason.empty() || open->reason == reason)) {
+        static_cast<void>(hold::close(session, revision::who()));
+    }
+}
+
+bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& change) {
+    const State killed_in = change.before_recovering.first;
+    if (killed_in != State::running && killed_in != State::verifying) {
+        return false;
+    }
+    pg::Session session(connect);
+    const auto open = has_holds(session) ? hold::current(session) : std::nullopt;
+    return open && open->reason == "change " + change.id;
+}
+
+ChangeHold::ChangeHold(
+    const pg::ConnectOptions& connect,
+    Record& record,
+    const std::string& freeze_role,
+    const HoldTimes& times
+)
+    : connect_(connect), record_(record), reason_("change " + record.id()) {
+    pg::Session session(connect_);
+    if (!has_holds(session)) {
+        record_.add("held", {{"note", no_holds_yet}});
+        return;
+    }
+    database_ = session.run(database_sql)[0].integer(0);
+    hold::OpenOptions open;
+    open.reason = reason_;
+    open.length = std::chrono::minutes(times.minutes);
+    if (times.spread_seconds) {
+        open.spread = std::chrono::seconds(*times.spread_seconds);
+    }
+    open.freeze_role = freeze_role;
+    open.who = revision::who();
+    const hold::Hold made = [&] {
+        // Of a run of the same change that was killed; a person's own is refused by open.
+        if (const auto left = hold::take_over(session, open)) {
+            return *left;
+        }
+        try {
+            return hold::open(session, open);
+        } catch (const Error& error) {
+            if (error.code() == "not_drained") {
+                end_hold(connect_, reason_);
+            }
+            throw;
+        }
+    }();
+    held_ = true;
+    record_.add("held", {{"ends_at", made.ends_at}, {"frozen_role", made.frozen_role}});
+    keeper_ = std::thread([this] { keep(); });
+}
+
+void ChangeHold::keep() {
+    constexpr std::chrono::seconds pause{5};
+    for (auto next = std::chrono::steady_clock::now() + pause; !over_;) {
+        std::this_thread::sleep_for(std::chrono::milliseconds(50));
+        if (std::chrono::steady_clock::now() < next) {
+            continue;
+        }
+        next = std::chrono::steady_clock::now() + pause;
+        try {
+            pg::Session session(connect_);
+            session.run("SET lock_timeout = '2s'");
+            const bool lost = session.query(lost_sql, database_, reason_)[0].boolean(0);
+            if (lost && !over_ && !lost_.exchange(true)) {
+                std::cerr << "somebody has closed the hold: taps are served while the steps run\n";
+            }
+            if (hold::prolong(session, least_left, more_time) && !prolonged_.exchange(true)) {
+                std::cerr
+                    << "the change is taking longer than --hold: taps stay on hold until it ends\n";
+            }
+        } catch (const Error&) {
+            // A server that is away settles nothing; the next try is soon.
+            continue;
+        }
+    }
+}
+
+ChangeHold::~ChangeHold() {
+    if (held_ && stays_on_failure_ && std::uncaught_exceptions() > 0) {
+        stop_keeper();
+        std::cerr << "taps stay on hold, because the change's run didn't finish; `hold status` "
+                     "shows when the hold ends\n";
+        return;
+    }
+    try {
+        release();
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "the hold couldn't be closed ({}); wait until it expires, or run `hold close`\n",
+            without_rows(error.what())
+        );
+    }
+}
+
+void ChangeHold::stop_keeper() {
+    over_ = true;
+    if (keeper_.joinable()) {
+        keeper_.join();
+    }
+}
+
+void ChangeHold::release() {
+    stop_keeper();
+    if (!held_) {
+        return;
+    }
+    held_ = false;
+    // Its time may have been over before; and a way back may have taken tapline's tables away.
+    end_hold(connect_, reason_);
+    record_.add("released", {{"prolonged", prolonged_.load()}, {"closed_by_others", lost_.load()}});
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,131 @@
+// The approved plan and the results of its rehearsal, as stored in the record. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "central/ops/plan/record.hpp"
+
+namespace tapline::change {
+
+/// Ids of what is applied, lineage by lineage, as revision::AppliedHeads.
+using Heads = std::vector<std::vector<std::string>>;
+
+/// Tables whose rows a step writes, by its id and as SQL has their names.
+using Writes = std::map<std::string, std::set<std::string>>;
+
+/// Statements that run outside the hold: their indexes in the upgrade section, by step.
+using OpenStatements = std::map<std::string, std::set<std::size_t>>;
+
+struct PlannedStep {
+    std::string lineage;
+    std::string id;
+    std::string digest;  ///< of its file: another file is another plan
+    bool operator==(const PlannedStep&) const = default;
+};
+
+/// ISO 8601, UTC; empty: no bound.
+struct Window {
+    std::string from;
+    std::string until;
+};
+
+/// Of the table [change] when it was planned: what people approve is what runs.
+struct PlannedSettings {
+    std::vector<std::string> smoke;
+    std::string freeze_role;
+    std::string app_role;
+    std::string gateway_role;
+    std::string page_role{};
+};
+
+struct Plan {
+    std::string title;
+    std::string files;   ///< directory of the revision files; empty: the built-in ones
+    std::string target;  ///< as upgrade takes it
+    bool both_lineages = false;
+    bool own_tables = false;     ///< the database's tables aren't those of the built-in lineage
+    bool keeps_alembic = false;  ///< the bar's own Alembic migrates the bar's tables
+    std::string cluster;         ///< system identifier of the server
+    std::string database;
+    std::string environment;
+    Window window;
+    std::vector<std::string> stamp;
+    std::vector<std::string> accept;  ///< "OBJECT=REASON"
+    Heads rows_before;                ///< version rows, before the stamp
+    Heads begins_at;                  ///< and after it
+    std::vector<PlannedStep> steps;
+    Json findings = Json::array();  ///< of lint
+    Json blockers = Json::array();  ///< journals that stand in its way
+    std::int64_t database_bytes = 0;
+    PlannedSettings settings;
+    Writes writes;
+    bool backup_outside_hold = false;
+    OpenStatements outside_hold;
+    std::vector<std::string> kept_in_hold;  ///< why other long statements aren't among them
+    std::string heads_text;                 ///< where it begins, as a backup's manifest has it
+    std::string digest;
+    std::string conversion;  ///< "rekey1" if all steps are its generated phases (phases.hpp)
+};
+
+/// SHA-256 over database, stamp, where it begins and the steps: what is run later is this or
+/// nothing.
+[[nodiscard]] std::string digest_of(const Plan& plan);
+
+/// Whether any step writes into the table that the name is of: "public.guests.balance" is of
+/// "public.guests".
+[[nodiscard]] bool is_written(const Writes& writes, const std::string& name);
+
+[[nodiscard]] bool is_outside_hold(
+    const Plan& plan, const std::string& step, std::size_t statement
+);
+
+[[nodiscard]] bool is_blocked_by_lint(const Plan& plan);
+
+/// Whether the change creates the schema tapline. A downgrade would drop the receipts, so such a
+/// change is always rolled back by a restore.
+[[nodiscard]] bool brings_tapline(const Plan& plan);
+
+struct TimedStep {
+    std::string id;
+    std::int64_t ms = 0;
+};
+
+/// Real pours of one kind of journal, settled in the copy.
+struct ReplayedPours {
+    std::string revision;
+    std::int64_t rows = 0;
+    std::int64_t settled = 0;
+    std::map<std::string, std::int64_t> quarantined;  ///< by code
+    std::string refused;
+    bool broken = false;
+};
+
+struct Rehearsal {
+    bool passed = false;
+    std::string error;  ///< it ended early: nothing was measured
+    std::vector<TimedStep> steps;
+    std::vector<std::string> drift;
+    std::vector<std::string> smoke;
+    bool way_back_proven = false;  ///< a downgrade does it
+    std::string why_no_way_back;
+    std::vector<ReplayedPours> replayed;
+    std::map<std::string, std::int64_t> rows;  ///< of each table in the backup
+    std::string backup;
+    std::int64_t restore_ms = 0;
+    std::string plan;  ///< its digest
+};
+
+// As the record has them (events "planned" and "rehearsed"). What an older release didn't write
+// keeps its default.
+void to_json(Json& json, const Plan& plan);
+void from_json(const Json& json, Plan& plan);
+void to_json(Json& json, const Window& window);
+void to_json(Json& json, const Rehearsal& rehearsal);
+void from_json(const Json& json, Rehearsal& rehearsal);
+
+}  // namespace tapline::change

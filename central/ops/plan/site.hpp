@@ -1,0 +1,32 @@
+// The environment and options of the change engine. The verbs build them from flags and settings.
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <string>
+
+#include "central/ops/backup/work.hpp"
+#include "central/ops/plan/settings.hpp"
+#include "central/schema/revision/execute.hpp"
+
+namespace tapline {
+class Error;
+}
+
+namespace tapline::change {
+
+struct Site {
+    pg::ConnectOptions connect;
+    std::string named_by;  ///< what named the database: "DATABASE_URL", a file
+    /// `setup` has verified that central's service uses this database, whatever named it.
+    bool is_service_database = false;
+    Settings settings;
+    std::string metrics;            ///< HOST:PORT of central's /metrics; empty: none
+    std::filesystem::path backups;  ///< directory
+    int restore_jobs = 2;
+    revision::RunOptions run;                      ///< of each runner; also how a stop is asked for
+    backup::Work work;                             ///< of each backup and restore
+    std::function<void(const Error& error)> tell;  ///< what ends a run, while its rest is done
+};
+
+}  // namespace tapline::change

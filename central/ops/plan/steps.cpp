@@ -1,0 +1,173 @@
+#include "central/ops/plan/steps.hpp"
+
+#include <fmt/format.h>
+
+#include "central/db/access/grants.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/preflight/parity.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+/// act: with the runner of each lineage that is further than it was before, and where it goes.
+void go_down(
+    const Plan& plan,
+    const revision::AppliedHeads& before,
+    const revision::RunOptions& options,
+    const std::function<
+        void(revision::Runner&, const revision::LineageSet&, const std::string& target)>& act
+) {
+    const revision::LineageSet all = planned_files(plan);
+    for (std::size_t i = all.size(); i-- > 0;) {
+        revision::LineageOptions only;
+        if (!plan.files.empty()) {
+            only.directory = plan.files;
+        }
+        only.only = all[i].name;
+        const revision::LineageSet set = revision::load_lineages(only);
+        if (before[i].size() > 1) {
+            throw Error(
+                ErrorKind::refused,
+                "several_heads",
+                fmt::format(
+                    "a downgrade isn't possible, because {} was at several heads before the change",
+                    revision::to_string(all[i].name)
+                ),
+                "roll back with `tapline-central change recover --restore`"
+            );
+        }
+        revision::Runner runner(set, options);
+        if (runner.applied().front() != before[i]) {
+            act(runner, set, before[i].empty() ? "base" : before[i].front());
+        }
+    }
+}
+
+}  // namespace
+
+void take_down(
+    const Plan& plan, const revision::AppliedHeads& before, const revision::RunOptions& options
+) {
+    go_down(plan, before, options, [](revision::Runner& runner, const auto&, const auto& target) {
+        runner.downgrade(target);
+    });
+}
+
+Tried try_down(
+    pg::Session& session,
+    const Plan& plan,
+    const revision::AppliedHeads& before,
+    const revision::RunOptions& options,
+    const std::function<void(const std::string& step)>& after
+) {
+    std::vector<std::pair<std::string, revision::Section>> steps;
+    go_down(
+        plan,
+        before,
+        options,
+        [&steps](revision::Runner& runner, const auto& set, const auto& target) {
+            for (const auto& one : runner.preview(revision::Direction::downgrade, target).steps) {
+                const std::string& id = one.step.id;
+                steps.emplace_back(id, set[one.part].lineage.at(id).downgrade);
+            }
+        }
+    );
+    if (steps.size() < 2) {
+        return {steps.size(), false};
+    }
+    for (const auto& [id, down] : steps) {
+        if (!down.transaction || !down.batches.empty()) {
+            return {steps.size(), false};
+        }
+        for (const revision::Statement& statement : down.statements) {
+            session.run(statement.text);
+        }
+        after(id);
+    }
+    return {steps.size(), true};
+}
+
+bool has_page_tables(pg::Session& session) {
+    return session.run("SELECT to_regclass('tapline.page_account') IS NOT NULL")[0].boolean(0);
+}
+
+void write_stamp(
+    const Plan& plan, const revision::LineageSet& set, const revision::RunOptions& options
+) {
+    if (plan.stamp.empty()) {
+        return;
+    }
+    revision::Runner runner(set, options);
+    // A run that goes on has done it, and its steps have moved the rows since.
+    if (runner.applied() != plan.rows_before || !half_done_step(runner.session()).empty()) {
+        return;
+    }
+    // Where the rows stand already it is for what it accepts, which only a stamp can write.
+    const bool stands = plan.rows_before == plan.begins_at;
+    const bool takes_over = !plan.keeps_alembic && revision::keeps_alembic(runner.session());
+    if (stands && plan.accept.empty() && !takes_over) {
+        return;
+    }
+    preflight::Parity parity;
+    revision::StampRequest request{plan.stamp, true, {}, {}};
+    request.look = [&](const std::vector<revision::StampPart>& parts) {
+        parity =
+            preflight::compare_before_stamp(set, parts, options.connect, plan.files, plan.accept);
+        return parity.blocking.empty();
+    };
+    request.beside = [&](pg::Session& session) {
+        catalog::write_accepted(session, parity.accepted, revision::who());
+    };
+    if (!runner.stamp_if(request)) {
+        throw Error(
+            ErrorKind::refused,
+            "not_equal",
+            fmt::format(
+                "the schema has changed since the stamp was planned:\n"
+                "{}",
+                catalog::findings_text(parity.blocking)
+            ),
+            "nothing was stamped; plan again"
+        );
+    }
+}
+
+void refuse_other_plan(const Change& change) {
+    throw Error(
+        ErrorKind::refused,
+        "plan_changed",
+        fmt::format(
+            "the files or the database have changed since {} was planned (digest {})",
+            change.id,
+            change.planned().digest.substr(0, 12)
+        ),
+        fmt::format(
+            "nothing was changed; run `tapline-central change abandon {} --reason WHY`, then plan "
+            "again",
+            change.id
+        )
+    );
+}
+
+void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
+    pg::Session session(connect);
+    if (!plan.settings.app_role.empty()) {
+        access::run_grants(
+            session, access::plan_app_grants(session, plan.settings.app_role, false), false
+        );
+    }
+    if (!plan.settings.gateway_role.empty()) {
+        access::run_grants(
+            session, access::plan_gateway_grants(session, plan.settings.gateway_role, false), false
+        );
+    }
+    // The step that brings the page's tables may still be ahead.
+    if (!plan.settings.page_role.empty() && has_page_tables(session)) {
+        access::run_grants(session, access::plan_page_grants(session, plan.settings.page_role));
+    }
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,48 @@
+// Code shared by the rehearsal and the real run of a change.
+#pragma once
+
+#include <functional>
+
+#include "central/ops/plan/planned.hpp"
+#include "central/schema/revision/execute.hpp"
+
+namespace tapline::change {
+
+/// Whether t0009_page is applied.
+[[nodiscard]] bool has_page_tables(pg::Session& session);
+
+/// What the plan stamps, if anything: the schema was compared when it was planned, and is again.
+void write_stamp(
+    const Plan& plan, const revision::LineageSet& set, const revision::RunOptions& options
+);
+
+/// Where a restored copy, or the database itself, goes back to. Throws as Runner; `why` of a way
+/// back that isn't there.
+void take_down(
+    const Plan& plan, const revision::AppliedHeads& before, const revision::RunOptions& options
+);
+
+struct Tried {
+    std::size_t steps = 0;  ///< that there are
+    bool whole = false;     ///< each was tried
+};
+
+/// The same steps in the session's transaction, for the caller to roll back: what one of several
+/// would refuse is known before the first one is done. after: called with each step's id. Ends
+/// before a step that can't be in a transaction, and doesn't begin where there is one only, which
+/// refuses for itself.
+Tried try_down(
+    pg::Session& session,
+    const Plan& plan,
+    const revision::AppliedHeads& before,
+    const revision::RunOptions& options,
+    const std::function<void(const std::string& step)>& after
+);
+
+/// Throws Error{refused, "plan_changed"}: files or database aren't what was planned.
+[[noreturn]] void refuse_other_plan(const Change& change);
+
+/// Grants the plan's roles their rights, which new tables don't have yet.
+void give_grants(const Plan& plan, const pg::ConnectOptions& connect);
+
+}  // namespace tapline::change

@@ -1,0 +1,297 @@
+#include "central/ops/rollback/carrier.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/row_copy.hpp"
+#include "central/db/pg/texts.hpp"
+#include "central/ingest/settle/decide.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/settings.hpp"
+#include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/others.hpp"
+#include "common/error.hpp"
+#include "common/json_text.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr const char* visits = "public.visits";
+
+// $1 transaction_id
+constexpr std::string_view paid_in_sql =
+    "SELECT t.guest_id, (sum(t.amount) * 100)::bigint FROM unnest($1::uuid[]) AS i "
+    "JOIN public.transactions t ON t.transaction_id = i GROUP BY t.guest_id";
+
+/// Who had a card or a keg when, and how balances became what they are: pours that come late and
+/// `reconcile` go by them.
+constexpr const char* histories[] = {
+    "tapline.balance_change",
+    "tapline.card_guest_history",
+    "tapline.price_history",
+    "tapline.tap_keg_history"};
+
+// $1 a table as somebody wrote it
+constexpr std::string_view fit_sql =
+    "SELECT EXISTS (SELECT FROM pg_constraint k WHERE k.conrelid = c.oid AND k.contype = 'p') "
+    "FROM pg_class c WHERE c.oid = to_regclass($1)";
+
+// $1 tables as somebody wrote them -> as SQL has their names, those that others refer to first.
+// Pours and tapline's own tables come along by themselves.
+constexpr std::string_view carried_tables_sql = R"sql(
+WITH RECURSIVE wanted AS (
+    SELECT DISTINCT c.oid, format('%I.%I', n.nspname, c.relname) AS name
+    FROM unnest($1::text[]) AS i JOIN pg_class c ON c.oid = to_regclass(i) JOIN pg_namespace n ON n.oid = c.relnamespace
+    WHERE n.nspname <> 'tapline' AND c.oid IS DISTINCT FROM to_regclass('public.pours')),
+deep AS (
+    SELECT oid, 0 AS depth FROM wanted
+    UNION
+    SELECT k.conrelid, d.depth + 1 FROM deep d
+    JOIN pg_constraint k ON k.contype = 'f' AND k.confrelid = d.oid AND k.conrelid <> d.oid
+    JOIN wanted w ON w.oid = k.conrelid WHERE d.depth < 10)
+SELECT w.name FROM wanted w JOIN deep d USING (oid) GROUP BY w.name ORDER BY max(d.depth), w.name
+)sql";
+
+std::vector<std::string> in_order(pg::Session& copy, const std::vector<std::string>& tables) {
+    pg::ArrayBuilder given;
+    for (const std::string& table : tables) {
+        given.text(table);
+    }
+    return pg::first_column(copy.query(carried_tables_sql, given));
+}
+
+/// Whether the change has made euros cents, or the like: new rows would come along a hundredfold.
+/// Rows that both have tell it.
+bool has_other_numbers(
+    pg::Session& failed, pg::Session& copy, const pg::SharedTable& table, bool is_written
+) {
+    std::vector<std::string> values;
+    for (const std::string& column : is_written ? table.numbers : table.remade) {
+        if (!is_settled(table.name, column)) {
+            values.push_back(fmt::format("trim_scale(t.{}::numeric)", column));
+        } else if (has_item(table.remade, column)) {
+            return true;
+        }
+    }
+    if (values.empty() || table.key.empty()) {
+        return false;
+    }
+    const auto keys = pg::sample_keys(copy, table);
+    const auto differing = pg::count_differing(failed, copy, table, values, keys);
+    return differing * 2 > static_cast<std::int64_t>(keys.size());
+}
+
+/// Settling has released locks since the backup, whatever else the change wrote into the visits.
+void carry_locks(pg::Session& failed, pg::Session& copy, const std::optional<std::string>& since) {
+    const pg::SharedTable table = pg::shared_table(failed, copy, visits);
+    for (const std::string& column : table.columns) {
+        if (is_settled(visits, column)) {
+            pg::update_rows(
+                failed,
+                copy,
+                table,
+                fmt::format("{0} = r.{0}", column),
+                fmt::format("t.{0} IS DISTINCT FROM r.{0}", column),
+                since
+            );
+        }
+    }
+}
+
+/// ["x"] -> x, of a key of one uuid
+std::string only_part(const std::string& key) {
+    return parse_json<Json>(key).at(0).get<std::string>();
+}
+
+void add_payments(
+    pg::Session& copy, const std::vector<std::string>& keys, settle::TakenOver& before
+) {
+    pg::ArrayBuilder ids;
+    for (const std::string& key : keys) {
+        ids.plain(only_part(key));
+    }
+    for (const pg::Row row : copy.query(paid_in_sql, ids)) {
+        if (const std::string guest(row.text(0)); !before.guests.contains(guest)) {
+            before.paid_in_cents[guest] += row.integer(1);
+        }
+    }
+}
+
+}  // namespace
+
+Json to_json(const CarriedSince& carried) {
+    if (!carried.any) {
+        return {};
+    }
+    return {
+        {"pours", carried.pours},
+        {"charged", settle::money_text(carried.charged_cents)},
+        {"added", carried.added},
+        {"set", carried.set}};
+}
+
+CarriedSince carried_from(const Json& json) {
+    CarriedSince carried;
+    if (json.is_null()) {
+        return carried;
+    }
+    carried.any = true;
+    carried.pours = json.at("pours").get<std::int64_t>();
+    // "46793.24"
+    std::string charged = json.at("charged").get<std::string>();
+    std::erase(charged, '.');
+    carried.charged_cents = std::stoll(charged);
+    json.at("added").get_to(carried.added);
+    json.at("set").get_to(carried.set);
+    return carried;
+}
+
+void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
+    const std::vector<std::string> usual = Settings().carry;
+    for (const std::string& table : tables) {
+        if (has_item(usual, table)) {
+            continue;  // not every bar has all of them
+        }
+        const auto refuse = [&table](std::string_view why, const std::string& hint) {
+            throw Error(
+                ErrorKind::usage,
+                "bad_carry",
+                fmt::format("`carry` in the settings names {}, which {}", table, why),
+                hint
+            );
+        };
+        try {
+            const pg::Result found = session.query(fit_sql, table);
+            if (found.empty() || !found[0].boolean(0)) {
+                refuse(
+                    found.empty() ? "doesn't exist" : "isn't a table with a primary key",
+                    "a restore couldn't carry its new rows over; remove it from `carry`"
+                );
+            }
+        } catch (const Error& error) {
+            if (error.sqlstate() != "42602") {  // invalid_name
+                throw;
+            }
+            refuse(
+                "isn't a valid name",
+                "quote names that contain capitals or spaces: 'public.\"Odd Name\"'"
+            );
+        }
+    }
+}
+
+std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::Session& copy) {
+    const auto in_both = [&](const char* relation) {
+        return has_table(failed, relation) && has_table(copy, relation);
+    };
+    if (!in_both("tapline.epoch_grant")) {
+        return std::nullopt;
+    }
+    std::string snapshot = pg::snapshot_of(failed);
+    settle::TakenOver before;
+    // A table of the bar's own design may have a name that we know, and mean something else.
+    const bool known_tables = !has_own_tables(copy);
+    const auto settled = own_settled_tables(copy);
+    if (known_tables) {
+        settle::drop_open_pours(copy);
+    }
+    if (known_tables && in_both(visits)) {
+        if (is_written(writes_, visits)) {
+            carry_locks(failed, copy, since_);
+        } else {
+            // A guest has one open visit: the old one has to end before the next comes along.
+            static_cast<void>(settle::carry_states(failed, copy, visits, since_));
+        }
+    }
+    for (const std::string& name : in_order(copy, tables_)) {
+        const pg::SharedTable table = pg::shared_table(failed, copy, name);
+        if (settled.contains(name)) {
+            reasons_[name] = "new rows aren't carried over, because their pours are charged again";
+            continue;
+        }
+        if (table.key.empty()) {
+            reasons_[name] = "rows of a table without a primary key can't be carried over";
+            continue;
+        }
+        if (has_other_numbers(failed, copy, table, is_written(writes_, name))) {
+            reasons_[name] =
+                "new rows can't be carried over: the change converted its numeric values";
+            continue;
+        }
+        const auto [added, left, why] = pg::add_new_rows(failed, copy, table, since_);
+        if (left > 0) {
+            reasons_.try_emplace(
+                name,
+                fmt::format(
+                    "{} of {} new rows can't be carried over, the first: {}",
+                    left,
+                    left + static_cast<std::int64_t>(added.size()),
+                    why
+                )
+            );
+        }
+        if (added.empty()) {
+            continue;
+        }
+        carried_.added[name] += static_cast<std::int64_t>(added.size());
+        keys_[name].insert(keys_[name].end(), added.begin(), added.end());
+        pg::pass_sequences(copy, name);
+        if (!known_tables) {
+            continue;
+        }
+        if (name == "public.transactions") {
+            add_payments(copy, added, before);
+        } else if (name == "public.guests" || name == "public.kegs") {
+            auto& whole = name == "public.guests" ? before.guests : before.kegs;
+            for (const std::string& key : added) {
+                whole.insert(only_part(key));
+            }
+        }
+    }
+    for (const char* name : histories) {
+        // A copy from before t0008 keeps no prices.
+        if (!in_both(name)) {
+            continue;
+        }
+        static_cast<void>(
+            pg::add_new_rows(failed, copy, pg::shared_table(failed, copy, name), since_)
+        );
+        pg::pass_sequences(copy, name);
+    }
+    settle::Carried pours = settle::carry_pours(
+        failed, copy, before, known_tables ? pours_ : settle::Pours::sent_again
+    );
+    for (const char* table : settle::tables_with_states) {
+        const bool there = known_tables && in_both(table);
+        const std::int64_t rows = !there || is_written(writes_, table)
+                                      ? 0
+                                      : settle::carry_states(failed, copy, table, since_);
+        if (rows > 0) {
+            carried_.set[table] += rows;
+        }
+    }
+    carried_.any = true;
+    carried_.pours += pours.pours;
+    carried_.charged_cents += pours.charged_cents;
+    since_ = std::move(snapshot);
+    return std::move(pours.again);
+}
+
+bool Carrier::is_still_true(pg::Session& failed, pg::Session& copy) const {
+    return std::all_of(keys_.begin(), keys_.end(), [&](const auto& each) {
+        const auto& [name, keys] = each;
+        const pg::SharedTable table = pg::shared_table(failed, copy, name);
+        std::vector<std::string> values;
+        for (const std::string& column : table.columns) {
+            if (!is_settled(name, column)) {
+                values.push_back("t." + column);
+            }
+        }
+        return pg::count_differing(failed, copy, table, values, keys) == 0;
+    });
+}
+
+}  // namespace tapline::change

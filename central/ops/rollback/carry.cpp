@@ -1,0 +1,473 @@
+#include "central/ops/rollback/carry.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <iterator>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr std::string_view columns_sql = R"sql(
+SELECT format('%I.%I', n.nspname, c.relname), quote_ident(a.attname)
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+WHERE c.relkind = 'r' AND n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', 'tapline')
+    AND c.relname <> 'alembic_version'
+ORDER BY 1, a.attnum
+)sql";
+// Beside a bar's own tables the receipts hold texts, and a table `pours` isn't the one we know.
+constexpr std::string_view has_receipts_sql =
+    "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('tapline.receipt') "
+    "AND attname = 'pour_id' AND atttypid = 'uuid'::regtype)";
+constexpr std::string_view named_tables_sql = R"sql(
+SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND regexp_split_to_array(lower(c.relname), '\W+') <@ regexp_split_to_array(lower($1), '\W+')
+)sql";
+constexpr std::string_view has_cursors_sql =
+    "SELECT to_regclass('tapline.cursor') IS NOT NULL AND to_regclass('tapline.backup') IS NOT "
+    "NULL";
+constexpr std::string_view cursors_sql = R"sql(
+SELECT c.journal_id, c.epoch, c.cursor, c.prunable_through,
+    j.retired_at IS NOT NULL OR k.status IN ('retired', 'revoked'), j.controller,
+    -- A card that died: its controller goes on with another one, or isn't heard any more.
+    coalesce(j.reported_at < greatest(clock_timestamp() - interval '7 minutes',
+        (SELECT max(o.reported_at) FROM tapline.journal o WHERE o.controller = j.controller)) - interval '3 minutes', true),
+    coalesce(to_char(j.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), 'never')
+FROM tapline.cursor c JOIN tapline.journal j USING (journal_id)
+JOIN tapline.controller k ON k.name = j.controller
+)sql";
+
+// $1 journal_id, $2 epoch, $3 cursor of the restored copy -> pours beyond it, by journal and epoch
+constexpr std::string_view beyond_sql = R"sql(
+SELECT k.journal_id, k.epoch,
+    (SELECT count(*) FROM tapline.receipt r WHERE r.journal_id = k.journal_id AND r.epoch = k.epoch AND r.seq > k.cursor)
+    + (SELECT count(*) FROM tapline.quarantine q WHERE q.journal_id = k.journal_id AND q.epoch = k.epoch AND q.seq > k.cursor)
+FROM unnest($1::uuid[], $2::bigint[], $3::bigint[]) AS k(journal_id, epoch, cursor)
+)sql";
+
+/// What a pour of now is charged by (central/ingest/settle/statements.hpp, find_facts).
+constexpr std::string_view prices_sql =
+    "SELECT coalesce(string_agg(concat_ws(' ', t.tap_id, t.keg_id, b.sell_price_per_liter), ',' "
+    "ORDER BY t.tap_id), '') FROM taps t LEFT JOIN kegs k ON k.keg_id = t.keg_id "
+    "LEFT JOIN beverages b ON b.beverage_id = k.beverage_id";
+constexpr std::string_view charged_sql =
+    "SELECT count(*), coalesce((sum(amount) * 100)::bigint, 0) FROM tapline.receipt";
+
+/// What settling writes in tables of the bar (central/ingest/settle/statements.hpp).
+const std::map<std::string, std::set<std::string>>& settled_columns() {
+    static const std::map<std::string, std::set<std::string>> columns{
+        {"public.guests", {"balance", "updated_at"}},
+        {"public.kegs", {"current_volume_ml", "status", "finished_at", "updated_at"}},
+        {"public.taps", {"status", "updated_at"}},
+        {"public.visits", {"active_tap_id", "lock_set_at"}}};
+    return columns;
+}
+
+/// Settling takes from one what it adds to the receipts, so that the sum stays.
+struct Account {
+    std::string_view table;
+    std::string_view key;
+    std::string_view column;
+    std::string_view receipt_column;
+};
+
+constexpr Account accounts[] = {
+    {"public.guests", "guest_id", "balance", "amount"},
+    {"public.kegs", "keg_id", "current_volume_ml", "volume_ml"},
+};
+
+/// Columns of `pours` that the bar's later revisions add and that settling fills.
+bool is_booked(std::string_view column) {
+    constexpr std::string_view booked[] = {
+        "visit_id",
+        "sync_status",
+        "short_id",
+        "is_manual_reconcile",
+        "duration_ms",
+        "authorized_at",
+        "synced_at"};
+    return has_item(booked, column);
+}
+
+bool has_account(const Columns& columns, const Account& account) {
+    const auto table = columns.find(std::string(account.table));
+    return table != columns.end() && has_item(table->second, account.key) &&
+           has_item(table->second, account.column);
+}
+
+constexpr std::string_view not_ours =
+    " WHERE NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = t.pour_id)";
+/// An authorisation is no pour yet, and settling ends it.
+constexpr std::string_view not_open =
+    " AND t.sync_status <> 'pending_sync' AND (t.sync_status <> 'rejected' OR t.volume_ml <> 0)";
+
+/// Empty: the change has given a column of it another name.
+std::string prices_of(pg::Session& session) {
+    try {
+        pg::Savepoint savepoint(session);
+        std::string prices(session.run(prices_sql)[0].text(0));
+        savepoint.release();
+        return prices;
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg) {
+            throw;
+        }
+        return {};
+    }
+}
+
+/// " WHERE …" for the rows that settling hasn't written; empty: all.
+std::string others_rows(
+    const std::string& table, const std::vector<std::string>& columns, bool receipts
+) {
+    return table == "public.pours" && receipts && has_item(columns, "pour_id")
+               ? fmt::format("{}{}", not_ours, has_item(columns, "sync_status") ? not_open : "")
+               : "";
+}
+
+std::string settled_join(const Account& account, bool receipts) {
+    return receipts ? fmt::format(
+                          " LEFT JOIN (SELECT {0}, sum({1}) AS settled FROM tapline.receipt GROUP "
+                          "BY {0}) "
+                          "AS r ON r.{0} = t.{0}",
+                          account.key,
+                          account.receipt_column
+                      )
+                    : " CROSS JOIN (SELECT 0 AS settled) AS r";
+}
+
+std::string account_sql(const Account& account, bool receipts) {
+    return fmt::format(
+        "SELECT count(*), coalesce(sum(hashtextextended(t.{0}::text || ' ' || (t.{1} + "
+        "coalesce(r.settled, 0))::text, 0)), 0) FROM {2} AS t{3}",
+        account.key,
+        account.column,
+        account.table,
+        settled_join(account, receipts)
+    );
+}
+
+std::string sum_of(
+    pg::Session& session,
+    const std::string& table,
+    const std::vector<std::string>& columns,
+    std::string_view where
+) {
+    if (columns.empty()) {
+        return std::string(no_rows);
+    }
+    const pg::Result result = session.run(fmt::format(
+        "SELECT count(*), coalesce(sum(hashtextextended(ROW(t.{})::text, 0)), 0) FROM ONLY {} AS "
+        "t{}",
+        joined(columns, ", t."),
+        table,
+        where
+    ));
+    return fmt::format("{}:{}", result[0].text(0), result[0].text(1));
+}
+
+/// Both in the order of `columns`.
+struct Split {
+    std::vector<std::string> old;
+    std::vector<std::string> added;
+};
+
+Split split(
+    const std::string& table,
+    const std::vector<std::string>& base,
+    const std::vector<std::string>& columns
+) {
+    Split parts;
+    for (const std::string& column : columns) {
+        if (!is_settled(table, column)) {
+            (has_item(base, column) ? parts.old : parts.added).push_back(column);
+        }
+    }
+    // In one order, whatever order a restored table has them in.
+    std::sort(parts.old.begin(), parts.old.end());
+    return parts;
+}
+
+}  // namespace
+
+bool is_settled(const std::string& table, const std::string& column) {
+    const auto settled = settled_columns().find(table);
+    return settled != settled_columns().end() && settled->second.contains(column);
+}
+
+Columns read_columns(pg::Session& session) {
+    Columns columns;
+    for (const pg::Row row : session.run(columns_sql)) {
+        columns[std::string(row.text(0))].emplace_back(row.text(1));
+    }
+    return columns;
+}
+
+Fingerprint fingerprint(pg::Session& session, const Columns& base, const Wanted& wanted) {
+    const auto is_wanted = [&wanted](const std::string& name) { return !wanted || wanted(name); };
+    const bool receipts = has_receipts(session);
+    const Columns now = read_columns(session);
+    Fingerprint found;
+    for (const auto& [table, columns] : now) {
+        const std::string where = others_rows(table, columns, receipts);
+        const auto known = base.find(table);
+        if (known == base.end()) {
+            if (is_wanted(table)) {
+                found[table] = sum_of(session, table, columns, where);
+            }
+            continue;
+        }
+        const Split parts = split(table, known->second, columns);
+        if (is_wanted(table)) {
+            found[table] = sum_of(session, table, parts.old, where);
+        }
+        for (const std::string& column : parts.added) {
+            if (const std::string name = table + "." + column; is_wanted(name)) {
+                const bool settled =
+                    !where.empty() && now.contains("public.visits") && is_booked(column);
+                const std::string rows = settled ? where + " AND" : " WHERE";
+                found[name] = sum_of(
+                    session, table, {column}, fmt::format("{} t.{} IS NOT NULL", rows, column)
+                );
+            }
+        }
+    }
+    for (const Account& account : accounts) {
+        const std::string name = fmt::format("{}.{}", account.table, account.column);
+        // The change may have given it another name.
+        if (has_account(base, account) && has_account(now, account) && is_wanted(name)) {
+            const pg::Result result = session.run(account_sql(account, receipts));
+            found[name] = fmt::format("{}:{}", result[0].text(0), result[0].text(1));
+        }
+    }
+    return found;
+}
+
+std::optional<Subject> subject_of(
+    pg::Session& session, const Columns& base, const std::string& name
+) {
+    using Kind = Subject::Kind;
+    const bool receipts = has_receipts(session);
+    const Columns now = read_columns(session);
+    for (const auto& [table, columns] : now) {
+        const std::string where = others_rows(table, columns, receipts);
+        const std::string rows =
+            where.empty() ? "true" : where.substr(std::string_view(" WHERE ").size());
+        if (name == table) {
+            return Subject{base.contains(table) ? Kind::table : Kind::new_table, table, {}, rows};
+        }
+        const std::string column =
+            name.starts_with(table + ".") ? name.substr(table.size() + 1) : "";
+        if (!has_item(columns, column)) {
+            continue;
+        }
+        for (const Account& account : accounts) {
+            if (account.table == table && account.column == column) {
+                return Subject{
+                    Kind::account,
+                    table,
+                    column,
+                    "true",
+                    "coalesce(r.settled, 0)",
+                    settled_join(account, receipts)};
+            }
+        }
+        const bool settled = now.contains("public.visits") && is_booked(column);
+        return Subject{
+            Kind::new_column,
+            table,
+            column,
+            fmt::format("{} AND t.{} IS NOT NULL", settled ? rows : "true", column)};
+    }
+    return std::nullopt;
+}
+
+bool was_there(const Columns& base, const std::string& name) {
+    return base.contains(name) ||
+           std::any_of(std::begin(accounts), std::end(accounts), [&](const Account& account) {
+               return name == fmt::format("{}.{}", account.table, account.column) &&
+                      has_account(base, account);
+           });
+}
+
+Columns common(const Columns& base, const Columns& now) {
+    Columns both;
+    for (const auto& [table, columns] : base) {
+        const auto found = now.find(table);
+        for (const std::string& column : columns) {
+            if (found == now.end() || has_item(found->second, column)) {
+                both[table].push_back(column);
+            }
+        }
+    }
+    return both;
+}
+
+std::vector<std::string> changed(const Fingerprint& before, const Fingerprint& now) {
+    std::set<std::string> names;
+    const auto look = [&names](const Fingerprint& one, const Fingerprint& other) {
+        for (const auto& [name, sum] : one) {
+            const auto found = other.find(name);
+            if (found == other.end() ? sum != no_rows : sum != found->second) {
+                names.insert(name);
+            }
+        }
+    };
+    look(before, now);
+    look(now, before);
+    return {names.begin(), names.end()};
+}
+
+std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) {
+    std::vector<std::string> lines;
+    if (!failed.run(has_cursors_sql)[0].boolean(0)) {
+        return lines;
+    }
+    const bool has_cursors = copy.run(has_cursors_sql)[0].boolean(0);
+    const auto journal_of = [](const pg::Row& row) {
+        return fmt::format("{} {}", row.text(0), row.text(1));
+    };
+    std::map<std::string, std::int64_t> kept;
+    if (has_cursors) {
+        for (const pg::Row row : copy.run(cursors_sql)) {
+            kept[journal_of(row)] = row.integer(2);
+        }
+    }
+    const pg::Result rows = failed.run(cursors_sql);
+    pg::ArrayBuilder journals, epochs, cursors;
+    for (const pg::Row row : rows) {
+        journals.plain(row.text(0));
+        epochs.integer(row.integer(1));
+        cursors.integer(kept[journal_of(row)]);
+    }
+    std::map<std::string, std::int64_t> lacking;
+    const auto count = [&](const pg::Result& found, int sign) {
+        for (const pg::Row row : found) {
+            lacking[journal_of(row)] += sign * row.integer(2);
+        }
+    };
+    count(failed.query(beyond_sql, journals, epochs, cursors), 1);
+    if (has_cursors) {
+        count(copy.query(beyond_sql, journals, epochs, cursors), -1);
+    }
+    for (const pg::Row row : rows) {
+        const std::string journal = journal_of(row);
+        const std::int64_t there = kept[journal];
+        const std::string pours =
+            fmt::format("{} of its pours {} to {}", lacking[journal], there + 1, row.integer(2));
+        if (lacking[journal] <= 0) {
+            continue;
+        }
+        if (row.integer(3) > there) {
+            lines.push_back(fmt::format(
+                "{}: {} weren't carried over, and the device may have deleted pours up to {}; a "
+                "later backup has those",
+                row.text(5),
+                pours,
+                row.integer(3)
+            ));
+        } else if (row.boolean(4)) {
+            lines.push_back(fmt::format("{} is retired: {} won't be sent again", row.text(5), pours)
+            );
+        } else if (row.boolean(6)) {
+            lines.push_back(fmt::format(
+                "{} has a journal that was last heard at {}: {} come back only if that journal "
+                "reconnects",
+                row.text(5),
+                row.text(7),
+                pours
+            ));
+        }
+    }
+    return lines;
+}
+
+std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
+    if (!failed.run(has_cursors_sql)[0].boolean(0) || !copy.run(has_cursors_sql)[0].boolean(0)) {
+        return {};
+    }
+    const pg::Result all = failed.run(charged_sql);
+    const pg::Result kept = copy.run(charged_sql);
+    const std::int64_t pours = all[0].integer(0) - kept[0].integer(0);
+    const std::int64_t cents = all[0].integer(1) - kept[0].integer(1);
+    return pours <= 0 || prices_of(failed) == prices_of(copy)
+               ? ""
+               : fmt::format(
+                     "{}, charged {}.{:02}, would be charged again with the kegs and "
+                     "prices of the backup",
+                     counted(pours, "pour"),
+                     cents / 100,
+                     std::abs(cents) % 100
+                 );
+}
+
+bool has_receipts(pg::Session& session) {
+    return session.run(has_receipts_sql)[0].boolean(0);
+}
+
+bool has_own_tables(pg::Session& session) {
+    return session.run(has_cursors_sql)[0].boolean(0) && !has_receipts(session);
+}
+
+std::set<std::string> own_settled_tables(pg::Session& session) {
+    std::set<std::string> tables;
+    if (has_own_tables(session)) {
+        const bar::Rules& rules = *bar::choose_rules(session).rules;
+        const std::string writing = fmt::format(
+            "{} {} {} {}", rules.book.sql, rules.fill.sql, rules.charge.sql, rules.draw.sql
+        );
+        for (const pg::Row row : session.query(named_tables_sql, writing)) {
+            tables.emplace(row.text(0));
+        }
+    }
+    return tables;
+}
+
+std::int64_t decisions_since(pg::Session& failed, pg::Session& copy) {
+    constexpr std::string_view there =
+        "SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL";
+    if (!failed.run(there)[0].boolean(0) || !copy.run(there)[0].boolean(0)) {
+        return 0;
+    }
+    constexpr std::string_view count = "SELECT count(*) FROM tapline.quarantine_decision";
+    return failed.run(count)[0].integer(0) - copy.run(count)[0].integer(0);
+}
+
+void lock_writers_out(pg::Session& session, const Columns& tables) {
+    std::vector<std::string> names;
+    for (const auto& [table, columns] : tables) {
+        names.push_back(table);
+    }
+    if (names.empty()) {
+        return;
+    }
+    const std::string lock = fmt::format("LOCK TABLE {} IN SHARE MODE", joined(names));
+    constexpr std::string_view patient = "SET LOCAL lock_timeout = '20s'";
+    // The bar's programs write tables in an order of their own. Letting go before PostgreSQL looks
+    // for deadlocks, after 1 s, lets such a transaction finish instead of failing it or us.
+    constexpr int short_tries = 10;
+    for (int tries = 0; tries < short_tries; ++tries) {
+        try {
+            pg::Savepoint attempt(session);
+            session.run(fmt::format("SET LOCAL lock_timeout = '200ms'; {}; {}", lock, patient));
+            attempt.release();
+            return;
+        } catch (const Error& error) {
+            if (error.sqlstate() != "55P03" && error.sqlstate() != "40P01") {
+                throw;
+            }
+        }
+    }
+    session.run(fmt::format("{}; {}", patient, lock));
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,353 @@
+#include "central/ops/rollback/losses.hpp"
+
+#include <algorithm>
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "central/ops/backup/take.hpp"
+#include "central/ops/rollback/carry_page.hpp"
+#include "central/ops/rollback/edited_pours.hpp"
+#include "central/ops/rollback/others.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/shell.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr const char* includes_pours =
+    "these differences include pours, which taps will send again";
+
+}  // namespace
+
+void Losses::go_on_from(const std::string& heads) {
+    const Json* last = nullptr;
+    for (const Event& event : record_.events()) {
+        if (event.kind == "left") {
+            last = nullptr;
+        } else if (event.kind == "lowering" && event.data.at("heads") != heads) {
+            last = &event.data;  // its step is down: the heads have moved on
+        }
+    }
+    if (last != nullptr) {
+        left_ = last->at("rows").get<Fingerprint>();
+        last->at("newer").get_to(newer_before_);
+    }
+}
+
+void Losses::note_step(pg::Session& session, const std::string& step) {
+    if (change_.columns.is_null()) {
+        return;
+    }
+    ++steps_down_;
+    std::set<std::string> newer;
+    for (const auto& [name, sum] : newer_) {
+        newer.insert(name);
+    }
+    // What the step itself did to the change's own tables is nobody's loss.
+    left_ = fingerprint(session, change_.columns.get<Columns>());
+    record_.add(
+        "lowering",
+        {{"id", step}, {"heads", backup::heads_of(session)}, {"newer", newer}, {"rows", left_}}
+    );
+}
+
+/// Whether others wrote into what was there before the change: since it ended, or meanwhile.
+bool Losses::is_newer(const std::string& name, const std::string& sum, bool same) const {
+    if (!same || newer_before_.contains(name) || change_.others_wrote.contains(name)) {
+        return true;
+    }
+    const auto began = began_.find(name);
+    return began != began_.end() && began->second != sum &&
+           !is_written(change_.planned().writes, name);
+}
+
+void Losses::look_before_step(pg::Session& session) {
+    if (change_.columns.is_null()) {
+        return;
+    }
+    const auto base = change_.columns.get<Columns>();
+    const Columns columns = read_columns(session);
+    lock_writers_out(session, columns);
+    for (const auto& [table, kept] : common(base, columns)) {
+        if (kept != base.at(table)) {
+            narrowed_.insert(table);
+        }
+    }
+    const Fingerprint now = fingerprint(session, base, [&](const auto& name) {
+        return !looked_ || !was_there(base, name) || newer_.contains(name);
+    });
+    std::vector<Loss> lost;
+    for (const auto& [name, sum] : now) {
+        const auto known = left_.find(name);
+        const bool same = known != left_.end() ? known->second == sum : sum == no_rows;
+        if (!was_there(base, name)) {
+            const bool written = !same || (change_.others_wrote.contains(name) && sum != no_rows);
+            // Our downgrade doesn't drop what the bar's own Alembic has added.
+            if (written && !change_.planned().keeps_alembic) {
+                lost.push_back({name, {}, dropped(session, name, now)});
+            }
+        } else if (looked_ || is_newer(name, sum, same)) {
+            newer_[name] = sum;
+            before_step_.insert_or_assign(name, at_risk(name)).first->second.remember(session);
+        }
+    }
+    looked_ = true;
+    refuse(lost);
+}
+
+Fingerprint Losses::newer_now(pg::Session& session) const {
+    if (newer_.empty()) {
+        return {};
+    }
+    return fingerprint(session, change_.columns.get<Columns>(), [this](const auto& name) {
+        return newer_.contains(name);
+    });
+}
+
+/// Neither as others wrote it nor as it was before the change.
+std::vector<Losses::Loss> Losses::cut(
+    pg::Session& session, const Fingerprint& now, const std::string& step
+) const {
+    std::vector<Loss> lost;
+    for (const auto& [name, sum] : now) {
+        const auto began = began_.find(name);
+        if (newer_.at(name) != sum && (began == began_.end() || began->second != sum)) {
+            lost.push_back(
+                {name,
+                 fmt::format("the downgrade of {} changes its rows", step),
+                 before_step_.at(name).altered(session)}
+            );
+        }
+    }
+    return lost;
+}
+
+void Losses::note_trial(pg::Session& session, const std::string& step) {
+    tried_[step] = newer_now(session);
+    last_tried_ = step;
+}
+
+void Losses::judge_trial(pg::Session& session, bool whole) {
+    if (!whole) {
+        tried_.clear();
+    } else if (!tried_.empty()) {
+        refuse(cut(session, tried_.at(last_tried_), last_tried_));
+    }
+}
+
+void Losses::look_after_step(pg::Session& session, const std::string& step) {
+    const Fingerprint now = newer_now(session);
+    const auto tried = tried_.find(step);
+    if (tried == tried_.end() || tried->second != now) {
+        refuse(cut(session, now, step));
+    }
+}
+
+void Losses::look_at_restored(
+    pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
+) {
+    const auto base = change_.columns.get<Columns>();
+    const Fingerprint now = fingerprint(failed, base);
+    // A column that the change has dropped can't be compared.
+    const Columns both = common(base, read_columns(failed));
+    const auto differs =
+        changed(fingerprint(copy, both), both == base ? now : fingerprint(failed, both));
+    std::set<std::string> lost;
+    if (!change_.left.is_null()) {
+        // Since the taps came back, and didn't come along.
+        for (const std::string& name : changed(left_, now)) {
+            if (std::binary_search(differs.begin(), differs.end(), name)) {
+                lost.insert(name);
+            }
+        }
+    }
+    // While it ran, or all the time where it was killed.
+    for (const std::string& name : differs) {
+        const bool by_steps =
+            !change_.left.is_null() && !change_.others_wrote.contains(name) &&
+            (!was_there(base, name) || is_written(change_.planned().writes, name));
+        if (!by_steps) {
+            lost.insert(name);
+        }
+    }
+    // A key conversion's maps only follow the bar's rows, which are listed themselves.
+    std::erase_if(lost, [](const std::string& name) { return name.starts_with("tapline_rekey"); });
+    const auto edited =
+        edited_pours(failed, copy, base, others_since(pours_table), most_lost_rows + 1);
+    if (!edited.empty()) {
+        lost.insert(pours_table);
+    }
+    const std::vector<std::string> none;
+    std::vector<Loss> all;
+    const auto settled = own_settled_tables(copy);
+    for (const std::string& name : lost) {
+        const auto reason = reasons.find(name);
+        all.push_back(
+            {name,
+             reason == reasons.end() ? "" : reason->second,
+             was_there(base, name)
+                 ? at_risk(name).beside(failed, copy, name == pours_table ? edited : none)
+                 : dropped(failed, name, now)}
+        );
+        if (settled.contains(name) || settled.contains(name.substr(0, name.rfind('.')))) {
+            all.back().rows->doubt = includes_pours;
+        }
+    }
+    for (const std::string& each : not_sent_again(failed, copy)) {
+        all.push_back({"pours", each});
+    }
+    if (const std::string amounts = charged_otherwise(failed, copy); !amounts.empty()) {
+        all.push_back({"amounts", amounts});
+    }
+    if (const auto decisions = decisions_since(failed, copy); decisions > 0) {
+        all.push_back(
+            {"quarantine",
+             fmt::format(
+                 "{} made since the backup would have to be repeated",
+                 counted(decisions, "decision")
+             )}
+        );
+    }
+    if (loses_people(failed, copy)) {
+        all.push_back(
+            {"page", "its accounts and their history, because the backup is older than t0009_page"}
+        );
+    }
+    refuse(all);
+}
+
+/// The snapshot after which only others wrote there; empty: any row may be theirs.
+std::string Losses::others_since(const std::string& name) const {
+    const auto base = change_.columns.get<Columns>();
+    // Only there does the record prove that everything up to the end of the run is the change's
+    // own.
+    const bool watched = (!was_there(base, name) || is_written(change_.planned().writes, name)) &&
+                         !change_.others_wrote.contains(name);
+    return watched ? change_.left_at : "";
+}
+
+RowsAtRisk Losses::at_risk(const std::string& name) const {
+    return {change_.columns.get<Columns>(), name, others_since(name)};
+}
+
+LostRows Losses::dropped(pg::Session& session, const std::string& name, const Fingerprint& now)
+    const {
+    const bool filled = is_written(change_.planned().writes, name);
+    LostRows rows = at_risk(name).dropped(session, filled);
+    // Elsewhere every new pour would change it, by getting the column's default.
+    const bool in_old_table = change_.columns.contains(name.substr(0, name.rfind('.')));
+    if ((filled || !in_old_table) && now.contains(name)) {
+        rows.checksum = now.at(name);
+    }
+    return rows;
+}
+
+/// The SQL is on disk before anything is dropped.
+void Losses::show(const Loss& loss) {
+    constexpr std::size_t most_shown = 10;
+    if (!loss.rows || !shown_.insert(loss.name + word_for(*loss.rows)).second) {
+        return;
+    }
+    LostRows rows = *loss.rows;
+    const auto& lines = rows.lines;
+    const std::string& unlisted = rows.unlisted;
+    if (narrowed_.contains(loss.name)) {
+        std::cerr << fmt::format(
+            "{}: the change removed a column, and its downgrade may not bring the values back. "
+            "These values can't be listed. To get them from the backup, add --restore\n",
+            loss.name
+        );
+        if (lines.empty() && unlisted.empty()) {
+            return;
+        }
+    }
+    if (lines.empty()) {
+        std::cerr << fmt::format(
+            "{}: no rows are listed or saved, because {}\n",
+            loss.name,
+            unlisted.empty() ? "others only deleted rows there, or wrote NULL or the default value"
+                             : unlisted
+        );
+        return;
+    }
+    const bool added = !was_there(change_.columns.get<Columns>(), loss.name);
+    const bool run_left_it = began_.contains(loss.name) && change_.left.contains(loss.name) &&
+                             change_.left.at(loss.name) == began_.at(loss.name);
+    if (!added && !run_left_it &&
+        (rows.retyped || is_written(change_.planned().writes, loss.name))) {
+        rows.doubt =
+            "the change also wrote to this table, so it may have caused some of these differences";
+    }
+    for (std::size_t i = 0; i < std::min(lines.size(), most_shown); ++i) {
+        std::cerr << fmt::format("  {}\n", printable_message(lines[i]));
+    }
+    if (lines.size() > most_shown) {
+        std::cerr << fmt::format(
+            "  and {} of {}\n", counted(lines.size() - most_shown, "more row"), loss.name
+        );
+    }
+    if (!rows.doubt.empty()) {
+        std::cerr << fmt::format(
+            "  {}: {}; the saved SQL is commented out\n", loss.name, rows.doubt
+        );
+    }
+    files_.save(fmt::format("{} {}", loss.name, steps_down_), rows, added);
+}
+
+void Losses::refuse(const std::vector<Loss>& lost) {
+    std::vector<std::string> refused;
+    std::string flags;
+    for (const Loss& loss : lost) {
+        show(loss);
+        const std::string word = loss.rows ? word_for(*loss.rows) : "";
+        const bool signed_off =
+            has_item(signed_off_, loss.name) || (!word.empty() && has_item(signed_off_, word));
+        const std::string what =
+            loss.remark.empty() ? loss.name : fmt::format("{} ({})", loss.name, loss.remark);
+        if (told_.insert(what).second) {
+            record_.add(
+                "left_behind", {{"what", what}, {"signed_off", signed_off}, {"listed", word}}
+            );
+        }
+        if (!signed_off) {
+            refused.push_back(what);
+            // Each new pour would change the word before it can be typed.
+            const bool by_name = word.empty() || loss.rows->doubt == includes_pours;
+            flags += " --lose " + (by_name ? in_shell_quotes(loss.name) : word);
+        }
+    }
+    if (refused.empty()) {
+        return;
+    }
+    const auto files = lost_files_of(record_);
+    throw Error(
+        ErrorKind::refused,
+        "would_be_lost",
+        fmt::format(
+            "this rollback would lose data that wasn't written by taps: {}", joined(refused, "; ")
+        ),
+        fmt::format(
+            "{}.{} To accept the loss, repeat the command and add{}",
+            steps_down_ == 0
+                ? "nothing was rolled back"
+                : fmt::format(
+                      "{} reverted; the rollback stopped before the step that would lose this data",
+                      counted(steps_down_, "step was", "steps were")
+                  ),
+            files.empty() ? ""
+                          : fmt::format(
+                                " The rows, and SQL that applies them again, are in {}.",
+                                joined(files, " and ")
+                            ),
+            flags
+        )
+    );
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,92 @@
+// Lists the data that a rollback would lose, and refuses until the operator accepts each loss.
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "central/ops/plan/planned.hpp"
+#include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/lost_files.hpp"
+
+namespace tapline::change {
+
+/// Each look throws Error{refused, "would_be_lost"} for what isn't in `signed_off`, and writes into
+/// the record what it found.
+class Losses {
+  public:
+    Losses(const Change& change, Record& record, const std::vector<std::string>& signed_off)
+        : change_(change), record_(record), signed_off_(signed_off) {
+        if (!change_.left.is_null()) {
+            left_ = change_.left.get<Fingerprint>();
+        }
+        if (!change_.began.is_null()) {
+            began_ = change_.began.get<Fingerprint>();
+        }
+    }
+
+    /// In the transaction of a step that is taken down: nobody else writes until it has ended. Of
+    /// what the change added, everything that wasn't in there when the taps came back.
+    void look_before_step(pg::Session& session);
+
+    /// A way back that was killed between two steps left rows that only it can know (note_step).
+    /// heads: of the database now, as backup::heads_of has them.
+    void go_on_from(const std::string& heads);
+
+    /// Before that transaction commits, and after the look.
+    void note_step(pg::Session& session, const std::string& step);
+
+    /// The same for a trial of all steps (try_down), which is judged by where it ends.
+    void note_trial(pg::Session& session, const std::string& step);
+    void judge_trial(pg::Session& session, bool whole);
+
+    /// Before that transaction commits. A downgrade is proven for the rows that the rehearsal had:
+    /// a later name that the old column is too short for would be cut.
+    void look_after_step(pg::Session& session, const std::string& step);
+
+    /// Whatever the restored copy lacks and neither taps nor the change's own steps wrote. reasons:
+    /// why, by table, where that is known.
+    void look_at_restored(
+        pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
+    );
+
+  private:
+    struct Loss {
+        std::string name;
+        std::string remark{};
+        std::optional<LostRows> rows{};
+    };
+
+    void refuse(const std::vector<Loss>& lost);
+    [[nodiscard]] std::string others_since(const std::string& name) const;
+    [[nodiscard]] LostRows dropped(
+        pg::Session& session, const std::string& name, const Fingerprint& now
+    ) const;
+    void show(const Loss& loss);
+    [[nodiscard]] RowsAtRisk at_risk(const std::string& name) const;
+    [[nodiscard]] bool is_newer(const std::string& name, const std::string& sum, bool same) const;
+    [[nodiscard]] Fingerprint newer_now(pg::Session& session) const;
+    [[nodiscard]] std::vector<Loss> cut(
+        pg::Session& session, const Fingerprint& now, const std::string& step
+    ) const;
+
+    const Change& change_;
+    Record& record_;
+    const std::vector<std::string>& signed_off_;
+    std::set<std::string> narrowed_;  ///< tables that lack a column of before the change
+    std::set<std::string> told_;
+    std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
+    std::set<std::string> shown_;
+    LostFiles files_{record_};
+    bool looked_ = false;
+    std::map<std::string, Fingerprint> tried_;  ///< after each step of the trial
+    std::string last_tried_;
+    int steps_down_ = 0;
+    Fingerprint began_;  ///< before the first step
+    Fingerprint left_;   ///< what was in there when nobody but the change had written
+    std::set<std::string> newer_before_;  ///< newer_ of the way back that was killed
+    Fingerprint newer_;  ///< what was written since the run, of what was there before it
+};
+
+}  // namespace tapline::change

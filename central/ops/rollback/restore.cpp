@@ -1,0 +1,328 @@
+#include "central/ops/rollback/restore.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <iostream>
+#include <memory>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "central/db/access/environment.hpp"
+#include "central/db/pg/row_copy.hpp"
+#include "central/db/pg/url.hpp"
+#include "central/ingest/fleet/carry.hpp"
+#include "central/ingest/hold/hold.hpp"
+#include "central/ops/backup/properties.hpp"
+#include "central/ops/backup/restore.hpp"
+#include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/carry_page.hpp"
+#include "central/ops/rollback/swap.hpp"
+#include "common/clock.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr int most_tries = 5;
+constexpr std::string_view named_database_sql =
+    "SELECT oid::bigint FROM pg_database WHERE datname = $1";
+
+/// At most 63 bytes, which is what PostgreSQL keeps of a name; never through a character.
+std::string name_with(const std::string& database, const std::string& end) {
+    constexpr std::size_t longest = 63;
+    std::size_t size = std::min(database.size(), longest - end.size());
+    while (size < database.size() && (static_cast<unsigned char>(database[size]) & 0xC0U) == 0x80U
+    ) {
+        --size;
+    }
+    return database.substr(0, size) + end;
+}
+
+/// What is taken over into the copy is there as a whole or not at all.
+struct CopyAtWork {
+    explicit CopyAtWork(const pg::ConnectOptions& connect)
+        : session(connect),
+          transaction(
+              session,
+              fmt::format(
+                  "{} SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL tapline.settling = 'on'",
+                  pg::without_time_outs
+              )
+          ),
+          triggers(pg::silence_triggers(session)) {}
+
+    void commit() {
+        if (!triggers.empty()) {
+            session.run(triggers);
+        }
+        transaction.commit();
+    }
+
+    pg::Session session;
+    pg::Transaction transaction;
+    std::string triggers;  ///< what switches them on again
+};
+
+class Restoring {
+  public:
+    Restoring(const Site& site, const RestoreOptions& options, Record& record, Losses& losses)
+        : site_(site),
+          options_(options),
+          record_(record),
+          losses_(losses),
+          change_(fold(record.id(), record.events())),
+          store_(site.backups),
+          connect_(pg::at_one_host(site.connect)),
+          live_(change_.planned().database),
+          copy_(copy_name(change_)) {
+        carry_anew();
+    }
+
+    Restored run() {
+        restore_beside();
+        pg::ConnectOptions elsewhere = connect_;
+        elsewhere.url = pg::with_database(connect_.url, "postgres");
+        const std::string& freeze = change_.planned().settings.freeze_role;
+        const bool was_held = has_hold_of_killed_run(connect_, change_);
+        if (!was_held) {
+            end_hold(connect_, "change " + change_.id);  // of a rollback that was killed
+        }
+        {
+            pg::Session session(elsewhere);
+            take_properties(session, was_held);
+        }
+        std::optional<ChangeHold> hold;
+        if (was_held) {
+            hold.emplace(site_.connect, record_, freeze, options_.hold).stay_on_failure();
+        }
+        end_hold(at_copy(), "");
+        auto copy = std::make_unique<CopyAtWork>(at_copy());
+        carry_ahead(copy->session);
+        if (!hold) {
+            hold.emplace(site_.connect, record_, freeze, options_.hold);
+        }
+        for (int tries = 1;; ++tries) {
+            try {
+                return swap_once(elsewhere, std::move(copy));
+            } catch (const Error& error) {
+                if (error.code() != "database_in_use" || tries == most_tries) {
+                    throw;
+                }
+                copy = std::make_unique<CopyAtWork>(at_copy());
+            }
+        }
+    }
+
+  private:
+    [[nodiscard]] pg::ConnectOptions at_copy() const {
+        pg::ConnectOptions options = connect_;
+        options.url = pg::with_database(connect_.url, copy_);
+        return options;
+    }
+
+    /// What only a superuser may set stops no way back: it is told, for the name that the copy
+    /// gets.
+    void take_properties(pg::Session& session, bool is_held) {
+        pg::Session live(connect_);
+        // A freeze is a setting of the database, too, and the copy must not inherit it.
+        pg::Transaction as_if_thawed(session);
+        if (const auto thaw = is_held ? hold::thaw_statement(live) : ""; !thaw.empty()) {
+            session.run(thaw);
+        }
+        const auto of_copy = backup::read_properties(session, live_, copy_);
+        const auto of_live = backup::read_properties(session, live_, live_);
+        as_if_thawed.rollback();
+        for (std::size_t i = 0; i < of_copy.size(); ++i) {
+            try {
+                session.run(of_copy[i]);
+            } catch (const Error& error) {
+                const bool setting = of_copy[i].find(" SET ") != std::string::npos;
+                if (error.sqlstate() != "42501" || !setting) {
+                    throw;
+                }
+                settings_left_.push_back(of_live.at(i));
+            }
+        }
+        // The backup may be from before the database became production.
+        pg::Session copy(at_copy());
+        const auto environment = access::environment_of(live).environment;
+        if (environment > access::environment_of(copy).environment) {
+            static_cast<void>(access::set_environment(copy, environment));
+        }
+    }
+
+    void carry_anew() {
+        carrier_.emplace(
+            site_.settings.carry,
+            change_.planned().writes,
+            options_.charge_again ? settle::Pours::sent_again : settle::Pours::taken
+        );
+    }
+
+    void carry(pg::Session& failed, pg::Session& copy) {
+        fleet::carry_fleet(failed, copy, carrier_->carry(failed, copy));
+        carry_page(failed, copy);
+    }
+
+    void carry_ahead(pg::Session& copy) {
+        pg::Session failed(connect_);
+        const pg::Transaction snapshot(
+            failed,
+            fmt::format(
+                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; {}",
+                pg::without_time_outs
+            )
+        );
+        carry(failed, copy);
+    }
+
+    Restored swap_once(const pg::ConnectOptions& elsewhere, std::unique_ptr<CopyAtWork> copy) {
+        pg::Session failed(connect_);
+        const Columns tables = read_columns(failed);
+        // One snapshot, taken when nobody writes any more: a journal may say hello meanwhile.
+        const pg::Transaction writers_wait(
+            failed,
+            fmt::format(
+                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; {}", pg::without_time_outs
+            )
+        );
+        lock_writers_out(failed, tables);
+        if (!committed_ && !carrier_->is_still_true(failed, copy->session)) {
+            // All of it anew, as if it had only been looked at now.
+            copy.reset();
+            copy = std::make_unique<CopyAtWork>(at_copy());
+            carry_anew();
+        }
+        carry(failed, copy->session);
+        losses_.look_at_restored(failed, copy->session, carrier_->reasons());
+        const std::string kept = kept_name(failed);
+        record_.add(
+            "swapping",
+            {{"failed_is_kept_as", kept},
+             {"restored_oid", failed.query(named_database_sql, copy_)[0].integer(0)},
+             {"carried", to_json(carrier_->carried())},
+             {"settings_left", settings_left_}}
+        );
+        copy->commit();
+        committed_ = true;
+        copy.reset();
+        const auto begun = std::chrono::steady_clock::now();
+        swap_databases(elsewhere, live_, copy_, kept, failed.backend_pid());
+        const auto took = std::chrono::steady_clock::now() - begun;
+        record_.add("swapped", {{"ms", took / std::chrono::milliseconds(1)}});
+        return {kept, carrier_->carried(), settings_left_};
+    }
+
+    /// "bar_failed_2026_12_18_c0007"; another record's change of the same day may have it.
+    [[nodiscard]] std::string kept_name(pg::Session& session) const {
+        std::string date = format_utc(system_clock().now_utc()).substr(0, 10);
+        std::replace(date.begin(), date.end(), '-', '_');
+        for (int number = 1;; ++number) {
+            const std::string name = name_with(
+                live_,
+                fmt::format(
+                    "_failed_{}_{}{}",
+                    date,
+                    change_.id,
+                    number == 1 ? "" : fmt::format("_{}", number)
+                )
+            );
+            if (session.query(named_database_sql, name).empty()) {
+                return name;
+            }
+        }
+    }
+
+    /// An earlier try that was refused has left it, whole: it appears under its name only then.
+    void restore_beside() {
+        if (change_.backup.empty()) {
+            throw Error(
+                ErrorKind::refused,
+                "no_backup",
+                fmt::format("{} has no backup from before its first step", change_.id),
+                "`tapline-central backup list` lists other backups; `backup restore` restores one "
+                "into a new database"
+            );
+        }
+        pg::Session session(connect_);
+        if (!session.query(named_database_sql, copy_).empty()) {
+            if (is_copy_of(change_.backup)) {
+                std::cerr << fmt::format("reusing {}, which an earlier attempt restored\n", copy_);
+                return;
+            }
+            drop_copy(session, copy_);
+        }
+        const backup::Manifest manifest = store_.read(change_.backup);
+        static_cast<void>(
+            backup::restore_as(store_, manifest, site_.work, site_.restore_jobs, copy_)
+        );
+        record_.add("restored", {{"backup", manifest.id}, {"into", copy_}});
+    }
+
+    /// Runs that began anew since have backups of their own. One that got what came since the
+    /// backup can't tell any more which rows those are.
+    [[nodiscard]] bool is_copy_of(const std::string& backup) const {
+        std::string restored;
+        bool carried = false;
+        for (const Event& event : record_.events()) {
+            if (event.kind == "restored") {
+                restored = event.data.at("backup").get<std::string>();
+                carried = false;
+            } else if (event.kind == "swapping") {
+                carried = event.data.contains("carried") && !event.data.at("carried").is_null();
+            }
+        }
+        return restored == backup && !carried;
+    }
+
+    const Site& site_;
+    const RestoreOptions& options_;
+    Record& record_;
+    Losses& losses_;
+    Change change_;
+    backup::Store store_;
+    pg::ConnectOptions connect_;
+    std::string live_;
+    std::string copy_;
+    std::optional<Carrier> carrier_;
+    std::vector<std::string> settings_left_;
+    bool committed_ = false;  ///< what came along stays in the copy
+};
+
+}  // namespace
+
+std::filesystem::path backups_of(const Record& record) {
+    std::filesystem::path directory;
+    for (const Event& event : record.events()) {
+        if (event.kind == "backup") {
+            directory = event.data.at("directory").get<std::string>();
+        }
+    }
+    return std::filesystem::exists(directory) ? directory : std::filesystem::path();
+}
+
+std::string copy_name(const Change& change) {
+    return name_with(change.planned().database, "_" + change.id + "_restored");
+}
+
+void drop_copy(pg::Session& session, const std::string& copy) {
+    const pg::Result drop = session.query(
+        "SELECT format('DROP DATABASE %I WITH (FORCE)', datname) FROM pg_database WHERE datname = "
+        "$1",
+        copy
+    );
+    if (!drop.empty()) {
+        session.run(drop[0].text(0));
+    }
+}
+
+Restored restore_in_place(
+    const Site& site, const RestoreOptions& options, Record& record, Losses& losses
+) {
+    return Restoring(site, options, record, losses).run();
+}
+
+}  // namespace tapline::change

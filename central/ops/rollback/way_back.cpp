@@ -1,0 +1,295 @@
+#include "central/ops/rollback/way_back.hpp"
+
+#include <set>
+#include <sstream>
+
+#include <fmt/format.h>
+
+#include "central/ops/backup/take.hpp"
+#include "central/ops/plan/steps.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+/// A recovery that was killed after its swap, and nothing has run since.
+bool is_swapped(pg::Session& session, const Record& record) {
+    std::int64_t restored = 0;
+    for (const Event& event : record.events()) {
+        if (event.kind == "swapping") {
+            restored = event.data.at("restored_oid").get<std::int64_t>();
+        } else if (event.kind == "started") {
+            restored = 0;
+        }
+    }
+    // A renamed database stays the one that it is.
+    return session.run("SELECT oid::bigint FROM pg_database WHERE datname = current_database()")[0]
+               .integer(0) == restored;
+}
+
+void require_files(const Change& found) {
+    std::string why = "they differ from the planned files";
+    try {
+        if (has_planned_steps(found.planned(), planned_files(found.planned()))) {
+            return;
+        }
+    } catch (const Error& error) {
+        why = error.what();
+    }
+    throw Error(
+        ErrorKind::refused,
+        "other_files",
+        fmt::format("the rollback needs a downgrade, but its files can't be used: {}", why),
+        fmt::format(
+            "nothing was changed; restore the planned files, or run `tapline-central change "
+            "recover {} --restore`",
+            found.id
+        )
+    );
+}
+
+std::vector<std::string> tapline_heads(pg::Session& session) {
+    return revision::Ledger(session).heads(revision::LineageName::tapline);
+}
+
+/// Asks the files only where a downgrade may be the way: they may be gone.
+WayBack choose(pg::Session& session, const Change& found) {
+    const std::string half = half_done_step(session);
+    const Plan& plan = found.planned();
+    const bool at_start = plan.keeps_alembic ? tapline_heads(session) == plan.rows_before.at(0)
+                                             : backup::heads_of(session) == plan.heads_text;
+    if (half.empty() && at_start) {
+        return {Way::nothing, "no step is done: the schema is as it was"};
+    }
+    if (!half.empty() && found.planned().conversion.empty()) {
+        return {Way::restore, half + " is half done; `change run` could finish it"};
+    }
+    if (brings_tapline(found.planned())) {
+        return {Way::restore, "the change installed tapline itself"};
+    }
+    if (!found.rehearsal) {
+        return {Way::restore, "the last rehearsal failed, so no downgrade is proven"};
+    }
+    if (!found.rehearsal->way_back_proven) {
+        return {Way::restore, "no downgrade: " + found.rehearsal->why_no_way_back};
+    }
+    require_files(found);
+    return {Way::downgrade, "proven by the rehearsal on restored rows"};
+}
+
+}  // namespace
+
+std::string newest_begun(const std::string& directory, const Plan& plan) {
+    std::string newest;
+    for (const Change& one : changes_of_database(directory, plan)) {
+        if (one.state >= State::running && one.state < State::recovered) {
+            newest = one.id;
+        }
+    }
+    return newest;
+}
+
+const char* name_of(Way way) {
+    switch (way) {
+        case Way::nothing:
+            return "nothing";
+        case Way::downgrade:
+            return "downgrade";
+        case Way::restore:
+            break;
+    }
+    return "restore";
+}
+
+WayBack choose_way_back(pg::Session& session, const Record& record, bool by_restore) {
+    if (is_swapped(session, record)) {
+        return {Way::nothing, "the restored database is in its place already", true};
+    }
+    const Change change = fold(record.id(), record.events());
+    WayBack choice =
+        by_restore ? WayBack{Way::restore, "asked for by --restore"} : choose(session, change);
+    if (choice.way == Way::restore && has_alembic_moved(session, change.planned())) {
+        throw Error(
+            ErrorKind::refused,
+            "not_the_newest",
+            fmt::format(
+                "the bar's Alembic has migrated the database since {}, and a restore would undo "
+                "that",
+                change.id
+            ),
+            "nothing was changed; return to the earlier revision with the bar's Alembic first, or "
+            "fix forward: docs/runbooks/hotfix.md"
+        );
+    }
+    return choice;
+}
+
+void require_recoverable(
+    const std::string& directory, const Change& found, const std::string& phases
+) {
+    const std::string newest = newest_begun(directory, found.planned());
+    // Without the option, the advice would roll back much more than was asked for.
+    const std::string instead = phases.empty() ? newest : newest + " --phases " + phases;
+    const bool begun = found.state >= State::running && found.state <= State::failed;
+    if (begun && newest != found.id) {
+        throw Error(
+            ErrorKind::refused,
+            "not_the_newest",
+            fmt::format(
+                "change {1} can't be rolled back, because the later change {0} has been run",
+                newest,
+                found.id
+            ),
+            fmt::format(
+                "changes are rolled back newest first: begin with `change recover {}`. To keep "
+                "that change, fix forward instead: docs/runbooks/hotfix.md",
+                instead
+            )
+        );
+    }
+    if (!begun) {
+        throw Error(
+            ErrorKind::refused,
+            "wrong_state",
+            fmt::format(
+                "{} is {}, so there is nothing to roll back", found.id, to_string(found.state)
+            ),
+            newest.empty()
+                ? "`tapline-central change list` shows all changes"
+                : fmt::format(
+                      "`change recover {}` rolls back the last change that is still applied",
+                      instead
+                  )
+        );
+    }
+}
+
+void require_own_heads(pg::Session& session, const Change& found) {
+    std::set<std::string> own;
+    for (const auto& heads : found.planned().begins_at) {
+        own.insert(heads.begin(), heads.end());
+    }
+    // Also of a lineage whose files the plan didn't have.
+    std::istringstream before(found.planned().heads_text);
+    for (std::string head; before >> head;) {
+        own.insert(head);
+    }
+    for (const PlannedStep& step : found.planned().steps) {
+        own.insert(step.id);
+    }
+    std::istringstream heads(
+        found.planned().keeps_alembic ? joined(tapline_heads(session), " ")
+                                      : backup::heads_of(session)
+    );
+    for (std::string head; heads >> head;) {
+        if (!own.contains(head)) {
+            throw Error(
+                ErrorKind::refused,
+                "not_the_newest",
+                fmt::format("the database is at {}, which came after {}", head, found.id),
+                "a rollback would also revert that revision; fix forward instead: "
+                "docs/runbooks/hotfix.md"
+            );
+        }
+    }
+}
+
+bool is_untouched(
+    const pg::ConnectOptions& connect, const std::string& heads, const std::string& half_done
+) {
+    try {
+        pg::Session session(connect);
+        return backup::heads_of(session) == heads && half_done_step(session) == half_done;
+    } catch (const Error&) {
+        return false;
+    }
+}
+
+void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record) {
+    const Change found = fold(record.id(), record.events());
+    if (found.taken_back_by.who.empty() ||
+        found.rollback.value("way", "") != name_of(Way::restore)) {
+        return;
+    }
+    if (pg::Session session(connect); is_swapped(session, record)) {
+        return;
+    }
+    if (found.before_recovering.first == State::closed) {
+        // Nobody looks for the hold of a closed change.
+        end_hold(connect, "change " + found.id);
+    }
+    record.add(
+        "stays",
+        {{"why", "the restore was interrupted before it replaced the database"},
+         {"interrupted", true}}
+    );
+}
+
+void step_back(
+    const Site& site, const HoldTimes& times, Record& record, const Change& change, Losses& losses
+) {
+    const Plan& plan = change.planned();
+    const bool was_held = has_hold_of_killed_run(site.connect, change);
+    ChangeHold hold(site.connect, record, plan.settings.freeze_role, times);
+    if (was_held) {
+        hold.stay_on_failure();
+    }
+    const revision::LineageSet set = planned_files(plan);
+    revision::RunOptions run = site.run;
+    // What is dropped is compared, and signed off where it isn't what the change itself left.
+    run.discard_rows = true;
+    std::size_t steps = 0;
+    {
+        pg::Session session(site.connect);
+        const pg::Transaction writers_wait(session);
+        losses.look_before_step(session);
+        const Tried tried =
+            try_down(session, plan, plan.begins_at, run, [&](const std::string& step) {
+                losses.note_trial(session, step);
+            });
+        losses.judge_trial(session, tried.whole);
+        steps = tried.steps;
+    }
+    run.inside = [&losses, &steps](pg::Session& session, const std::string& step, bool done) {
+        if (done) {
+            losses.look_after_step(session, step);
+            if (--steps > 0) {
+                losses.note_step(session, step);
+            }
+        } else {
+            losses.look_before_step(session);
+        }
+    };
+    take_down(plan, plan.begins_at, run);
+    const auto drift = drift_of(set, plan, site.connect);
+    if (!drift.empty()) {
+        throw Error(
+            ErrorKind::data,
+            "drift",
+            "the rollback didn't restore the previous schema: " + drift.front(),
+            fmt::format(
+                "restore the backup instead: `tapline-central change recover {} --restore`",
+                change.id
+            )
+        );
+    }
+    hold.release();
+    pg::Session session(site.connect);
+    drop_copy(session, copy_name(change));
+}
+
+Restored restored_before(const Record& record) {
+    Restored restored;
+    for (const Event& event : record.events()) {
+        if (event.kind == "swapping") {
+            restored.kept = event.data.at("failed_is_kept_as").get<std::string>();
+            restored.settings_left = event.data.value("settings_left", std::vector<std::string>());
+            restored.carried = carried_from(event.data.at("carried"));
+        }
+    }
+    return restored;
+}
+
+}  // namespace tapline::change

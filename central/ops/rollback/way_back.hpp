@@ -1,0 +1,58 @@
+// Chooses how to roll back a failed change, from its rehearsal and the state of the database.
+#pragma once
+
+#include <string>
+
+#include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/site.hpp"
+#include "central/ops/rollback/losses.hpp"
+#include "central/ops/rollback/restore.hpp"
+
+namespace tapline::change {
+
+enum class Way { nothing, downgrade, restore };
+
+struct WayBack {
+    Way way = Way::restore;
+    std::string why;
+    bool swapped = false;  ///< by a recovery that was killed afterwards
+};
+
+[[nodiscard]] const char* name_of(Way way);
+
+/// by_restore: asked for, although a downgrade may do. Changes nothing. Throws Error{refused,
+/// "other_files"} when a downgrade is the way and the planned files aren't there.
+[[nodiscard]] WayBack choose_way_back(pg::Session& session, const Record& record, bool by_restore);
+
+/// One that ended well is taken back as well, until the next one begins. directory: of the changes.
+/// phases: the value of --phases, or empty. Throws Error{refused, "not_the_newest" or
+/// "wrong_state"}.
+void require_recoverable(
+    const std::string& directory, const Change& found, const std::string& phases
+);
+
+/// A change with another record, of another machine, may have come after it. Throws Error{refused,
+/// "not_the_newest"}.
+void require_own_heads(pg::Session& session, const Change& found);
+
+/// heads, half_done: of before a way back that failed. true: the change is what it was then.
+[[nodiscard]] bool is_untouched(
+    const pg::ConnectOptions& connect, const std::string& heads, const std::string& half_done
+);
+
+/// By downgrade, on hold. Throws as Losses, before the step that would lose something.
+void step_back(
+    const Site& site, const HoldTimes& times, Record& record, const Change& change, Losses& losses
+);
+
+/// What a recovery that was killed after its swap had written down before it.
+[[nodiscard]] Restored restored_before(const Record& record);
+
+/// The last change that the plan's database still has in it; empty: none.
+[[nodiscard]] std::string newest_begun(const std::string& directory, const Plan& plan);
+
+/// If the last restore was interrupted before its swap, records that it has changed nothing. The
+/// next attempt then replaces its saved SQL: both scripts would apply a balance's difference twice.
+void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record);
+
+}  // namespace tapline::change
