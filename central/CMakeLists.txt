@@ -4,6 +4,7 @@ add_subdirectory(schema)
 add_subdirectory(ops)
 add_subdirectory(metrics)
 add_subdirectory(web)
+add_subdirectory(service)
 add_subdirectory(cli)
 
 tapline_program(tapline-central SOURCES main.cpp LINK tapline_central_cli)

@@ -1,7 +1,7 @@
 #include <cstdio>
 #include <exception>
 
-#include "central/cli/context.hpp"
+#include "central/cli/support/context.hpp"
 #include "common/output.hpp"
 
 int main(int argc, char** argv) {

@@ -1,19 +1,16 @@
 tapline_library(tapline_central_cli SMALL
-    SOURCES accepted.cpp access.cpp backup.cpp backup_files.cpp backup_work.cpp catalog_verbs.cpp
-        change_common.cpp
-        change_looks.cpp change_plan.cpp change_recover.cpp change_rehearse.cpp
-        change_run.cpp
-        context.cpp controllers.cpp credentials.cpp controllers_forks.cpp duration.cpp
-        environment.cpp typed_word.cpp fleet.cpp fleet_text.cpp gateway_run.cpp heartbeat.cpp hold.cpp
-        import_alembic.cpp import_pours.cpp import_report.cpp interrupt.cpp lint.cpp private_server.cpp
-        operator_name.cpp production_hints.cpp
-        program.cpp quarantine.cpp recognise.cpp reconcile.cpp reconcile_output.cpp
-        revision_autogenerate.cpp revision_entries.cpp revision_export.cpp
-        revision_file.cpp revision_init.cpp revision_list.cpp revision_new.cpp revision_options.cpp
-        revision_text.cpp revision_verbs.cpp rules.cpp serve.cpp service.cpp start_checks.cpp
-        tls.cpp trial_server.cpp verify_verb.cpp version_trouble.cpp
-        rekey_output.cpp rekey_verbs.cpp page_options.cpp page_verbs.cpp setup.cpp setup_questions.cpp
-    LINK tapline_rekey tapline_access tapline_change tapline_compat tapline_hold tapline_central_revision tapline_catalog tapline_lint
-        tapline_import tapline_draft tapline_gateway_pg tapline_settle tapline_fleet tapline_command_line
-        nlohmann_json::nlohmann_json tapline_backup tapline_offline tapline_reconcile tapline_trust tapline_metrics
-        tapline_page tapline_setup)
+    SOURCES db/access.cpp db/environment.cpp db/rules.cpp ingest/controllers.cpp ingest/controllers_forks.cpp
+        ingest/fleet.cpp ingest/hold.cpp ingest/import_pours.cpp ingest/quarantine.cpp ingest/reconcile.cpp
+        ingest/reconcile_output.cpp ingest/tls.cpp ops/backup.cpp ops/backup_files.cpp ops/backup_work.cpp
+        ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp ops/change_recover.cpp ops/change_rehearse.cpp
+        ops/change_run.cpp ops/setup.cpp ops/setup_questions.cpp ops/trial_server.cpp program.cpp schema/accepted.cpp
+        schema/catalog_verbs.cpp schema/import_alembic.cpp schema/import_report.cpp schema/lint.cpp schema/recognise.cpp
+        schema/rekey_output.cpp schema/rekey_verbs.cpp schema/revision_autogenerate.cpp schema/revision_entries.cpp
+        schema/revision_export.cpp schema/revision_file.cpp schema/revision_init.cpp schema/revision_list.cpp
+        schema/revision_new.cpp schema/revision_text.cpp schema/revision_verbs.cpp schema/verify_verb.cpp
+        schema/version_trouble.cpp serve.cpp support/context.cpp support/credentials.cpp support/duration.cpp
+        support/fleet_text.cpp support/interrupt.cpp support/operator_name.cpp support/private_server.cpp
+        support/production_hints.cpp support/revision_options.cpp support/typed_word.cpp web/page_options.cpp
+        web/page_verbs.cpp
+    LINK tapline_central_service tapline_change tapline_import tapline_draft tapline_reconcile tapline_setup
+        tapline_command_line)

@@ -5,11 +5,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/context.hpp"
-#include "central/cli/fleet_text.hpp"
-#include "central/cli/production_hints.hpp"
-#include "central/cli/rekey_verbs.hpp"
-#include "central/cli/setup.hpp"
+#include "central/cli/ops/setup.hpp"
+#include "central/cli/schema/rekey_verbs.hpp"
+#include "central/cli/support/context.hpp"
+#include "central/cli/support/fleet_text.hpp"
+#include "central/cli/support/production_hints.hpp"
 #include "central/db/compat/contract.hpp"
 #include "central/schema/preflight/blockers.hpp"
 #include "common/command_line.hpp"

@@ -1,10 +1,10 @@
 #include <algorithm>
 #include <memory>
 
-#include "central/cli/context.hpp"
-#include "central/cli/credentials.hpp"
-#include "central/cli/page_options.hpp"
-#include "central/cli/service.hpp"
+#include "central/cli/support/context.hpp"
+#include "central/cli/support/credentials.hpp"
+#include "central/cli/web/page_options.hpp"
+#include "central/service/service.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

@@ -345,7 +345,7 @@ class OpenApi(WireCase):
 
     def test_each_limit_of_the_wire_page_is_a_setting_with_that_default(self):
         rows = dict(re.findall(r"^\| `([a-z_]+)` \| (\d+) \|", WIRE[WIRE.index("## Limits"):], flags=re.M))
-        source = (ROOT / "central/cli/context.cpp").read_text(encoding="utf-8")
+        source = (ROOT / "central/cli/support/context.cpp").read_text(encoding="utf-8")
         self.assertEqual(sorted(rows), sorted(set(re.findall(r'"gateway\.([a-z_]+)"', source))))
         limits = (ROOT / "central/ingest/gateway/limits.hpp").read_text(encoding="utf-8")
         for key, default in rows.items():

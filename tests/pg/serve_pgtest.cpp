@@ -1,10 +1,10 @@
 #include <catch2/catch.hpp>
 
-#include "central/cli/context.hpp"
-#include "central/cli/service.hpp"
-#include "central/cli/start_checks.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/schema/revision/execute.hpp"
+#include "central/service/service.hpp"
+#include "central/service/start_checks.hpp"
 #include "common/error.hpp"
 #include "tests/support/pg_cluster.hpp"
 

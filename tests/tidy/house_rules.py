@@ -60,6 +60,8 @@ for new in ("central/ops/plan", "central/ops/rollback"):
     ALLOWED[new] = set(ALLOWED["central/ops/change"])
     for user in ("central/ops/change", "central/ops/setup", "central/web", "central/cli"):
         ALLOWED[user].add(new)
+ALLOWED["central/service"] = set(ALLOWED["central/cli"])
+ALLOWED["central/cli"].add("central/service")
 # Which folders may include a library's headers.
 FENCES = {
     r"<boost/beast": ("agent/sync/https_transport", "agent/endpoint/server", "central/ingest/gateway/server", "common/http_stream", "common/net_impl"),
@@ -96,10 +98,15 @@ def co_await_rule(path, code):
         yield f"{path}:{code.count(chr(10), 0, match.start()) + 1}: detached loses exceptions"
 
 
+def module_of(path):
+    """A subfolder without a library of its own belongs to its parent."""
+    return re.sub(r"^(central/cli)/\w+$|^(common)/(?:wire|net|system)$", r"\1\2", str(pathlib.PurePosixPath(path).parent))
+
+
 def include_rule(path, text):
-    folder = str(path.parent)
+    folder = module_of(path)
     for match in re.finditer(r'^#include "([^"]+)"', text, flags=re.M):
-        target = str(pathlib.PurePosixPath(match.group(1)).parent)
+        target = module_of(match.group(1))
         if folder.startswith(("bench", "tests")) or target == folder:
             continue
         if target not in ALLOWED.get(folder, set()):
@@ -148,7 +155,7 @@ def main():
     for file in sorted((ROOT / "tests").rglob("*.[ch]pp")):
         broken += co_await_rule(file.relative_to(ROOT), strip(file.read_text(encoding="utf-8")))
     broken += long_rule({file.stem: file.read_text(encoding="utf-8") for file in (ROOT / "tests/e2e").glob("*.py")})
-    rooms = {str(file.parent.relative_to(ROOT)) for top in ("agent", "central", "common") for file in (ROOT / top).rglob("*.hpp")}
+    rooms = {module_of(file.relative_to(ROOT)) for top in ("agent", "central", "common") for file in (ROOT / top).rglob("*.hpp")}
     broken += map_rule((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8"), rooms)
     for page in [*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")]:
         broken += path_rule(page.name, page.read_text(encoding="utf-8"))

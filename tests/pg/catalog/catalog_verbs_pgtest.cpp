@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/context.hpp"
+#include "central/cli/support/context.hpp"
 #include "common/json_text.hpp"
 #include "tests/pg/catalog/rich.hpp"
 

@@ -13,7 +13,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/context.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/schema/autogenerate/draft.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/catalog/finding_json.hpp"

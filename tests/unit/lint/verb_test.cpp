@@ -11,7 +11,7 @@
 #include <catch2/catch.hpp>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/context.hpp"
+#include "central/cli/support/context.hpp"
 #include "common/json_text.hpp"
 
 namespace {

@@ -1,5 +1,5 @@
 // Central's messages to systemd's watchdog, over a real socket and with a real parser thread.
-#include "central/cli/heartbeat.hpp"
+#include "central/service/heartbeat.hpp"
 
 #include <future>
 #include <string>

@@ -1,0 +1,248 @@
+// controllers: which devices there are, and who let them in.
+#include "central/ingest/fleet/controllers.hpp"
+
+#include <memory>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/support/revision_options.hpp"
+#include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/trust/files.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/command_line.hpp"
+#include "common/secret_file.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+constexpr std::int64_t default_minutes = 60;
+constexpr std::int64_t max_minutes = 7 * 24 * 60;
+
+struct ControllerFlags {
+    std::string name;
+    std::vector<std::int64_t> taps;
+    std::string reason;
+    std::string journal;
+    std::string tls_directory;
+    std::string ca;
+    std::int64_t minutes = default_minutes;
+};
+
+std::string taps_text(const std::vector<std::int64_t>& taps) {
+    return taps.empty() ? "every tap" : fmt::format("taps {}", joined(taps));
+}
+
+/// The root that agents shall pin: the one that central sends along with its certificate.
+pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
+    const TlsSettings tls = context.settings().tls;
+    if (!flags.ca.empty()) {
+        const auto text = read_small_file(flags.ca);
+        return pki::Certificate::from_pem(text.value_or(""));
+    }
+    trust::Paths paths{tls.certificate, tls.key, tls.ca, {}};
+    if (!flags.tls_directory.empty() || tls.certificate.empty()) {
+        const auto& named = flags.tls_directory.empty() ? tls.directory : flags.tls_directory;
+        paths = trust::paths_in(named.empty() ? default_tls_directory : named);
+    }
+    return pki::Certificate::all_from_pem(trust::load(paths).server_chain).back();
+}
+
+void enroll(const Context& context, const ControllerFlags& flags) {
+    const auto root = root_of(context, flags);
+    pg::Session session(context.connect_options());
+    const auto made = fleet::invite(
+        session, flags.name, flags.taps, std::chrono::minutes(flags.minutes), revision::who()
+    );
+    const std::string token = fleet::token_of(root.fingerprint(), made.code);
+    print(
+        context,
+        {{"controller", flags.name},
+         {"token", token},
+         {"expires_at", made.expires_at},
+         {"taps", made.taps}},
+        fmt::format(
+            "{}\n"
+            "This token is for {} ({}) and is valid for one use until {}. It isn't shown again.\n"
+            "On the device, run `tapline-agent enroll https://HOST:PORT` and paste the token.\n",
+            token,
+            flags.name,
+            taps_text(made.taps),
+            made.expires_at
+        )
+    );
+}
+
+void print_controllers(const Context& context) {
+    pg::Session session(context.connect_options());
+    Json json = Json::array();
+    std::string text;
+    for (const auto& one : fleet::list_controllers(session)) {
+        json.push_back(
+            {{"name", one.name},
+             {"status", one.status},
+             {"reason", one.reason},
+             {"by", one.by},
+             {"taps", one.taps},
+             {"agent_version", one.agent_version},
+             {"last_seen", one.last_seen ? Json(*one.last_seen) : Json()},
+             {"certificate_until", one.certificate_until ? Json(*one.certificate_until) : Json()},
+             {"pending_certificates", one.pending_certificates},
+             {"code_until", one.code_until ? Json(*one.code_until) : Json()}}
+        );
+        text += fmt::format(
+            "{:<20} {:<9} taps {:<12} last seen {}{}{}{}\n",
+            one.name,
+            one.status,
+            one.taps.empty() ? "all" : joined(one.taps, ","),
+            one.last_seen.value_or("never"),
+            one.certificate_until ? "  certificate until " + *one.certificate_until : "",
+            one.code_until ? "  code until " + *one.code_until : "",
+            one.pending_certificates > 0
+                ? "  a device waits for approval: run `controllers approve`"
+                : ""
+        );
+    }
+    print(context, {{"controllers", json}}, text.empty() ? "no controllers\n" : text);
+}
+
+void revoke_controller(const Context& context, const ControllerFlags& flags) {
+    pg::Session session(context.connect_options());
+    const bool fresh = fleet::revoke(session, flags.name, flags.reason, revision::who());
+    print(
+        context,
+        {{"revoked", flags.name}, {"already", !fresh}},
+        flags.name + (fresh ? " is revoked; its journal stays on the device\n"
+                            : " is revoked already; the original reason is kept\n")
+    );
+}
+
+void retire_journal(const Context& context, const ControllerFlags& flags) {
+    pg::Session session(context.connect_options());
+    fleet::retire_journal(session, flags.name, flags.journal, flags.reason, revision::who());
+    print(
+        context,
+        {{"controller", flags.name}, {"retired_journal", flags.journal}},
+        fmt::format(
+            "journal {} of {} is retired. It no longer blocks a contract migration, unless the "
+            "device reports it again\n",
+            flags.journal,
+            flags.name
+        )
+    );
+}
+
+void retire(const Context& context, const ControllerFlags& flags) {
+    if (!flags.journal.empty()) {
+        retire_journal(context, flags);
+        return;
+    }
+    pg::Session session(context.connect_options());
+    fleet::retire(session, flags.name, flags.reason, revision::who());
+    print(
+        context,
+        {{"retired", flags.name}},
+        fmt::format(
+            "{} is retired and no longer blocks a contract migration. Any pours that it still "
+            "sends are kept in quarantine (`tapline-central quarantine list`)\n",
+            flags.name
+        )
+    );
+}
+
+void approve_controller(const Context& context, const ControllerFlags& flags) {
+    pg::Session session(context.connect_options());
+    fleet::approve(session, flags.name, revision::who());
+    print(
+        context, {{"approved", flags.name}}, fmt::format("{} may send pours again\n", flags.name)
+    );
+}
+
+void set_taps(const Context& context, const ControllerFlags& flags) {
+    pg::Session session(context.connect_options());
+    fleet::set_taps(session, flags.name, flags.taps, revision::who());
+    print(
+        context,
+        {{"controller", flags.name}, {"taps", flags.taps}},
+        fmt::format(
+            "{} may report for {}\n"
+            "To settle pours that are in quarantine as tap_not_yours, run `tapline-central "
+            "quarantine retry --all`.\n",
+            flags.name,
+            taps_text(flags.taps)
+        )
+    );
+}
+
+void add_taps(Verb& verb, ControllerFlags& flags) {
+    verb.add_option("--tap", flags.taps, "a tap that the device may report for; repeatable")
+        ->in_range(std::int64_t{1}, std::int64_t{INT32_MAX})
+        ->type_name("N");
+}
+
+void add_enroll_options(Verb& verb, ControllerFlags& flags) {
+    add_taps(verb, flags);
+    verb.add_option("--minutes", flags.minutes, "how long the token can be used")
+        ->in_range(std::int64_t{1}, max_minutes)
+        ->capture_default_str();
+    verb.add_option("--tls", flags.tls_directory, "the directory that `tls init` wrote")
+        ->type_name("DIR");
+    verb.add_option("--tls-ca", flags.ca, "the CA certificate")->type_name("FILE");
+}
+
+}  // namespace
+
+void add_controllers_verbs(Verb& app, Context& context) {
+    Verb* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
+    family->require_subcommand();
+    family->footer(
+        "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4\n"
+        "  tapline-central controllers list\n"
+        "  tapline-central controllers revoke bar-3 --reason 'stolen on Saturday'"
+    );
+    const auto flags = std::make_shared<ControllerFlags>();
+    const auto add = [&](const char* name, const char* help, auto run) {
+        Verb* verb = add_verb(*family, context, name, help);
+        verb->add_option("name", flags->name, "the controller")->required();
+        verb->callback([&context, flags, run] { run(context, *flags); });
+        return verb;
+    };
+    add_enroll_options(*add("enroll", "print an enrolment token for one device", enroll), *flags);
+    Verb* listing = add_verb(
+        *family, context, "list", "list the devices with their status, taps and certificates"
+    );
+    listing->callback([&context] { print_controllers(context); });
+
+    Verb* verb = add("revoke", "revoke a device's access", revoke_controller);
+    add_reason_option(*verb, flags->reason);
+
+    verb = add("retire", "retire a device permanently", retire);
+    add_reason_option(*verb, flags->reason);
+    verb->add_option(
+            "--journal", flags->journal, "retire only this journal, after its SD card was replaced"
+    )
+        ->type_name("UUID");
+    verb->footer(
+        "This is permanent: the name can't be enrolled again. Late pours of the device are kept in "
+        "quarantine.\n"
+        "With --journal the device stays active, and central stops waiting for that journal.\n"
+        "Example:\n"
+        "  tapline-central controllers retire bar-3 --reason 'drowned in the cellar'"
+    );
+
+    add("approve", "approve a device that is unknown after a restore", approve_controller);
+
+    verb = add("taps", "set the taps that a device may report for", set_taps);
+    add_taps(*verb, *flags);
+    verb->footer("Without --tap the device may report for every tap.");
+
+    add_bar_verb(*family, context);
+    add_forks_verbs(*family, context);
+}
+
+}  // namespace tapline::cli

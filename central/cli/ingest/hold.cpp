@@ -1,0 +1,223 @@
+// hold: central takes no pours for a while.
+#include "central/ingest/hold/hold.hpp"
+
+#include <iostream>
+#include <memory>
+#include <regex>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/duration.hpp"
+#include "central/cli/support/fleet_text.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+struct HoldOptions {
+    std::string reason;
+    std::string length = "30m";
+    std::string spread;
+    std::string freeze_role;
+    bool yes = false;
+    bool despite_space = false;
+};
+
+Json hold_json(const hold::Hold& one) {
+    return {
+        {"id", one.id},
+        {"reason", one.reason},
+        {"opened_by", one.opened_by},
+        {"opened_at", one.opened_at},
+        {"ends_at", one.ends_at},
+        {"left_s", one.left_seconds},
+        {"drained", one.drained},
+        {"frozen_role", one.frozen_role.empty() ? Json(nullptr) : Json(one.frozen_role)}};
+}
+
+std::string hold_text(const hold::Hold& one) {
+    std::string text = fmt::format(
+        "on hold by {} since {}: {}\nends at {}, in {} min {} s; {}\n",
+        one.opened_by,
+        one.opened_at,
+        one.reason,
+        one.ends_at,
+        one.left_seconds / 60,
+        one.left_seconds % 60,
+        one.drained ? "drained: settling has stopped" : "not drained yet"
+    );
+    if (!one.frozen_role.empty()) {
+        text += fmt::format(
+            "{} is read-only in this database; a session that sets READ WRITE explicitly can still "
+            "write\n",
+            one.frozen_role
+        );
+    }
+    return text;
+}
+
+std::string keepers_text(const std::vector<hold::Keeper>& keepers) {
+    std::string text;
+    for (const hold::Keeper& one : keepers) {
+        text += fmt::format(
+            "  {}  {}, {} on the device, disk space {}\n",
+            one.controller,
+            one.is_away() ? "away"
+            : one.told    ? "notified"
+                          : "not notified yet",
+            counted(one.depth, "pour waits", "pours wait"),
+            one.buffer_seconds ? fmt::format("for {} h", *one.buffer_seconds / 3'600) : "unknown"
+        );
+    }
+    return text;
+}
+
+/// Shown before anything is done; true: go on.
+bool may_freeze(Context& context, pg::Session& session, const HoldOptions& options) {
+    const hold::Freeze freeze = hold::plan_freeze(session, options.freeze_role);
+    if (options.yes) {
+        return true;
+    }
+    std::string text;
+    for (const std::string& each : freeze.statements) {
+        text += each + "\n";
+    }
+    print(
+        context,
+        {{"would", freeze.statements}, {"sessions", freeze.sessions}},
+        text + "nothing was done; run it again with --yes\n"
+    );
+    context.exit_code = 3;
+    return false;
+}
+
+void run_open(Context& context, const HoldOptions& options) {
+    hold::OpenOptions open;
+    open.reason = printable(options.reason);
+    open.length = read_duration(options.length, std::chrono::seconds(10), hold::longest);
+    if (!options.spread.empty()) {
+        open.spread = read_duration(options.spread, std::chrono::seconds(0), hold::longest_spread);
+    }
+    open.freeze_role = options.freeze_role;
+    open.despite_space = options.despite_space;
+    open.who = revision::who();
+    if (open.reason.find_first_not_of(' ') == std::string::npos) {
+        throw Error(
+            ErrorKind::usage,
+            "reason",
+            "--reason is empty",
+            "give a reason, which other operators will see"
+        );
+    }
+    pg::Session session(context.connect_options());
+    if (!open.freeze_role.empty() && !may_freeze(context, session, options)) {
+        return;
+    }
+    const hold::Hold made = hold::open(session, open);
+    const auto keepers = hold::keepers(session);
+    print(
+        context,
+        {{"hold", hold_json(made)}, {"journals", keepers_json(keepers)}},
+        hold_text(made) + keepers_text(keepers)
+    );
+}
+
+void run_status(Context& context) {
+    pg::Session session(context.connect_options());
+    const std::optional<hold::Hold> open = hold::current(session);
+    const auto keepers = hold::keepers(session);
+    print(
+        context,
+        {{"hold", open ? hold_json(*open) : Json(nullptr)}, {"journals", keepers_json(keepers)}},
+        open ? hold_text(*open) + keepers_text(keepers) : "no hold is open\n"
+    );
+    context.exit_code = open ? 1 : 0;
+}
+
+/// A hold of a change that is at work: the taps' pours would run into its steps.
+void refuse_under_a_change(pg::Session& session) {
+    // As ChangeHold names it; a person's own may begin with the same word.
+    static const std::regex of_a_change("change c[0-9]{4,}");
+    const std::optional<hold::Hold> open = hold::current(session);
+    if (open && std::regex_match(open->reason, of_a_change) &&
+        change::DatabaseLock::is_held(session)) {
+        throw Error(
+            ErrorKind::refused,
+            "change_at_work",
+            fmt::format("{} is running and will close its own hold", open->reason),
+            "wait for it: `tapline-central change status` shows its progress. Only if its process "
+            "hangs, use `hold close --despite-change`"
+        );
+    }
+}
+
+void run_close(Context& context, bool despite_change) {
+    pg::Session session(context.connect_options());
+    if (!despite_change) {
+        refuse_under_a_change(session);
+    }
+    const hold::Hold closed = hold::close(session, revision::who());
+    print(
+        context,
+        {{"closed", hold_json(closed)}},
+        fmt::format("the hold that began at {} is over\n", closed.opened_at)
+    );
+}
+
+void add_open(Verb& family, Context& context) {
+    const auto options = std::make_shared<HoldOptions>();
+    Verb* verb = add_verb(family, context, "open", "stop accepting pours");
+    verb->add_option("--reason", options->reason, "shown to operators and technicians")->required();
+    verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h");
+    verb->add_option(
+        "--spread",
+        options->spread,
+        "period over which journals resume afterwards; the default depends on their number"
+    );
+    verb->add_option(
+        "--freeze-role", options->freeze_role, "make this role read-only here and end its sessions"
+    );
+    verb->add_flag("--yes", options->yes, "freeze the role without a preview");
+    verb->add_flag(
+        "--despite-space",
+        options->despite_space,
+        "proceed even if a controller may run out of disk space"
+    );
+    verb->footer(
+        "The command returns once settling has stopped. Taps keep pouring; their pours wait on the "
+        "controllers.\n"
+        "Example:\n"
+        "  tapline-central hold open --reason 'contract step' --for 20m"
+    );
+    verb->callback([&context, options] { run_open(context, *options); });
+}
+
+}  // namespace
+
+void add_hold_verbs(Verb& app, Context& context) {
+    Verb* family =
+        app.add_subcommand("hold", "pause the intake of pours; taps keep them meanwhile");
+    family->require_subcommand();
+    add_open(*family, context);
+    Verb* status =
+        add_verb(*family, context, "status", "show the current hold; exit 1 if there is one");
+    status->callback([&context] { run_status(context); });
+    Verb* close = add_verb(*family, context, "close", "resume accepting pours");
+    const auto despite_change = std::make_shared<bool>(false);
+    close->add_flag(
+        "--despite-change", *despite_change, "close even while a change is running on this database"
+    );
+    close->callback([&context, despite_change] { run_close(context, *despite_change); });
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,141 @@
+// import: pours of a device without a network, from a file that somebody carried here.
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/support/context.hpp"
+#include "central/cli/support/operator_name.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/offline/import.hpp"
+#include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "central/service/start_checks.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/json_text.hpp"
+#include "common/log.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+struct ImportFlags {
+    std::string file;
+    std::string controller;
+    bool dry_run = false;
+};
+
+/// As `serve` asks before it takes in pours.
+void check_pours_database(const std::string& url) {
+    revision::RunOptions options;
+    options.connect.url = url;
+    pg::Session session(options.connect);
+    const auto set = revision::without_foreign_app(revision::load_lineages({}), session);
+    revision::Runner runner(set, options);
+    check_at_head(set, runner.applied());
+    static_cast<void>(bar::choose_rules(runner.session()));
+}
+
+Json import_json(const offline::ImportResult& result, bool dry_run) {
+    const auto& header = result.file.header;
+    return {
+        {"journal_id", header.journal_id},
+        {"epoch", header.epoch},
+        {"controller", result.controller},
+        {"new_journal", result.new_journal},
+        {"first_seq", header.first_seq},
+        {"last_seq", result.file.end.last_seq},
+        {"sha256", to_hex(result.file.end.sha256)},
+        {"cursor_before", result.cursor},
+        {"acked_through", result.acked_through},
+        {"already_there", result.known_rows},
+        {dry_run ? "would_settle" : "taken", result.fresh_rows},
+        {"quarantined", result.quarantined},
+        {"dry_run", dry_run}};
+}
+
+void print_import(const offline::ImportResult& result, bool dry_run) {
+    const auto& header = result.file.header;
+    std::cout << fmt::format(
+        "journal {} of {}, epoch {}: pours {} to {}, sha256 {}\n",
+        header.journal_id,
+        result.controller,
+        header.epoch,
+        header.first_seq,
+        result.file.end.last_seq,
+        to_hex(result.file.end.sha256)
+    );
+    std::cout << fmt::format(
+        "{} {}; {} here already\n",
+        dry_run ? "would take" : "took",
+        counted(result.fresh_rows, "pour"),
+        counted(result.known_rows, "was", "were")
+    );
+    for (const auto& [code, rows] : result.quarantined) {
+        std::cout << fmt::format("  {} in quarantine: {}\n", rows, code);
+    }
+    if (!result.quarantined.empty()) {
+        std::cout
+            << "Review the pours in quarantine: `tapline-central quarantine list`, then `show`,\n"
+               "`retry`, `resolve` or `dismiss`.\n";
+    }
+    if (dry_run) {
+        std::cout << "Nothing was changed.\n";
+    }
+}
+
+void run_import(const Context& context, const ImportFlags& flags) {
+    const Settings settings = context.settings();
+    set_log_level(settings.log_level);
+    offline::ImportOptions options;
+    options.database_url = context.database().url;
+    options.controller = flags.controller;
+    options.who = operator_name();
+    options.price_from_journal = settings.price_from_journal;
+    options.dry_run = flags.dry_run;
+    check_pours_database(options.database_url);
+    const auto result = offline::import_pours(flags.file, options);
+    if (context.json) {
+        std::cout << json_text(import_json(result, flags.dry_run)) << '\n';
+    } else {
+        print_import(result, flags.dry_run);
+    }
+}
+
+}  // namespace
+
+void add_import_pours_verb(Verb& app, Context& context) {
+    const auto flags = std::make_shared<ImportFlags>();
+    Verb* verb = add_verb(
+        app, context, "import", "settle pours from a file written by `tapline-agent journal export`"
+    );
+    verb->add_option("file", flags->file, "the export file, compressed or not")->required();
+    verb->add_option(
+            "--controller",
+            flags->controller,
+            "the journal's controller, if central doesn't know the journal"
+    )
+        ->type_name("NAME");
+    verb->add_flag("--dry-run", flags->dry_run, "verify and compare only");
+    verb->footer(
+        "Like `serve`, this follows the journal's cursor: each pour counts once, however it "
+        "arrived,\n"
+        "and the device continues after the imported pours. If the import is interrupted, run it "
+        "again.\n"
+        "Examples:\n"
+        "  tapline-central import tap-3.jsonl.gz --dry-run\n"
+        "  tapline-central import tap-3.jsonl.gz\n"
+        "Exit codes: 0 done, 2 usage, 3 refused (a hold, an unknown journal), 4 the database is "
+        "unreachable, 5 the file\n"
+        "is damaged, has a gap, or is from another copy of the journal."
+    );
+    verb->callback([&context, flags] { run_import(context, *flags); });
+}
+
+}  // namespace tapline::cli

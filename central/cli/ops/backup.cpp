@@ -1,0 +1,83 @@
+// backup: how far devices may prune, told by backups that are verified.
+#include <memory>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/support/revision_options.hpp"
+#include "central/ingest/fleet/backups.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+void begin(const Context& context, const std::string& note) {
+    pg::Session session(context.connect_options());
+    const auto begun = fleet::begin_backup(session, note, revision::who());
+    print(
+        context,
+        {{"backup", begun.id}, {"journals", begun.journals}},
+        fmt::format(
+            "{}\n{} recorded. Take the backup now; after you have restored and checked it, run: "
+            "tapline-central backup mark-verified {}\n",
+            begun.id,
+            counted(begun.journals, "journal"),
+            begun.id
+        )
+    );
+}
+
+void mark_verified(const Context& context, const std::string& id) {
+    pg::Session session(context.connect_options());
+    const auto moved = fleet::mark_backup_verified(session, id, revision::who());
+    print(
+        context,
+        {{"backup", id}, {"moved", moved}},
+        fmt::format(
+            "{} is verified; devices may now prune more pours from {}\n",
+            id,
+            counted(moved, "journal")
+        )
+    );
+}
+
+}  // namespace
+
+void add_backup_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand(
+        "backup",
+        "take, verify and restore backups; devices may delete pours that are in a verified backup"
+    );
+    family->require_subcommand();
+    family->footer(
+        "Examples:\n"
+        "  tapline-central backup take\n"
+        "  tapline-central backup list\n"
+        "With another tool:\n"
+        "  tapline-central backup begin --note 'nightly'\n"
+        "  (take it, restore it elsewhere, check it)\n"
+        "  tapline-central backup mark-verified 20261120T031500-9f3c2a10"
+    );
+    add_backup_file_verbs(*family, context);
+    const auto note = std::make_shared<std::string>();
+    Verb* verb = add_verb(
+        *family, context, "begin", "record the journal cursors before a backup with another tool"
+    );
+    verb->add_option("--note", *note, "a note on where the backup will be stored");
+    verb->callback([&context, note] { begin(context, *note); });
+
+    const auto id = std::make_shared<std::string>();
+    verb = add_verb(
+        *family,
+        context,
+        "mark-verified",
+        "record that another tool's backup was restored and checked"
+    );
+    verb->add_option("id", *id, "the backup id that `backup begin` printed")->required();
+    verb->callback([&context, id] { mark_verified(context, *id); });
+}
+
+}  // namespace tapline::cli

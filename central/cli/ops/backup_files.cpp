@@ -1,0 +1,291 @@
+// backup take, verify, restore, list: backups that central makes itself.
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/ops/backup_work.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/db/pg/url.hpp"
+#include "central/ingest/fleet/backups.hpp"
+#include "central/ops/backup/properties.hpp"
+#include "central/ops/backup/restore.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/ops/plan/held_taps.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/clock.hpp"
+#include "common/command_line.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+using backup::Manifest;
+using backup::Store;
+
+struct BackupFileOptions {
+    BackupOptions common;
+    std::string note;
+    std::string id;
+    std::string into;
+    bool no_verify = false;
+};
+
+Json manifest_json(const Manifest& one) {
+    std::int64_t rows = 0;
+    for (const auto& [name, sum] : one.tables) {
+        rows += sum.rows;
+    }
+    return {
+        {"backup", one.id},
+        {"database", one.database},
+        {"taken_at", one.taken_at},
+        {"taken_by", one.taken_by},
+        {"change", one.change},
+        {"heads", one.heads},
+        {"bytes", one.bytes},
+        {"rows", rows},
+        {"sha256", one.sha256},
+        {"took_ms", one.took_ms},
+        {"verified_at", one.verified_at},
+        {"verified_by", one.verified_by},
+        {"restore_ms", one.restore_ms}};
+}
+
+std::string manifest_line(const Manifest& one) {
+    return fmt::format(
+        "{}  {}  {:.1f} MiB, taken in {} s  {}{}\n",
+        one.id,
+        one.database,
+        static_cast<double>(one.bytes) / (1 << 20),
+        one.took_ms / 1'000,
+        one.verified_at.empty()
+            ? "NOT verified"
+            : fmt::format("verified {}, restored in {} s", one.verified_at, one.restore_ms / 1'000),
+        one.change.empty() ? "" : "  change " + one.change
+    );
+}
+
+void take(const Context& context, const BackupFileOptions& options) {
+    const Store store = options.common.store(context);
+    const backup::Work work = backup_work(context);
+    backup::TakeOptions how{revision::who(), "", options.note};
+    // Before the dump, which may take an hour: a copy that has no place is told at once.
+    const auto trial = options.no_verify ? nullptr : options.common.trial_server(context);
+    Manifest made = backup::take(store, work, how);
+    if (trial) {
+        made = backup::verify(
+            store, made, work, trial->place(), options.common.jobs(context), how.who
+        );
+    }
+    const auto old = backup::expired(
+        store.list(),
+        {options.common.keep(context)},
+        std::chrono::floor<std::chrono::seconds>(system_clock().now_utc())
+    );
+    for (const std::string& id : old) {
+        store.remove(id);
+    }
+    Json json = manifest_json(made);
+    json["removed"] = old;
+    print(
+        context, json, manifest_line(made) + (old.empty() ? "" : "removed " + joined(old) + "\n")
+    );
+}
+
+void verify(const Context& context, const BackupFileOptions& options) {
+    const Store store = options.common.store(context);
+    const auto trial = options.common.trial_server(context);
+    const Manifest made = backup::verify(
+        store,
+        store.read(options.id),
+        backup_work(context),
+        trial->place(),
+        options.common.jobs(context),
+        revision::who()
+    );
+    print(context, manifest_json(made), manifest_line(made));
+}
+
+/// The database that DATABASE_URL names may be what is missing.
+pg::ConnectOptions on_server(const pg::ConnectOptions& connect) {
+    pg::ConnectOptions other = connect;
+    other.url = pg::with_database(connect.url, "postgres");
+    try {
+        const pg::Session session(connect);
+        return connect;
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::unreachable) {
+            throw;
+        }
+    }
+    return other;
+}
+
+/// By name only: the server may be a new one.
+Manifest newest_backup_of(const Store& store, const pg::DatabaseUrl& url) {
+    const std::string& name = url.database.empty() ? url.user : url.database;
+    for (Manifest& each : store.list()) {
+        if (each.database == name && !each.verified_at.empty()) {
+            return std::move(each);
+        }
+    }
+    throw Error(
+        ErrorKind::usage,
+        "unknown_backup",
+        fmt::format(
+            "{} has no verified backup of {}", store.directory().string(), printable(name, 63)
+        ),
+        "`tapline-central backup list` lists the backups"
+    );
+}
+
+/// Under a name of its own: nothing here writes into a database that is there.
+void restore(const Context& context, const BackupFileOptions& options) {
+    const Store store = options.common.store(context);
+    const Manifest manifest = options.id == "newest" ? newest_backup_of(store, context.database())
+                                                     : store.read(options.id);
+    backup::Work work = backup_work(context);
+    work.connect = on_server(work.connect);
+    const std::string name =
+        backup::restore_as(store, manifest, work, options.common.jobs(context), options.into);
+    {
+        pg::Session session(work.connect);
+        for (const std::string& line :
+             backup::apply_properties(session, manifest.properties, name)) {
+            std::cerr << fmt::format("this server rejected {}\n", printable(line));
+        }
+    }
+    // Of the change that the backup was taken in: it would keep taps and tills out.
+    pg::ConnectOptions made = work.connect;
+    made.url = pg::with_database(work.connect.url, name);
+    change::end_hold(made, "");
+    print(
+        context,
+        {{"backup", manifest.id}, {"database", name}},
+        fmt::format(
+            "{} was restored into the database {} and matches the original; nobody uses that "
+            "database yet\n",
+            manifest.id,
+            name
+        )
+    );
+}
+
+/// Those of other tools, which central only knows by name.
+void add_foreign(Json& json, std::string& text, const Context& context, const Store& store) {
+    pg::Session session(context.connect_options());
+    if (!session.run("SELECT to_regclass('tapline.backup') IS NOT NULL")[0].boolean(0)) {
+        return;
+    }
+    for (const auto& one : fleet::list_backups(session)) {
+        const auto same = std::find_if(json.begin(), json.end(), [&](const Json& each) {
+            return each.at("backup") == one.id;
+        });
+        if (same != json.end()) {
+            (*same)["journals"] = one.journals;
+            (*same)["note"] = one.note;
+            continue;
+        }
+        json.push_back(
+            {{"backup", one.id},
+             {"begun_at", one.begun_at},
+             {"begun_by", one.begun_by},
+             {"note", one.note},
+             {"verified_at", one.verified_at},
+             {"verified_by", one.verified_by},
+             {"journals", one.journals}}
+        );
+        text += fmt::format(
+            "{}  begun {} by {}  {}{}; its files are not in {}\n",
+            one.id,
+            one.begun_at,
+            one.begun_by,
+            one.verified_at.empty()
+                ? "not verified"
+                : fmt::format("verified {} by {}", one.verified_at, one.verified_by),
+            one.note.empty() ? "" : "  " + one.note,
+            store.directory().string()
+        );
+    }
+}
+
+void print_backups(const Context& context, const BackupFileOptions& options) {
+    const Store store = options.common.store(context);
+    Json json = Json::array();
+    std::string text;
+    std::vector<std::string> unreadable;
+    for (const Manifest& one : store.list(&unreadable)) {
+        json.push_back(manifest_json(one));
+        text += manifest_line(one);
+    }
+    for (const std::string& each : unreadable) {
+        text += each + "\n";
+    }
+    try {
+        add_foreign(json, text, context, store);
+    } catch (const Error& away) {
+        // Who needs a backup most has no database.
+        text +=
+            fmt::format("the database couldn't be queried: {}\n", printable_message(away.what()));
+    }
+    print(
+        context,
+        {{"backups", json}, {"unreadable", unreadable}},
+        text.empty() ? "no backups\n" : text
+    );
+}
+
+}  // namespace
+
+void add_backup_file_verbs(Verb& family, Context& context) {
+    const auto options = std::make_shared<BackupFileOptions>();
+    Verb* verb = add_verb(
+        family, context, "take", "dump the database, then verify the dump by restoring it"
+    );
+    options->common.add_to(*verb);
+    verb->add_option("--note", options->note, "a note to store with the backup");
+    verb->add_flag(
+        "--no-verify", options->no_verify, "skip verification; run `backup verify` later"
+    );
+    verb->footer(
+        "The bar stays open. Devices may prune pours that are in a verified backup.\n"
+        "Example:\n"
+        "  tapline-central backup take --dir /srv/backups --keep-days 14"
+    );
+    verb->callback([&context, options] { take(context, *options); });
+
+    verb = add_verb(
+        family, context, "verify", "restore a backup into a scratch database and compare it"
+    );
+    options->common.add_to(*verb);
+    verb->add_option("id", options->id, "a backup id from `backup list`")->required();
+    verb->callback([&context, options] { verify(context, *options); });
+
+    verb = add_verb(family, context, "restore", "restore a backup into a new database");
+    options->common.add_to(*verb);
+    verb->add_option(
+            "id",
+            options->id,
+            "an id from `backup list`, or newest: this database's latest verified backup"
+    )
+        ->required();
+    verb->add_option("--into", options->into, "the new database; it must not exist yet")
+        ->required();
+    verb->footer(
+        "Example:\n  tapline-central backup restore 20261120T031500-9f3c2a10 --into bar_monday"
+    );
+    verb->callback([&context, options] { restore(context, *options); });
+
+    verb = add_verb(family, context, "list", "list the backups and show which are verified");
+    options->common.add_to(*verb);
+    verb->callback([&context, options] { print_backups(context, *options); });
+}
+
+}  // namespace tapline::cli

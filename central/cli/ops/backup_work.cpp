@@ -1,0 +1,63 @@
+#include "central/cli/ops/backup_work.hpp"
+
+#include "central/cli/support/interrupt.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/db/pg/url.hpp"
+#include "common/command_line.hpp"
+
+namespace tapline::cli {
+
+void BackupOptions::add_to(Verb& verb) {
+    constexpr int most_jobs = 32;
+    constexpr int most_days = 3'650;
+    verb.add_option("--dir", directory, "the backup directory")
+        ->type_name("DIR")
+        ->option_text(std::string("DIR (") + default_backup_directory + ")");
+    verb.add_option(
+            "--keep-days",
+            keep_days,
+            "remove older backups, but keep the newest three verified ones"
+    )
+        ->in_range(1, most_days)
+        ->option_text("DAYS (30)");
+    verb.add_option("--jobs", job_count, "number of parallel restore connections")
+        ->in_range(1, most_jobs)
+        ->option_text("N (2)");
+    verb.add_option("--scratch-url", scratch_url, "another server on which to verify the backup")
+        ->type_name("URL");
+}
+
+backup::Store BackupOptions::store(const Context& context) const {
+    return backup::Store(directory.empty() ? context.settings().backup.directory : directory);
+}
+
+std::chrono::hours BackupOptions::keep(const Context& context) const {
+    return std::chrono::hours(24) *
+           (keep_days > 0 ? keep_days : context.settings().backup.keep_days);
+}
+
+int BackupOptions::jobs(const Context& context) const {
+    return job_count > 0 ? job_count : static_cast<int>(context.settings().backup.jobs);
+}
+
+std::unique_ptr<TrialServer> BackupOptions::trial_server(const Context& context) const {
+    const backup::Work work = backup_work(context);
+    std::string url;
+    if (!scratch_url.empty()) {
+        url = pg::database_url_from_flag(scratch_url, "--scratch-url").url;
+    } else if (const auto& set = context.settings().backup.scratch_url; !set.empty()) {
+        url = pg::parse_database_url(set, "scratch_url in the configuration file").url;
+    }
+    return std::make_unique<TrialServer>(work.connect, url, work.say);
+}
+
+backup::Work backup_work(const Context& context) {
+    backup::Work work;
+    work.connect = pg::at_one_host(context.connect_options());
+    work.connect.application_name = "tapline backup";
+    work.say = run_options(context).say;
+    work.stop = &stop_requested();
+    return work;
+}
+
+}  // namespace tapline::cli

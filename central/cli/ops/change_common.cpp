@@ -1,0 +1,165 @@
+#include "central/cli/ops/change_common.hpp"
+
+#include <iostream>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "central/ingest/hold/hold.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "common/command_line.hpp"
+#include "common/error.hpp"
+#include "common/output.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+/// Of the database that the verb is on; of any where that can't be asked. One that isn't over goes
+/// before later ones: its way back was cut.
+std::string newest_of(
+    const Context& context, const std::string& directory, const std::vector<std::string>& all
+) {
+    struct Newest {
+        std::string id;
+        bool over = true;
+    };
+
+    std::map<std::pair<std::string, std::string>, Newest> newest;
+    Newest any;
+    for (const std::string& id : all) {
+        const change::Record record(directory, id, {}, change::Record::Trust::any);
+        const change::Change found = change::fold(id, record.events());
+        const bool over = !found.plan || change::is_over(found.state);
+        Newest of_none;
+        Newest& of_database =
+            !found.plan ? of_none : newest[{found.planned().cluster, found.planned().database}];
+        for (Newest* one : {&of_database, &any}) {
+            if (one->over || !over) {
+                *one = {id, over};
+            }
+        }
+    }
+    if (newest.size() > 1) {
+        try {
+            pg::Session session(context.connect_options());
+            const change::DatabaseIdentity here = change::identify(session);
+            if (const auto found = newest.find({here.cluster, here.name}); found != newest.end()) {
+                return found->second.id;
+            }
+        } catch (const Error& error) {
+            if (error.kind() != ErrorKind::unreachable) {
+                throw;
+            }
+        }
+    }
+    return any.id;
+}
+
+}  // namespace
+
+void ChangeOptions::add_to(Verb& verb, bool with_id) {
+    if (with_id) {
+        verb.add_option("change", id, "an id from `change list`; default: the newest");
+    }
+    verb.add_option("--changes", directory, "the directory of the change records")
+        ->type_name("DIR")
+        ->option_text(std::string("DIR (") + change::default_directory + ")");
+}
+
+std::string ChangeOptions::changes(const Context& context) const {
+    return directory.empty() ? context.settings().change.directory : directory;
+}
+
+change::Record ChangeOptions::record(const Context& context, change::Record::Trust trust) const {
+    const std::string where = changes(context);
+    const auto all = change::list_changes(where);
+    if (id.empty() && all.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_change",
+            fmt::format("there is no change in {}", where),
+            "run `tapline-central change plan` to create one"
+        );
+    }
+    return {
+        where, id.empty() ? newest_of(context, where, all) : id, change::change_author(), trust};
+}
+
+change::Site ChangeOptions::site(const Context& context) const {
+    const Settings& settings = context.settings();
+    const pg::DatabaseUrl url = context.database();
+    change::Site site;
+    site.connect = context.connect_options();
+    site.named_by = url.source;
+    site.settings = settings.change;
+    site.metrics = settings.metrics;
+    site.backups = backups.directory.empty() ? settings.backup.directory : backups.directory;
+    site.restore_jobs = backups.jobs(context);
+    site.run = run_options(context);
+    site.work = backup_work(context);
+    site.run.stop = site.work.stop;
+    site.tell = [](const Error& error) { std::cerr << render_error(program_name, error); };
+    return site;
+}
+
+change::OpenScratchServer ChangeOptions::scratch_server(const Context& context) const {
+    return [this, &context] {
+        // The function in the result keeps a private server running.
+        const std::shared_ptr<TrialServer> server = backups.trial_server(context);
+        const auto connect = [server](const catalog::ScratchDatabase& copy) {
+            return server->as_at_home(copy);
+        };
+        return change::ScratchServer{server->place(), connect};
+    };
+}
+
+void refuse_finished_change(const change::Change& found, std::string_view wanted) {
+    if (change::is_over(found.state)) {
+        throw Error(
+            ErrorKind::refused,
+            "wrong_state",
+            fmt::format(
+                "{} is {}, so it can't be {}", found.id, change::to_string(found.state), wanted
+            ),
+            "start a new change with `tapline-central change plan`"
+        );
+    }
+}
+
+void add_hold_options(Verb& verb, change::HoldTimes& times) {
+    constexpr int longest_minutes = 24 * 60;
+    verb.add_option(
+            "--hold",
+            times.minutes,
+            "expected length of the hold; it is extended if the work takes longer"
+    )
+        ->type_name("MINUTES")
+        ->in_range(1, longest_minutes);
+    verb.add_option(
+            "--spread",
+            times.spread_seconds,
+            "period over which taps resume afterwards; the default depends on their number"
+    )
+        ->type_name("SECONDS")
+        ->in_range(0, static_cast<int>(hold::longest_spread.count()));
+}
+
+void add_change_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand(
+        "change", "plan, approve, run and record a migration of a production database"
+    );
+    family->require_subcommand();
+    family->footer(
+        "`change status` shows the next step. Runbooks: docs/runbooks/.\n"
+        "The steps are: plan, rehearse, approve (once per role), run. If the run fails, use "
+        "`change recover`."
+    );
+    add_change_plan(*family, context);
+    add_change_rehearse(*family, context);
+    add_change_looks(*family, context);
+    add_change_run(*family, context);
+    add_change_recover(*family, context);
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,51 @@
+// Code shared by the `change` verbs: it selects the record and configures the engine.
+#pragma once
+
+#include <string>
+
+#include "central/cli/ops/backup_work.hpp"
+#include "central/cli/support/context.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/ops/change/stages.hpp"
+#include "central/ops/plan/change.hpp"
+#include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/site.hpp"
+#include "common/command_line.hpp"
+
+namespace tapline::cli {
+
+using change::Json;
+
+/// Options of one verb; each takes those that it needs.
+struct ChangeOptions {
+    std::string id;  ///< empty: the newest change
+    std::string directory;
+    std::string confirm;
+    BackupOptions backups;
+
+    void add_to(Verb& verb, bool with_id = true);
+    [[nodiscard]] std::string changes(const Context& context) const;
+    [[nodiscard]] change::Record record(
+        const Context& context, change::Record::Trust trust = change::Record::Trust::whole
+    ) const;
+    [[nodiscard]] change::Site site(const Context& context) const;
+    /// The result refers to these options and to the context.
+    [[nodiscard]] change::OpenScratchServer scratch_server(const Context& context) const;
+};
+
+/// Throws Error{refused, "wrong_state"} for a change that is over. `wanted` is "run" or
+/// "rehearsed".
+void refuse_finished_change(const change::Change& found, std::string_view wanted);
+
+/// --hold and --spread
+void add_hold_options(Verb& verb, change::HoldTimes& times);
+
+/// Into the family `change`.
+void add_change_plan(Verb& family, Context& context);
+void add_change_rehearse(Verb& family, Context& context);
+void add_change_run(Verb& family, Context& context);
+void add_change_recover(Verb& family, Context& context);
+/// approve, abandon, status, list, report.
+void add_change_looks(Verb& family, Context& context);
+
+}  // namespace tapline::cli

@@ -1,0 +1,274 @@
+// change approve, abandon, status, list, report.
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/ops/change/approve.hpp"
+#include "central/ops/change/notice.hpp"
+#include "central/ops/change/report.hpp"
+#include "central/ops/change/review.hpp"
+#include "central/ops/change/standing.hpp"
+#include "common/clock.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct LookOptions {
+    ChangeOptions common;
+    std::string role;
+    std::string reason;
+    bool html = false;
+};
+
+/// The gate would say so only at night.
+std::string too_few_people(const Context& context, const change::Change& found) {
+    const auto wanted = static_cast<std::size_t>(context.settings().change.people);
+    return found.state != change::State::approved || found.persons() >= wanted
+               ? ""
+               : fmt::format(
+                     "the change needs {} people in its roles, but has only {}. Another "
+                     "person must first run `change approve {} --as ROLE`\n",
+                     wanted,
+                     found.persons(),
+                     found.id
+                 );
+}
+
+void approve_change(const Context& context, const LookOptions& options) {
+    const change::Lock lock(
+        options.common.changes(context), "approve", change::change_author().who
+    );
+    change::Record record = options.common.record(context);
+    change::Change found = change::fold(record.id(), record.events());
+    const change::Author me = change::change_author();
+    change::check_approval(found, options.role, me.who, context.settings().change);
+    std::cerr << change::review_text(record, found);
+    change::approve(record, found, options.role);
+    found = change::fold(record.id(), record.events());
+    const auto missing = found.missing_roles();
+    print(
+        context,
+        {{"change", found.id}, {"as", options.role}, {"who", me.who}, {"missing", missing}},
+        fmt::format(
+            "{} approved {} as {}; {}\n",
+            me.who,
+            found.id,
+            options.role,
+            missing.empty() ? "all roles are filled" : "missing: " + joined(missing)
+        ) + too_few_people(context, found)
+    );
+}
+
+void abandon(const Context& context, const LookOptions& options) {
+    const change::Lock lock(
+        options.common.changes(context), "abandon", change::change_author().who
+    );
+    change::Record record = options.common.record(context, change::Record::Trust::any);
+    const change::Change found = change::fold(record.id(), record.events());
+    change::require_waiting(found);
+    record.add("abandoned", {{"reason", printable(options.reason)}});
+    change::announce(context.connect_options(), record);
+    print(
+        context,
+        {{"change", found.id}, {"state", "abandoned"}},
+        fmt::format("{} is abandoned; none of its steps ran\n", found.id)
+    );
+}
+
+/// For a timer: each change is told of once, when its window opens within a day. A key
+/// conversion is also announced a week ahead.
+void remind(const Context& context, const LookOptions& options) {
+    const change::Lock lock(options.common.changes(context), "remind", change::change_author().who);
+    if (options.common.id.empty() &&
+        change::list_changes(options.common.changes(context)).empty()) {
+        return;
+    }
+    change::Record record = options.common.record(context);
+    const change::Change found = change::fold(record.id(), record.events());
+    const std::string& from = found.planned().window.from;
+    // Both are ISO 8601 in UTC, which sorts by time.
+    const auto opens_within = [&from](int hours) {
+        return from < format_utc(system_clock().now_utc() + std::chrono::hours(hours));
+    };
+    const int lead_hours = found.planned().conversion.empty() ? 24 : 7 * 24;
+    if (found.state > change::State::approved || opens_within(0) || !opens_within(lead_hours)) {
+        return;
+    }
+    const std::string event = opens_within(24) ? "soon" : "ahead";
+    if (std::ranges::count(record.events(), event, &change::Event::kind) == 0) {
+        record.add(event, {{"from", from}});
+        change::notify(context.settings().change, record, event, "At " + from + ".");
+    }
+}
+
+void status(Context& context, const LookOptions& options) {
+    const std::string directory = options.common.changes(context);
+    const change::Record record = options.common.record(context, change::Record::Trust::any);
+    const change::Standing standing = change::standing_of(
+        [&context] { return context.connect_options(); },
+        directory,
+        context.settings().backup.directory,
+        record
+    );
+    print(
+        context,
+        standing.json,
+        standing.text + too_few_people(context, change::fold(record.id(), record.events())) +
+            (standing.attention ? change::contacts_text(context.settings().change) : "")
+    );
+    context.exit_code = standing.attention ? 1 : 0;
+}
+
+void print_changes(const Context& context, const LookOptions& options) {
+    const std::string directory = options.common.changes(context);
+    Json json = Json::array();
+    std::string text;
+    for (const std::string& id : change::list_changes(directory)) {
+        const change::Record record(directory, id, {}, change::Record::Trust::any);
+        const change::Change found = change::fold(id, record.events());
+        if (!found.plan) {
+            json.push_back({{"change", id}, {"state", "damaged"}});
+            text += fmt::format("{}  damaged: run `tapline-central audit verify`\n", id);
+            continue;
+        }
+        const bool at_work = change::Lock::is_at_work(directory, id);
+        const bool turned = !found.taken_back_by.who.empty();
+        std::string_view remark;
+        if (turned) {
+            remark = at_work ? " (it is being rolled back)"
+                             : " (the rollback was interrupted: see `change status`)";
+        } else if (!at_work && (found.state == change::State::running || found.state == change::State::verifying)) {
+            remark = " (the run was interrupted: see `change status`)";
+        } else if (found.is_stopped_by_rehearsal()) {
+            remark = " (the rehearsal failed: see `change status`)";
+        } else if (!found.interrupted.is_null()) {
+            remark = " (its rollback is unfinished: see `change status`)";
+        }
+        json.push_back(
+            {{"change", id},
+             {"state", change::to_string(found.state)},
+             {"taken_back_now", turned && at_work},
+             {"title", found.planned().title},
+             {"database", found.planned().database},
+             {"planned_at", record.events().front().at}}
+        );
+        text += fmt::format(
+            "{}  {:<10} {}  {}: {}{}\n",
+            id,
+            turned && at_work ? "recovering" : change::to_string(found.state),
+            record.events().front().at.substr(0, 10),
+            found.planned().database,
+            found.planned().title,
+            remark
+        );
+    }
+    print(context, {{"changes", json}}, text.empty() ? "no changes\n" : text);
+}
+
+void report_change(const Context& context, const LookOptions& options) {
+    const change::Record record = options.common.record(context);
+    Json events = Json::array();
+    for (const change::Event& event : record.events()) {
+        events.push_back(change::event_json(event));
+    }
+    const change::Change found = change::fold(record.id(), record.events());
+    const bool busy = change::Lock::is_at_work(options.common.changes(context), record.id());
+    const bool turned = !found.taken_back_by.who.empty();
+    const bool cut = !busy && (turned || found.state == change::State::running ||
+                               found.state == change::State::verifying);
+    const std::string next = busy && turned
+                                 ? "wait: it is being rolled back"
+                                 : change::next_among(options.common.changes(context), found, cut);
+    std::string text = change::report_markdown(found, record.events(), cut, next, busy && turned) +
+                       change::review_sections(record, found);
+    if (options.html) {
+        text = change::report_html(found.id + ": " + found.planned().title, text);
+    }
+    print(context, {{"change", record.id()}, {"events", events}}, text);
+}
+
+void audit(Context& context, const LookOptions& options) {
+    const std::string directory = options.common.changes(context);
+    Json json = Json::array();
+    std::string text;
+    const auto all = change::list_changes(directory);
+    if (all.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "no_record",
+            fmt::format("no change is recorded in {}: there is nothing to verify", directory),
+            "if you expected changes, their records are missing or in another directory. Name that "
+            "directory with --changes DIR"
+        );
+    }
+    for (const change::Broken& one : change::verify(directory)) {
+        json.push_back(
+            {{"change", one.change}, {"file", one.file}, {"line", one.line}, {"what", one.what}}
+        );
+        text += fmt::format(
+            "{}/{}{}: {}\n",
+            one.change,
+            one.file,
+            one.line > 0 ? fmt::format(" line {}", one.line) : "",
+            one.what
+        );
+    }
+    context.exit_code = json.empty() ? 0 : 1;
+    print(
+        context,
+        {{"changes", all.size()}, {"findings", json}},
+        text.empty() ? fmt::format("{}, all records are unaltered\n", counted(all.size(), "change"))
+                     : text
+    );
+}
+
+}  // namespace
+
+void add_change_looks(Verb& family, Context& context) {
+    const auto options = std::make_shared<LookOptions>();
+    const auto add = [&](const char* name, const char* help, auto run) {
+        Verb* verb = add_verb(family, context, name, help);
+        options->common.add_to(*verb, verb->name() != "list");
+        verb->callback([&context, options, run] { run(context, *options); });
+        return verb;
+    };
+    add("approve",
+        "approve a change as reviewer, operator or incident owner; your name is recorded",
+        approve_change)
+        ->add_option("--as", options->role, "reviewer, operator, incident-owner")
+        ->required()
+        ->one_of({"reviewer", "operator", "incident-owner"});
+    add("abandon", "cancel a change that hasn't started", abandon)
+        ->add_option("--reason", options->reason, "the reason to record")
+        ->required();
+    add("remind",
+        "send a notice if the change's window opens within a day; for a key conversion, also a "
+        "week ahead",
+        remind);
+    add("status", "show a change's state and what to do next", status);
+    add("list", "list all changes", print_changes);
+    add("report", "print the full history of a change as Markdown", report_change)
+        ->add_flag("--html", options->html, "print one self-contained HTML page");
+}
+
+void add_audit_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand("audit", "check that the change records are unaltered");
+    family->require_subcommand();
+    const auto options = std::make_shared<LookOptions>();
+    Verb* verb = add_verb(
+        *family, context, "verify", "verify every line, file and hash link of every change"
+    );
+    options->common.add_to(*verb, false);
+    verb->callback([&context, options] { audit(context, *options); });
+}
+
+}  // namespace tapline::cli

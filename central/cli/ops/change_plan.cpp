@@ -1,0 +1,109 @@
+// change plan: what would run, on what, and what stands in its way; nothing is changed.
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/ops/change/gates.hpp"
+#include "central/ops/change/planning.hpp"
+#include "central/ops/change/rehearse.hpp"
+#include "central/ops/change/review.hpp"
+#include "central/ops/change/stages.hpp"
+#include "central/ops/change/standing.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/log.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct PlanOptions : change::PlanRequest {
+    ChangeOptions common;
+};
+
+std::string plan_text(
+    const std::string& id, const change::Plan& plan, std::string text, bool lacks_backup
+) {
+    if (const change::Gate files = change::files_gate(plan.files); !files.open) {
+        text += "this gate would stop the run:\n" + change::gates_text({files});
+    }
+    if (!plan.blockers.empty()) {
+        text += fmt::format(
+            "the change is blocked by {}: see `fleet compat`\n",
+            counted(plan.blockers.size(), "journal")
+        );
+    }
+    std::string next = "tapline-central change rehearse " + id;
+    if (lacks_backup) {
+        text +=
+            "the rehearsal needs a backup at the database's current revision, and there is none\n";
+        next = "tapline-central backup take && " + next;
+    }
+    return text + fmt::format(
+                      "{}{} is planned: {}, digest {}\nnext: {}\n",
+                      change::window_text(plan),
+                      id,
+                      counted(plan.steps.size(), "step"),
+                      plan.digest.substr(0, 12),
+                      change::is_blocked_by_lint(plan) ? change::blocked_advice : next
+                  );
+}
+
+void run_plan(const Context& context, const PlanOptions& options) {
+    const std::string directory = options.common.changes(context);
+    const change::Lock lock(directory, "plan", change::change_author().who);
+    const pg::ConnectOptions connect = context.connect_options();
+    const change::Settings& settings = context.settings().change;
+    const change::Planned planned = change::make_plan(connect, settings, directory, options);
+    const change::Plan& plan = planned.plan;
+    const change::Record record = change::record_plan(connect, settings, directory, planned);
+    Json printed = plan;
+    printed["change"] = record.id();
+    print(
+        context,
+        printed,
+        plan_text(
+            record.id(),
+            plan,
+            change::review_text(record, change::fold(record.id(), record.events())),
+            change::lacks_backup(context.settings().backup.directory, plan)
+        )
+    );
+}
+
+}  // namespace
+
+void add_change_plan(Verb& family, Context& context) {
+    const auto options = std::make_shared<PlanOptions>();
+    Verb* verb =
+        add_verb(family, context, "plan", "record the steps of a change without running them");
+    options->common.add_to(*verb, false);
+    verb->add_option("--title", options->title, "a short description of the change")->required();
+    verb->add_option("--to", options->target, "the target: an id, a branch label or heads");
+    verb->add_option("--dir", options->files, "directory of the revision files")->type_name("DIR");
+    verb->add_option_function(
+            "--lineage",
+            [options](const std::string&) { options->keep_alembic = true; },
+            "manage only tapline's schema from now on; the bar keeps its own Alembic"
+    )
+        ->one_of({"tapline"});
+    verb->add_option("--stamp", options->stamp, "first stamp the database with this revision");
+    verb->add_option("--accept", options->accept, "a schema difference to accept, with the reason")
+        ->type_name("OBJECT=REASON");
+    verb->add_option("--from", options->from, "start of the maintenance window; default zone: UTC")
+        ->type_name("TIME");
+    verb->add_option("--until", options->until, "end of the maintenance window")->type_name("TIME");
+    verb->footer(
+        "Examples:\n  tapline-central change plan --title 'tail volumes'\n"
+        "  tapline-central change plan --title 'under revisions' --stamp 0001_m1_baseline\n"
+        "  tapline-central change plan --title monitoring --accept 'extension "
+        "pg_stat_statements=ops'\n"
+        "  tapline-central change plan --title winter --from 'tomorrow 02:00+01' --until 'tomorrow "
+        "04:00+01'"
+    );
+    verb->callback([&context, options] { run_plan(context, *options); });
+}
+
+}  // namespace tapline::cli

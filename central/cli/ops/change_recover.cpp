@@ -1,0 +1,314 @@
+// change recover: the way back, chosen by what the rehearsal proved and what is in the database.
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/operator_name.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/cli/support/typed_word.hpp"
+#include "central/ingest/settle/decide.hpp"
+#include "central/ingest/settle/quarantine.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/notice.hpp"
+#include "central/ops/change/phases.hpp"
+#include "central/ops/change/standing.hpp"
+#include "central/ops/rollback/way_back.hpp"
+#include "common/clock.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct RecoverOptions {
+    ChangeOptions common;
+    change::HoldTimes hold;
+    bool by_restore = false;
+    bool charge_again = false;
+    std::vector<std::string> lose;
+    std::string phases;
+};
+
+void tell_of_copy(pg::Session& session, const std::string& copy) {
+    try {
+        if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", copy).empty()) {
+            std::cerr << fmt::format("{} is kept for the next attempt and uses disk space\n", copy);
+        }
+    } catch (const Error&) {
+        // The failure itself is what has to be told.
+        return;
+    }
+}
+
+std::string outcome_text(
+    const std::string& database, const std::string& change, const change::Restored& restored
+) {
+    if (restored.kept.empty()) {
+        return fmt::format("{} is as it was before {}\n", database, change);
+    }
+    const change::CarriedSince& carried = restored.carried;
+    std::string pours = fmt::format(
+        "{} carried over and charged as before ({})",
+        counted(carried.pours, "later pour was", "later pours were"),
+        settle::money_text(carried.charged_cents)
+    );
+    if (carried.pours == 0) {
+        pours = "taps resend the missing pours";
+    }
+    std::string text = fmt::format(
+        "{} was restored from the backup of {}; {}. The replaced database is kept as {}\n",
+        database,
+        change,
+        pours,
+        restored.kept
+    );
+    for (const auto& [table, rows] : carried.added) {
+        text += fmt::format("  {}: {} carried over\n", table, counted(rows, "new row"));
+    }
+    for (const auto& [table, rows] : carried.set) {
+        text += fmt::format(
+            "  {}: {} the values that staff set since the backup\n",
+            table,
+            counted(rows, "row keeps", "rows keep")
+        );
+    }
+    for (const std::string& setting : restored.settings_left) {
+        text += fmt::format("next, as a superuser: {};\n", printable(setting));
+    }
+    return text;
+}
+
+/// Pours that the schema refused which is gone now. -> how many are settled
+std::int64_t settle_refused(const Context& context, const std::string& change) {
+    std::int64_t settled = 0;
+    try {
+        pg::Session session(context.connect_options());
+        if (!session.run("SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL")[0]
+                 .boolean(0)) {
+            return 0;
+        }
+        settle::QuarantineFilter filter;
+        filter.code = "settle_error";
+        const settle::OperatorWord word{
+            operator_name(), change + " was rolled back", context.settings().price_from_journal};
+        settle::retry_all(session, filter, word, [&settled](const settle::MoveResult& result) {
+            settled += result.outcome == "waiting" ? 0 : 1;
+        });
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "pours that the change refused may still be in quarantine: {}\nnext: tapline-central "
+            "quarantine retry --code settle_error\n",
+            error.what()
+        );
+    }
+    return settled;
+}
+
+change::Restored take_back(
+    const Context& context,
+    const RecoverOptions& options,
+    pg::Session& session,
+    change::Record& record,
+    const change::WayBack& choice
+) {
+    change::withdraw_cut_restore(context.connect_options(), record);
+    Json begun{{"way", change::name_of(choice.way)}, {"why", choice.why}};
+    if (options.charge_again) {
+        begun["charge_again"] = true;
+    }
+    if (!options.lose.empty()) {
+        begun["lose"] = options.lose;
+    }
+    record.add("recovering", begun);
+    const std::string heads = backup::heads_of(session);
+    // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
+    const std::string half_done =
+        choice.way == change::Way::restore ? change::half_done_step(session) : "";
+    const change::Change change = change::fold(record.id(), record.events());
+    try {
+        change::Restored restored;
+        change::Losses losses(change, record, options.lose);
+        losses.go_on_from(heads);
+        change::Site site = options.common.site(context);
+        if (choice.way == change::Way::downgrade && !change.planned().conversion.empty()) {
+            change::take_conversion_back(site, change, options.lose);
+        } else if (choice.way == change::Way::downgrade) {
+            change::step_back(site, options.hold, record, change, losses);
+        } else {
+            // Where its run put the backup: that may have been told by a flag.
+            const auto known = change::backups_of(record);
+            if (options.common.backups.directory.empty() && !known.empty()) {
+                site.backups = known;
+            }
+            restored = change::restore_in_place(
+                site, {options.hold, options.charge_again}, record, losses
+            );
+        }
+        return restored;
+    } catch (const Error& error) {
+        if (change::is_untouched(context.connect_options(), heads, half_done)) {
+            record.add("stays", {{"why", change::without_rows(error.what())}});
+        }
+        tell_of_copy(session, change::copy_name(change));
+        throw;
+    }
+}
+
+void recover_phases(
+    const Context& context,
+    const RecoverOptions& options,
+    pg::Session& session,
+    change::Record& record,
+    change::Lock& lock
+) {
+    const std::string why = std::string(change::asked_for_phases) + options.phases;
+    const auto back =
+        change::find_phases(session, record, options.phases == "current" ? 1 : 2, why);
+    const std::string database = change::identify(session).name;
+    require_word(
+        database, options.common.confirm, database + " will be rolled back to " + back.target
+    );
+    const change::Site site = options.common.site(context);
+    lock.work_on(record.id());
+    if (back.earlier_change.empty()) {
+        change::take_phases_back(site, record, back.target, why);
+    } else {
+        ChangeOptions earlier = options.common;
+        earlier.id = back.earlier_change;
+        change::Record other = earlier.record(context, change::Record::Trust::any);
+        change::take_phases_back(site, record, other, lock, back.target, why);
+    }
+    print(
+        context,
+        {{"change", record.id()},
+         {"way", "downgrade"},
+         {"why", why},
+         {"revision", back.target},
+         {"settled_from_quarantine", settle_refused(context, record.id())}},
+        fmt::format(
+            "{} is at {}; next: tapline-central change status {}\n",
+            database,
+            back.target,
+            back.earlier_change.empty() ? record.id() : back.earlier_change
+        )
+    );
+}
+
+void recover(const Context& context, const RecoverOptions& options) {
+    const std::string directory = options.common.changes(context);
+    change::Lock lock(directory, "recover", change::change_author().who);
+    change::Record record = options.common.record(context, change::Record::Trust::any);
+    const change::Change found = change::fold(record.id(), record.events());
+    change::require_recoverable(directory, found, options.phases);
+    const change::Plan& plan = found.planned();
+    pg::Session session(context.connect_options());
+    change::require_planned_database(session, plan);
+    const change::DatabaseLock alone(context.connect_options());
+    change::require_own_heads(session, found);
+    if (!options.phases.empty()) {
+        return recover_phases(context, options, session, record, lock);
+    }
+    const change::WayBack choice = change::choose_way_back(session, record, options.by_restore);
+    const std::string way = change::name_of(choice.way);
+    std::cerr << fmt::format("{}: {} ({})\n", found.id, way, choice.why);
+    change::Restored restored;
+    if (choice.way != change::Way::nothing) {
+        require_word(
+            plan.database,
+            options.common.confirm,
+            fmt::format(
+                "{} will be rolled back by {}. The rollback stops first and lists the data if it "
+                "would lose any that you haven't named with --lose.",
+                plan.database,
+                way
+            )
+        );
+        lock.work_on(record.id());
+        restored = take_back(context, options, session, record, choice);
+    } else {
+        change::withdraw_cut_restore(context.connect_options(), record);
+        change::end_hold(context.connect_options(), "change " + found.id);
+        if (choice.swapped) {
+            restored = change::restored_before(record);
+        }
+    }
+    const auto lost_files = change::lost_files_of(record);
+    const std::int64_t settled = settle_refused(context, found.id);
+    record.add(
+        "recovered",
+        {{"way", way},
+         {"failed_is_kept_as", restored.kept},
+         {"settings_left", restored.settings_left},
+         {"lost_rows_files", lost_files},
+         {"settled_from_quarantine", settled}}
+    );
+    change::announce(context.connect_options(), record);
+    change::notify(context.settings().change, record, "recovered", choice.why);
+    print(
+        context,
+        {{"change", found.id},
+         {"way", way},
+         {"why", choice.why},
+         {"kept_as", restored.kept},
+         {"carried", change::to_json(restored.carried)},
+         {"settings_left", restored.settings_left},
+         {"lost_rows_files", lost_files},
+         {"settled_from_quarantine", settled}},
+        outcome_text(plan.database, found.id, restored) +
+            (restored.kept.empty() && !(plan.settings.app_role + plan.settings.gateway_role).empty()
+                 ? "app_role and gateway_role keep any rights that the change granted\n"
+                 : "") +
+            (restored.kept.empty() && !plan.settings.page_role.empty()
+                 ? "page_role keeps any rights that the change granted\n"
+                 : "") +
+            change::lost_files_text(record) +
+            (settled == 0
+                 ? ""
+                 : fmt::format("settled {} that the change had refused\n", counted(settled, "pour"))
+            )
+    );
+}
+
+}  // namespace
+
+void add_change_recover(Verb& family, Context& context) {
+    const auto options = std::make_shared<RecoverOptions>();
+    Verb* verb = add_verb(
+        family,
+        context,
+        "recover",
+        "roll back a failed or closed change: by downgrade if the rehearsal showed that to be "
+        "safe, otherwise by restoring its backup"
+    );
+    options->common.add_to(*verb);
+    options->common.backups.add_to(*verb);
+    add_hold_options(*verb, options->hold);
+    add_confirm_option(*verb, options->common.confirm);
+    verb->add_flag(
+        "--restore", options->by_restore, "restore the backup even if a downgrade would work"
+    );
+    verb->add_flag(
+        "--charge-again",
+        options->charge_again,
+        "don't copy newer pours into the restored database; taps resend them, and they are charged "
+        "at the backup's prices"
+    );
+    verb->add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
+        ->type_name("NAME");
+    verb->add_option("--phases", options->phases, "roll back only these phases of a key conversion")
+        ->one_of({"current", "current-and-previous"})
+        ->excludes("--restore");
+    verb->footer(
+        "No data written by taps is lost, unless you use --charge-again.\n"
+        "Example:\n"
+        "  tapline-central change recover c0007"
+    );
+    verb->callback([&context, options] { recover(context, *options); });
+}
+
+}  // namespace tapline::cli

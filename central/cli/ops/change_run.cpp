@@ -1,0 +1,191 @@
+// change run: the gates, the typed word, and then the migration.
+#include <algorithm>
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/duration.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/cli/support/typed_word.hpp"
+#include "central/ops/change/gates.hpp"
+#include "central/ops/change/migrate.hpp"
+#include "central/ops/change/stages.hpp"
+#include "central/ops/change/standing.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct RunOptions {
+    ChangeOptions common;
+    change::HoldTimes hold;
+    int lock_wait_seconds = 120;
+    std::string watch;                 ///< "10m"; empty: none
+    std::vector<std::string> despite;  ///< smoke checks that may fail
+    bool gates_only = false;
+    bool hold_all = false;
+
+    /// Throws Error{usage, "time"} for what isn't one.
+    [[nodiscard]] change::MigrateOptions read() const {
+        return {
+            hold,
+            std::chrono::seconds(lock_wait_seconds),
+            watch.empty()
+                ? std::chrono::seconds(0)
+                : read_duration(watch, std::chrono::seconds(5), std::chrono::hours(24 * 7)),
+            despite,
+            hold_all};
+    }
+};
+
+bool all_open(const std::vector<change::Gate>& gates) {
+    return std::ranges::all_of(gates, &change::Gate::open);
+}
+
+/// What would be noticed only behind the steps.
+void check_options(const change::Change& found, const RunOptions& options) {
+    const std::vector<std::string>& smoke = found.planned().settings.smoke;
+    for (const std::string& statement : options.despite) {
+        if (!has_item(smoke, statement)) {
+            throw Error(
+                ErrorKind::usage,
+                "unknown_check",
+                fmt::format("{} has no smoke check '{}'", found.id, printable(statement, 200)),
+                smoke.empty() ? "the plan has no smoke checks"
+                              : "the plan has these smoke checks: " + joined(smoke, " | ")
+            );
+        }
+    }
+}
+
+std::string hold_text(
+    const change::Plan& plan, const RunOptions& options, const std::vector<change::Gate>& gates
+) {
+    const bool has_no_holds =
+        std::ranges::count(gates, std::string(change::no_holds_yet), &change::Gate::measured) > 0;
+    const bool converts_online = !plan.conversion.empty() && !options.hold_all &&
+                                 plan.backup_outside_hold && !plan.outside_hold.empty() &&
+                                 plan.kept_in_hold.empty();
+    return has_no_holds || converts_online
+               ? "without a hold"
+               : fmt::format(
+                     "with taps on hold for up to {} min (longer if the steps need it)",
+                     options.hold.minutes
+                 );
+}
+
+void run_change(Context& context, const RunOptions& options) {
+    change::Lock lock(options.common.changes(context), "run", change::change_author().who);
+    change::Record record = options.common.record(context);
+    change::Change found = change::fold(record.id(), record.events());
+    refuse_finished_change(found, "run");
+    const change::MigrateOptions how = options.read();
+    check_options(found, options);
+    const change::Plan& plan = found.planned();
+    const revision::LineageSet set = change::files_to_run(plan);
+    const change::Site site = options.common.site(context);
+    const change::DatabaseLock alone(site.connect);
+    const change::GateInput input{
+        site, found, set, std::chrono::minutes(options.hold.minutes), options.hold_all};
+    const auto gates = change::measure_gates(input);
+    const bool open = all_open(gates);
+    const Json json{{"change", found.id}, {"gates", change::gates_json(gates)}, {"open", open}};
+    if (!open || options.gates_only) {
+        print(
+            context,
+            json,
+            change::gates_text(gates) +
+                (open ? "every gate is open; nothing ran\n" : "nothing was changed\n")
+        );
+        context.exit_code = open ? 0 : 3;
+        return;
+    }
+    std::cerr << change::gates_text(gates);
+    require_word(
+        plan.database,
+        options.common.confirm,
+        fmt::format(
+            "{}: {} on {}, {}",
+            found.id,
+            counted(plan.steps.size(), "step"),
+            plan.database,
+            hold_text(plan, options, gates)
+        )
+    );
+    const auto [good, final_gates] = change::run_confirmed(site, how, record, set, lock);
+    found = change::fold(record.id(), record.events());
+    context.exit_code = good ? 0 : 5;
+    print(
+        context,
+        {{"change", found.id},
+         {"state", change::to_string(found.state)},
+         {"failure", found.failure},
+         {"backup", found.backup},
+         {"gates", change::gates_json(final_gates)}},
+        good ? fmt::format("{} is closed: every step ran, and the checks passed\n", found.id)
+             : fmt::format(
+                   "{} {}: {}\n{}{}taps are served again; next: tapline-central change status "
+                   "{}\n",
+                   found.id,
+                   *site.run.stop ? "was interrupted" : "FAILED",
+                   found.state == change::State::recovered ? "the watch rolled it back"
+                                                           : found.failure,
+                   *site.run.stop ? "you stopped the run. The open transaction was rolled back, "
+                                    "and earlier commits stay. `change run` resumes there\n"
+                                  : "",
+                   change::contacts_text(site.settings),
+                   found.id
+               )
+    );
+}
+
+}  // namespace
+
+void add_change_run(Verb& family, Context& context) {
+    const auto options = std::make_shared<RunOptions>();
+    Verb* verb = add_verb(
+        family, context, "run", "check every gate, ask for confirmation and run the change"
+    );
+    options->common.add_to(*verb);
+    options->common.backups.add_to(*verb);
+    add_hold_options(*verb, options->hold);
+    verb->add_option(
+            "--lock-wait",
+            options->lock_wait_seconds,
+            "how long a statement keeps retrying for a lock"
+    )
+        ->type_name("SECONDS")
+        ->in_range(1, 3'600);
+    verb->add_option("--watch", options->watch, "monitor this long before the change is closed")
+        ->type_name("10m");
+    verb->add_option(
+            "--despite",
+            options->despite,
+            "skip this `smoke` query; give its text exactly as in the plan"
+    )
+        ->type_name("STATEMENT");
+    add_confirm_option(*verb, options->common.confirm);
+    verb->add_flag(
+        "--hold-all",
+        options->hold_all,
+        "keep taps on hold during the backup and the long statements, too"
+    );
+    verb->add_flag("--gates", options->gates_only, "only check the gates");
+    verb->footer(
+        "The confirmation word is the database's name plus -PROD-OK. It can't come from a variable "
+        "or a file.\n"
+        "Examples:\n"
+        "  tapline-central change run --gates\n"
+        "  tapline-central change run c0007"
+    );
+    verb->callback([&context, options] { run_change(context, *options); });
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,391 @@
+#include "central/cli/ops/setup.hpp"
+
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/ops/change_common.hpp"
+#include "central/cli/ops/setup_questions.hpp"
+#include "central/cli/support/rules_text.hpp"
+#include "central/cli/support/typed_word.hpp"
+#include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/controllers.hpp"
+#include "central/ops/change/apply.hpp"
+#include "central/ops/setup/database.hpp"
+#include "central/ops/setup/systemd.hpp"
+#include "central/service/service.hpp"
+#include "common/counted.hpp"
+#include "common/log.hpp"
+#include "common/secret_file.hpp"
+#include "common/shell.hpp"
+#include "common/strings.hpp"
+#include "common/test_hook.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* default_setup_listen = "0.0.0.0:8443";
+constexpr std::chrono::minutes first_token_lifetime{60};
+
+struct SetupOptions {
+    setup::Answers answers;
+    bool one_person = false;
+    bool team = false;
+    bool no_start = false;
+    std::string controller = "bar-1";
+    std::vector<std::int64_t> taps;
+    std::vector<std::string> accept;
+    std::string root = "/";
+    ChangeOptions change;
+};
+
+void throw_unless_closed(const change::ApplyResult& result) {
+    const std::string& id = result.change.id;
+    switch (result.outcome) {
+        case change::ApplyOutcome::closed:
+            return;
+        case change::ApplyOutcome::gate_failed:
+            throw Error(
+                ErrorKind::refused,
+                "gate_shut",
+                fmt::format("{} can't run yet:\n{}", id, change::gates_text(result.failed_gates)),
+                "fix this and run setup again"
+            );
+        case change::ApplyOutcome::needs_approval:
+            throw Error(
+                ErrorKind::refused,
+                "needs_approval",
+                fmt::format(
+                    "{0} is rehearsed and needs approval; `change status {0}` shows the plan", id
+                ),
+                result.failed_gates.front().how + ", then run setup again"
+            );
+        case change::ApplyOutcome::rehearsal_failed:
+            throw Error(
+                ErrorKind::refused,
+                "rehearsal_failed",
+                fmt::format("the rehearsal of {} failed: {}", id, result.change.rehearsal_failure),
+                "the database is unchanged; fix the cause and run setup again"
+            );
+        case change::ApplyOutcome::run_failed:
+            throw Error(
+                ErrorKind::data,
+                "change_failed",
+                fmt::format("{} failed: {}", id, result.change.failure),
+                fmt::format(
+                    "run setup again to resume, or roll back with `tapline-central change recover "
+                    "{}`",
+                    id
+                )
+            );
+    }
+}
+
+class SetupCommand {
+  public:
+    SetupCommand(Context& context, const SetupOptions& options)
+        : context_(context), options_(options), answers_(options.answers) {
+        if (options.one_person || options.team) {
+            answers_.one_person = options.one_person;
+        }
+    }
+
+    void run() {
+        locate_files();
+        if (const setup::Problems problems = check_prerequisites(); !problems.empty()) {
+            report_problems(problems);
+            return;
+        }
+        std::cerr << fmt::format(
+            "{} is at {}; the settling rules {} fit its tables\n",
+            database_.name,
+            database_.revisions.empty() ? "no recorded revision"
+                                        : printable(joined(database_.revisions)),
+            database_.rules
+        );
+        if (!database_.unfilled_columns.empty()) {
+            std::cerr << "note: " << partial_fit_text(database_.unfilled_columns) << '\n';
+        }
+        setup::write_files(files_, answers_, url_.url);
+        context_.kept_settings = read_settings(files_.config, true);
+        json_ = {
+            {"database", database_.name},
+            {"rules", database_.rules},
+            {"change", nullptr},
+            {"url", central_url()}};
+        if (database_.change) {
+            migrate_database();
+        }
+        test_stop_at("setup.migrated");
+        check_before_serving(url_.url);
+        start_central();
+        test_stop_at("setup.started");
+        invite_first_tap();
+        test_stop_at("setup.invited");
+        print(context_, json_, text_);
+    }
+
+  private:
+    void locate_files() {
+        const fs::path packaged = options_.root / fs::path(default_config_path).relative_path();
+        files_.config = context_.config_path.empty()
+                            ? packaged
+                            : fs::absolute(context_.config_path).lexically_normal();
+        files_.is_packaged = files_.config == packaged;
+        files_.database_url = files_.config.parent_path() / "database_url";
+        context_.kept_settings = read_settings(files_.config, false);
+        const TlsSettings& tls = context_.settings().tls;
+        if (tls.directory.empty() && !tls.certificate.empty()) {
+            files_.tls = {tls.certificate, tls.key, tls.ca, tls.ca_key};
+            return;
+        }
+        files_.tls_directory =
+            tls.directory.empty() ? files_.config.parent_path() / "tls" : fs::path(tls.directory);
+        files_.tls = trust::paths_in(files_.tls_directory);
+    }
+
+    /// Besides the usual sources, setup reads the service's file and asks at the terminal.
+    void find_database() {
+        const auto stored = read_small_file(files_.database_url);
+        if (const auto named = context_.find_database(context_.settings())) {
+            url_ = *named;
+        } else if (stored) {
+            url_ = pg::parse_database_url(*stored, files_.database_url.string());
+        } else if (const std::string typed = ask_database_url(); !typed.empty()) {
+            url_ = pg::parse_database_url(typed, "the answer to setup");
+        } else {
+            throw Error(
+                ErrorKind::usage,
+                "no_database",
+                "no database is named",
+                "set DATABASE_URL=postgresql://user:password@host/name"
+            );
+        }
+        // The shared code of `change` and `backup` takes the database from the context.
+        context_.environment = [url = url_.url](const std::string& name) {
+            return name == "DATABASE_URL" ? std::optional(url) : std::nullopt;
+        };
+    }
+
+    setup::Problems check_prerequisites() {
+        const Settings& settings = context_.settings();
+        setup::Problems problems;
+        setup::collect(problems, [&] {
+            find_database();
+            database_ = setup::inspect_database(
+                context_.connect_options(), settings.change.directory, problems
+            );
+        });
+        setup::merge_stored_answers(files_, answers_, problems);
+        ask_open_questions(answers_, problems);
+        if (answers_.listen.empty()) {
+            answers_.listen = default_setup_listen;
+        }
+        setup::collect(problems, [&] { listen_ = parse_listen(answers_.listen, true); });
+        setup::collect(problems, [&] {
+            fleet::check_invitation(options_.controller, options_.taps);
+        });
+        setup::check_files(files_, answers_, url_.url, problems);
+        setup::check_writable(settings.backup.directory, problems);
+        setup::check_writable(settings.change.directory, problems);
+        return problems;
+    }
+
+    void report_problems(const setup::Problems& problems) {
+        const Error error(
+            ErrorKind::refused,
+            "prerequisites",
+            counted(problems.size(), "prerequisite is", "prerequisites are") + " missing",
+            "nothing was changed; fix what is listed and run setup again"
+        );
+        Json list = Json::array();
+        for (const setup::Problem& problem : problems) {
+            list.push_back(
+                {{"kind", problem.code}, {"message", problem.message}, {"hint", problem.hint}}
+            );
+            std::cerr << fmt::format("- {}\n  {}\n", problem.message, problem.hint);
+        }
+        std::cerr << render_error(program_name, error);
+        const Json body{
+            {"kind", error.code()},
+            {"message", error.what()},
+            {"hint", error.hint()},
+            {"problems", list}};
+        print(context_, {{"error", body}}, "");
+        context_.exit_code = exit_code(error.kind());
+    }
+
+    [[nodiscard]] std::string central_url() const {
+        const std::string& host = answers_.names.front();
+        const bool is_ipv6 = host.find(':') != std::string::npos;
+        return fmt::format("https://{}:{}", is_ipv6 ? "[" + host + "]" : host, listen_.port);
+    }
+
+    void migrate_database() {
+        change::Site site = options_.change.site(context_);
+        site.named_by = url_.source;
+        site.is_service_database = true;
+        // The rehearsal's steps would bury the summary. The real run reports its steps and lock
+        // waits.
+        const auto report = std::exchange(site.run.say, nullptr);
+        change::ApplyRequest request;
+        request.plan = *database_.change;
+        request.plan.accept = options_.accept;
+        request.command = "run";
+        request.open_scratch_server = options_.change.scratch_server(context_);
+        request.on_stage = [](const std::string& line) { std::cerr << line << '\n'; };
+        request.confirm = [&](const change::Change& planned, const std::string& summary) {
+            std::cerr << fmt::format(
+                "\n{}central will listen on {}, as {}\n\n", summary, answers_.listen, central_url()
+            );
+            require_word(
+                database_.name,
+                options_.change.confirm,
+                fmt::format(
+                    "{} installs tapline's schema and triggers in {}", planned.id, url_.masked
+                )
+            );
+            site.run.say = report;
+        };
+        const change::ApplyResult result = change::apply_change(site, request);
+        throw_unless_closed(result);
+        json_["change"] = result.change.id;
+        text_ +=
+            fmt::format("{} is closed: every step ran, and the checks passed\n", result.change.id);
+    }
+
+    void start_central() {
+        const bool has_service = files_.is_packaged && setup::has_service(options_.root);
+        const bool starts = has_service && !options_.no_start;
+        json_["serving"] = starts;
+        json_["serve_command"] = nullptr;
+        if (starts) {
+            setup::start_service(options_.root);
+            text_ += fmt::format("\nCentral is serving at {}.\n", central_url());
+        } else {
+            const std::string command =
+                has_service ? "systemctl enable --now tapline-central" : serve_command();
+            json_["serve_command"] = command;
+            text_ += fmt::format("\nThe database is ready. Start central with:\n  {}\n", command);
+        }
+        if (is_loopback(listen_)) {
+            text_ += fmt::format(
+                "Other machines can't reach {}; see `listen` in {}.\n",
+                answers_.listen,
+                files_.config.string()
+            );
+        }
+    }
+
+    [[nodiscard]] std::string serve_command() const {
+        const bool needs_tls_option = files_.is_packaged && !files_.tls_directory.empty();
+        return fmt::format(
+            "DATABASE_URL=$(cat {}) tapline-central serve --config {}{}",
+            in_shell_quotes(files_.database_url),
+            in_shell_quotes(files_.config),
+            needs_tls_option ? " --tls " + in_shell_quotes(files_.tls_directory) : ""
+        );
+    }
+
+    void invite_first_tap() {
+        const std::string& name = options_.controller;
+        const std::string command = "tapline-agent setup " + in_shell_quotes(central_url());
+        json_.update(
+            {{"controller", name},
+             {"agent_command", command},
+             {"token", nullptr},
+             {"expires_at", nullptr}}
+        );
+        pg::Session session(context_.connect_options());
+        for (const fleet::ListedController& controller : fleet::list_controllers(session)) {
+            // A new token would let another device take this one's place.
+            if (controller.name == name && (controller.certificate_until || controller.last_seen)) {
+                text_ += fmt::format(
+                    "\n{} is {} already. For another Pi, run setup with --controller NAME.\n",
+                    name,
+                    controller.status
+                );
+                return;
+            }
+        }
+        const auto root =
+            pki::Certificate::all_from_pem(trust::load(files_.tls).server_chain).back();
+        const auto invitation =
+            fleet::invite(session, name, options_.taps, first_token_lifetime, revision::who());
+        const std::string token = fleet::token_of(root.fingerprint(), invitation.code);
+        json_["token"] = token;
+        json_["expires_at"] = invitation.expires_at;
+        text_ += fmt::format(
+            "\nOn the Pi ({}), run:\n  sudo {}\nand paste this token, which is valid for one use "
+            "until {}:\n  {}\n",
+            name,
+            command,
+            invitation.expires_at,
+            token
+        );
+    }
+
+    Context& context_;
+    const SetupOptions& options_;
+    setup::Answers answers_;
+    setup::LocalFiles files_;
+    setup::DatabaseState database_;
+    pg::DatabaseUrl url_;
+    ListenAddress listen_;
+    Json json_;
+    std::string text_;
+};
+
+}  // namespace
+
+void add_setup_command(Verb& app, Context& context) {
+    const auto options = std::make_shared<SetupOptions>();
+    Verb* command = add_verb(
+        app,
+        context,
+        "setup",
+        "add tapline to an existing database, start central and invite the first tap",
+        "At a terminal, setup asks for what is missing. Repeat it to continue after an "
+        "interruption.\n"
+        "Examples:\n"
+        "  tapline-central setup\n"
+        "  tapline-central setup --name central.example --contact 'on call, 030 123456' "
+        "--one-person "
+        "--confirm bar-PROD-OK"
+    );
+    setup::Answers& answers = options->answers;
+    command
+        ->add_option("--name", answers.names, "name or address that agents connect to; repeatable")
+        ->type_name("HOST");
+    command->add_option("--listen", answers.listen, "local address, default 0.0.0.0:8443")
+        ->type_name("HOST:PORT");
+    command->add_option(
+        "--contact", answers.contacts, "whom to call if a migration fails; repeatable"
+    );
+    command->add_flag(
+        "--one-person", options->one_person, "one person holds all roles of a change"
+    );
+    command->add_flag("--team", options->team, "stop after the rehearsal until others approve")
+        ->excludes("--one-person");
+    command->add_option("--controller", options->controller, "the name of the Pi to invite")
+        ->type_name("NAME")
+        ->capture_default_str();
+    command->add_option("--tap", options->taps, "a tap that this Pi may report; default: any")
+        ->in_range(1, 2147483647)
+        ->type_name("N");
+    command
+        ->add_option("--accept", options->accept, "a schema difference to accept, with the reason")
+        ->type_name("OBJECT=REASON");
+    command->add_flag(
+        "--no-start", options->no_start, "only print the command that starts central"
+    );
+    command->add_option("--root", options->root, "where /etc and systemd are, for tests")->hidden();
+    add_confirm_option(*command, options->change.confirm);
+    command->callback([&context, options] { SetupCommand(context, *options).run(); });
+}
+
+}  // namespace tapline::cli

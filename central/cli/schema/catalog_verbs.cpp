@@ -1,0 +1,294 @@
+// diff, snapshot, check: what a database's schema is, against what it should be.
+#include <algorithm>
+#include <filesystem>
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/schema/version_trouble.hpp"
+#include "central/cli/support/context.hpp"
+#include "central/cli/support/private_server.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/schema/autogenerate/repair.hpp"
+#include "central/schema/catalog/accepted.hpp"
+#include "central/schema/catalog/expectation.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/catalog/names.hpp"
+#include "central/schema/catalog/privileges.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/preflight/parity.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/json_text.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr int negative_finding = 1;
+constexpr const char* default_directory = "migrations/postgres";
+
+struct CatalogOptions {
+    std::string from;
+    std::string to;
+    RevisionOptions files;
+    bool sql = false;
+};
+
+void add_lineage_options(Verb& verb, RevisionOptions& files) {
+    verb.add_option("--lineage", files.lineage, "only this lineage: app or tapline");
+    verb.add_option(
+            "--dir",
+            files.directory,
+            "directory of revision files and their snapshots, instead of the built-in ones"
+    )
+        ->type_name("DIR");
+}
+
+/// accepted: how many a check let stand; nullopt: nothing was accepted or not, as in `diff`.
+void report_findings(
+    Context& context,
+    const std::vector<catalog::Finding>& findings,
+    std::optional<std::size_t> accepted = std::nullopt,
+    bool only_tapline = false
+) {
+    if (context.json) {
+        auto json = parse_json<nlohmann::ordered_json>(catalog::findings_json(findings));
+        if (accepted) {
+            json["accepted"] = *accepted;
+        }
+        if (only_tapline) {
+            json["compared"] = {"tapline"};
+            json["not_compared"] = {"app"};
+        }
+        std::cout << json_text(json) << '\n';
+    } else {
+        if (only_tapline) {
+            std::cout
+                << "compared: the schema tapline, and tapline's triggers on the bar's tables\n"
+                   "not compared: the bar's tables, which its own Alembic manages; `rules check` "
+                   "tests settling into them\n";
+        }
+        std::cout << catalog::findings_text(findings)
+                  << (findings.empty() ? std::string("no differences\n")
+                                       : counted(findings.size(), "difference") + "\n");
+    }
+    if (!findings.empty()) {
+        context.exit_code = negative_finding;
+    }
+}
+
+pg::ConnectOptions options_for(const std::string& flag, const std::string& text) {
+    pg::ConnectOptions options;
+    options.url = pg::database_url_from_flag(text, flag).url;
+    options.application_name = program_name;
+    return options;
+}
+
+void run_diff(Context& context, const CatalogOptions& options) {
+    const catalog::Catalog expected = catalog::read_catalog(options_for("--from", options.from));
+    const catalog::Catalog found =
+        catalog::read_catalog(options_for("--to", options.to), expected.owners);
+    if (expected.server_major != found.server_major) {
+        std::cerr << fmt::format(
+            "note: PostgreSQL {} and {} may print the same definition differently\n",
+            expected.server_major,
+            found.server_major
+        );
+    }
+    report_findings(context, catalog::compare(expected, found));
+}
+
+void tell_about_comments(const std::vector<catalog::Finding>& findings) {
+    const auto comments = std::ranges::count_if(findings, catalog::is_comment_only);
+    if (comments > 0) {
+        std::cerr << fmt::format(
+            "{} of {} comments only, which doesn't count as drift\n",
+            comments,
+            counted(findings.size(), "difference is", "differences are")
+        );
+    }
+}
+
+/// An ORM makes tables at the application's start, and nothing in the schema says so.
+void tell_about_tables(const std::vector<catalog::Finding>& findings) {
+    std::vector<std::string> tables;
+    for (const catalog::Finding& finding : findings) {
+        if (finding.change == catalog::Change::added && finding.object.starts_with("table ") &&
+            finding.object.find(' ', 6) == std::string::npos) {
+            tables.push_back(finding.object.substr(6));
+        }
+    }
+    if (!tables.empty()) {
+        std::cerr << fmt::format(
+            "no revision made {}: was it the application's create_all? Revoke CREATE from the "
+            "application's role (`tapline-central grants --app-role ROLE`), and create the tables "
+            "in a revision\n",
+            joined(tables)
+        );
+    }
+}
+
+/// "@owner" is a word for whoever owns most; a person needs the name.
+void tell_about_owners(
+    const std::vector<catalog::Finding>& findings, const catalog::Owners& owners
+) {
+    if (owners.app.empty()) {
+        return;  // --sql says it in SQL
+    }
+    for (const catalog::Finding& finding : findings) {
+        const auto expected = finding.expected.find("owner");
+        if (finding.change != catalog::Change::changed || expected == finding.expected.end() ||
+            expected->second != catalog::owner_word) {
+            continue;
+        }
+        const bool ours = finding.object.find(" tapline.") != std::string::npos;
+        const std::string& owner = ours ? owners.tapline : owners.app;
+        std::cerr << fmt::format(
+            "@owner is {0}, who owns the other objects. As {0} or a superuser, run: ALTER {1} "
+            "OWNER TO {0}\n",
+            catalog::quoted(owner),
+            finding.object
+        );
+        return;  // one shows how
+    }
+}
+
+void run_check(Context& context, const CatalogOptions& options) {
+    catalog::CheckOptions check;
+    check.connect = context.connect_options();
+    check.only = options.files.only();
+    check.directory = options.files.root();
+    std::size_t stand = 0;
+    check.stands = [&](const catalog::Finding&) { ++stand; };
+    preflight::RepairSql sql;
+    catalog::Owners owners;
+    bool only_tapline = false;
+    if (options.sql) {
+        sql.listen(check);
+    } else {
+        check.look = [&](const catalog::Catalog&, const catalog::Catalog& live) {
+            owners = live.owners;
+        };
+    }
+    const std::vector<catalog::Finding> findings = naming_the_mend(context, options.files, [&] {
+        {
+            pg::Session session(check.connect);
+            check.accepted = catalog::read_accepted(session);
+            only_tapline = !check.directory && check.only != revision::LineageName::app &&
+                           revision::keeps_alembic(session);
+        }
+        return catalog::check_database(load_needed(context, options.files), check);
+    });
+    if (options.sql) {
+        const std::vector<draft::Item> items = sql.about(findings);
+        print(context, {{"reconcile", preflight::repair_json(items)}}, draft::script_of(items));
+        context.exit_code = findings.empty() ? 0 : 1;
+    } else {
+        report_findings(context, findings, stand, only_tapline);
+    }
+    if (std::ranges::all_of(findings, catalog::is_comment_only)) {
+        context.exit_code = 0;
+    }
+    tell_about_comments(findings);
+    tell_about_tables(findings);
+    tell_about_owners(findings, owners);
+    if (stand > 0) {
+        std::cerr << fmt::format(
+            "{} ignored; `tapline-central accepted` lists them\n",
+            counted(stand, "accepted difference")
+        );
+    }
+}
+
+void run_snapshot(Context& context, CatalogOptions options) {
+    if (options.files.directory.empty()) {
+        options.files.directory = default_directory;
+    }
+    if (!fs::is_directory(options.files.directory)) {
+        throw Error(
+            ErrorKind::usage,
+            "no_directory",
+            fmt::format("there is no directory {} to put snapshots into", options.files.directory),
+            "name it with --dir DIR, or run this in the source tree"
+        );
+    }
+    const revision::LineageSet set = load_needed(context, options.files);
+    const std::optional<revision::LineageName> only = options.files.only();
+    std::optional<PrivateServer> server;
+    const pg::ConnectOptions connect = server_or_private(context, server);
+    nlohmann::ordered_json written = nlohmann::ordered_json::array();
+    for (const catalog::Snapshot& snapshot : catalog::make_snapshots(set, connect)) {
+        const revision::LineageName name = revision::parse_lineage_name(snapshot.lineage);
+        if (only && *only != name) {
+            continue;
+        }
+        const fs::path file = catalog::snapshot_directory(options.files.directory, name) /
+                              catalog::snapshot_file_name(snapshot.heads);
+        catalog::write_snapshot(file, snapshot);
+        written.push_back(
+            {{"lineage", snapshot.lineage},
+             {"heads", snapshot.heads},
+             {"file", file.string()},
+             {"objects", snapshot.catalog.objects.size()}}
+        );
+        if (!context.json) {
+            std::cout << fmt::format(
+                "{}: {}\n", file.string(), counted(snapshot.catalog.objects.size(), "object")
+            );
+        }
+    }
+    if (context.json) {
+        std::cout << json_text(nlohmann::ordered_json{{"snapshots", written}}) << '\n';
+    }
+}
+
+}  // namespace
+
+void add_catalog_verbs(Verb& app, Context& context) {
+    const auto options = std::make_shared<CatalogOptions>();
+    Verb* check = add_verb(
+        app, context, "check", "compare the database with its revisions; exit 1 if it differs"
+    );
+    add_lineage_options(*check, options->files);
+    check->footer("Example:\n  tapline-central check --json");
+    check->add_flag("--sql", options->sql, "print the SQL that would remove the differences");
+    check->callback([&context, options] { run_check(context, *options); });
+
+    Verb* diff =
+        app.add_subcommand("diff", "compare the schemas of two databases; exit 1 if they differ");
+    add_json_option(*diff, context);
+    diff->add_option("--from", options->from, "URL of the reference database, without a password")
+        ->type_name("URL")
+        ->required();
+    diff->add_option("--to", options->to, "URL of the database to compare, without a password")
+        ->type_name("URL")
+        ->required();
+    diff->footer(
+        "Example:\n  tapline-central diff --from postgresql:///bar_copy --to postgresql:///bar"
+    );
+    diff->callback([&context, options] { run_diff(context, *options); });
+
+    Verb* snapshot = add_verb(
+        app,
+        context,
+        "snapshot",
+        "run the revisions in a scratch database and save the resulting schema"
+    );
+    add_lineage_options(*snapshot, options->files);
+    snapshot->footer(
+        "Examples:\n"
+        "  tapline-central snapshot --dir migrations/postgres\n"
+        "The scratch database is created on the server of DATABASE_URL, or else on a private one."
+    );
+    snapshot->callback([&context, options] { run_snapshot(context, *options); });
+}
+
+}  // namespace tapline::cli

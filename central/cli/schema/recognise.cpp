@@ -1,0 +1,124 @@
+// recognise: which revision a database is, whatever its version table says; changes nothing.
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/schema/version_trouble.hpp"
+#include "central/cli/support/rules_text.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/preflight/parity.hpp"
+#include "common/command_line.hpp"
+#include "common/json_text.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
+    const auto findings = parse_json<Json>(catalog::findings_json(one.nearest.findings));
+    return {
+        {"lineage", to_string(one.lineage)},
+        {"state", to_string(one.state)},
+        {"message", words_of(one)},
+        {"version_table", one.has_table},
+        {"rows", one.rows},
+        {"equal", one.equal},
+        {"nearest", one.nearest.heads},
+        {"differences", one.nearest.findings.size()},
+        {"comments", one.nearest.comments},
+        {"public_creates", one.nearest.public_creates},
+        {"findings", findings.at("findings")},
+        {"rename_first", one.renames},
+        {"reconcile", preflight::repair_json(items)}};
+}
+
+/// By which rules pours are settled into these tables, or why by none. null: there is no table of
+/// pours.
+Json settling_json(const Context& context) {
+    pg::Session session(context.connect_options());
+    const bar::Situation there = bar::look(session);
+    if (!there.schema.columns.contains("pours.client_tx_id")) {
+        return nullptr;
+    }
+    const auto fit = bar::usable(there.rules, there.schema);
+    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+        return {{"rules", nullptr}, {"obstacle", *obstacle}};
+    }
+    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    Json json{{"rules", rules.name}, {"obstacle", nullptr}};
+    if (!rules.unfilled_columns.empty()) {
+        json["unfilled_columns"] = rules.unfilled_columns;
+    }
+    return json;
+}
+
+void run_recognise(Context& context, const RevisionOptions& options) {
+    const std::vector<Recognition> all = recognise(context, options);
+    const std::string command = mending_command(all, options);
+    Json list = Json::array();
+    std::string text;
+    for (const Recognition& one : all) {
+        const std::vector<draft::Item> items = repair_items(context, options, one);
+        list.push_back(one_json(one, items));
+        text += fmt::format("{}: {}\n", to_string(one.lineage), words_of(one));
+        if (!one.is_fine()) {
+            text += catalog::findings_text(one.nearest.findings) + preflight::repair_text(items);
+            context.exit_code = 1;
+        }
+        if (one.nearest.public_creates) {
+            text += public_creates_text;
+        }
+        if (one.nearest.comments > 0 && !one.nearest.heads.empty()) {
+            text +=
+                fmt::format("comments that differ, which is allowed: {}\n", one.nearest.comments);
+        }
+    }
+    const Json settling = settling_json(context);
+    if (!settling.is_null() && settling.at("rules").is_null()) {
+        text += fmt::format(
+            "pours can't be settled here yet: {} (docs/settling.md)\n",
+            settling.at("obstacle").get<std::string>()
+        );
+    }
+    if (settling.contains("unfilled_columns")) {
+        text += partial_fit_text(settling.at("unfilled_columns").get<std::vector<std::string>>()) +
+                '\n';
+    }
+    const std::string mend = mending_words(all, options, "");
+    text += mend.empty() ? "" : mend + '\n';
+    print(
+        context,
+        {{"lineages", list},
+         {"command", command.empty() ? Json(nullptr) : Json(command)},
+         {"files_first", has_files_elsewhere(all)},
+         {"settling", settling}},
+        text
+    );
+}
+
+}  // namespace
+
+void add_recognise_verb(Verb& app, Context& context) {
+    const auto options = std::make_shared<RevisionOptions>();
+    Verb* verb = add_revision_verb(
+        app,
+        context,
+        "recognise",
+        "identify the revision from the schema itself and suggest a fix for the version table",
+        *options
+    );
+    add_database_options(*verb, context);
+    verb->footer(
+        "Example:\n"
+        "  tapline-central recognise --lineage app\n"
+        "This changes nothing. Exit code 1: the version table doesn't match; a command to fix it "
+        "is printed."
+    );
+    verb->callback([&context, options] { run_recognise(context, *options); });
+}
+
+}  // namespace tapline::cli

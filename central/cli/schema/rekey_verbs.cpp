@@ -1,0 +1,487 @@
+#include "central/cli/schema/rekey_verbs.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "central/cli/schema/rekey_output.hpp"
+#include "central/cli/schema/revision_file.hpp"
+#include "central/cli/support/duration.hpp"
+#include "central/cli/support/interrupt.hpp"
+#include "central/cli/support/production_hints.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/cli/support/typed_word.hpp"
+#include "central/db/access/environment.hpp"
+#include "central/db/access/maintainers.hpp"
+#include "central/ops/plan/planned.hpp"
+#include "central/schema/rekey/contract.hpp"
+#include "central/schema/rekey/files.hpp"
+#include "central/schema/rekey/phases.hpp"
+#include "central/schema/rekey/retreat.hpp"
+#include "central/schema/rekey/verify.hpp"
+#include "common/clock.hpp"
+#include "common/command_line.hpp"
+#include "common/error.hpp"
+#include "common/shell.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct RekeyOptions {
+    rekey::Names tables;
+    std::string to = "uuid";
+    std::string directory;
+    rekey::Paging paging;
+    bool contract = false;
+    std::string quiet = "24h";
+    rekey::Names ignored;
+    std::string listen;
+    bool complete = false;
+    bool back = false;
+    bool rows = false;
+    std::string confirm;
+};
+
+/// One run of one verb.
+class Rekey {
+  public:
+    Rekey(Context& context, const RekeyOptions& options)
+        : context_(context), options_(options), session_(context.connect_options()) {}
+
+    void plan() {
+        const rekey::Schema schema = rekey::read_schema(session_);
+        const rekey::Plan made = plan_of(schema);
+        out_.add_plan(session_, schema, made);
+        rekey::Names keys;
+        for (const rekey::Member& member : made.conversion.members) {
+            if (member.has_key) {
+                keys.push_back(member.name);
+            }
+        }
+        if (!keys.empty()) {
+            out_.add_command(
+                "next",
+                "next",
+                fmt::format(
+                    "rekey write {} --to {}{}",
+                    in_shell_quotes(joined(keys, ",")),
+                    options_.to,
+                    dir_option()
+                )
+            );
+        }
+        context_.exit_code = options_.tables.empty() || made.refused.empty() ? 0 : 1;
+    }
+
+    void write() {
+        const revision::Lineage lineage = files().front().lineage;
+        const auto phases = options_.contract ? std::vector{contract()} : first_phases();
+        require_at_head(lineage);
+        const auto directory = lineage_directory(options_.directory, revision::LineageName::app);
+        const std::string today = format_utc(system_clock().now_utc()).substr(0, 10);
+        auto made = rekey::files_of(phases, lineage, today);
+        // The first file comes last: what a kill leaves lacks its parent, and so can't be applied.
+        for (auto file = made.rbegin(); file != made.rend(); ++file) {
+            write_new_file(directory, file->name, file->bytes);
+        }
+        for (std::size_t i = 0; i < made.size(); ++i) {
+            const std::string path = (directory / made[i].name).string();
+            out_.json["revisions"].push_back({{"id", phases[i].id}, {"file", path}});
+            out_.text += path + "\n";
+        }
+        if (options_.contract) {
+            out_.text +=
+                "the contract changes the order of the columns; check that no program inserts or "
+                "reads by position\n";
+        }
+        const std::string name = rekey::read_step_name(phases.front().id)->conversion;
+        out_.add_command(
+            "next",
+            "review and commit, then",
+            upgrade_to(name + (options_.contract ? "_contract" : "_dual"))
+        );
+    }
+
+    void status() {
+        if (!options_.listen.empty()) {
+            listen(
+                read_duration(options_.listen, std::chrono::seconds(1), std::chrono::hours(24 * 7))
+            );
+        }
+        const auto position = rekey::find_position(session_);
+        if (!position) {
+            out_.json["conversion"] = nullptr;
+            out_.text = "no key conversion has begun in this database\n";
+            return;
+        }
+        out_.add_tables(session_, *position);
+        out_.add_old_uses(session_, *position);
+        if (position->running || position->has_done(rekey::Stage::contract)) {
+            return;
+        }
+        if (const std::string open = open_change(); !open.empty() && !position->half) {
+            out_.add_command("next", "a change is open; next", "change status " + open);
+            return;
+        }
+        const bool blocked =
+            !position->half && is_promoted(*position) && !out_.json["contract_blockers"].empty();
+        out_.add_command(
+            "next",
+            blocked ? "next, once nothing blocks the contract" : "next",
+            next_step(*position)
+        );
+    }
+
+    void verify() {
+        const rekey::Position position = rekey::position_of(session_);
+        out_.json["revision"] = position.last_whole();
+        add_findings(position);
+    }
+
+    void repair() {
+        rekey::Position position = rekey::position_of(session_);
+        if (position.half && (options_.complete || options_.back)) {
+            end_half_done(position);
+            position = rekey::position_of(session_);
+        }
+        if (options_.rows) {
+            access::require_maintainer(session_, "repair rows");
+            if (is_production(session_)) {
+                const std::string database(session_.run("SELECT current_database()")[0].text(0));
+                require_word(
+                    database, options_.confirm, "new keys, maps and receipts will be repaired"
+                );
+            }
+            rekey::mend_rows(session_, position);
+        }
+        out_.add_tables(session_, position);
+        add_findings(position);
+    }
+
+    [[nodiscard]] const RekeyOutput& output() const { return out_; }
+
+  private:
+    [[nodiscard]] revision::LineageSet files() const {
+        return revision::load_lineages({options_.directory, revision::LineageName::app, true});
+    }
+
+    [[nodiscard]] std::string dir_option() const {
+        return revision::directory_option(options_.directory.empty() ? "DIR" : options_.directory);
+    }
+
+    std::string upgrade_to(const std::string& id) {
+        return (is_production(session_) ? fmt::format("change plan --title {0} --to {0}", id)
+                                        : "upgrade " + id) +
+               dir_option();
+    }
+
+    /// Returns the id of this database's open change, which blocks any new plan. The result is
+    /// also empty if this user can't read the records, because the status must work without them.
+    std::string open_change() {
+        if (!is_production(session_)) {
+            return {};
+        }
+        try {
+            const change::DatabaseIdentity here = change::identify(session_);
+            change::Plan of_this_database;
+            of_this_database.cluster = here.cluster;
+            of_this_database.database = here.name;
+            const std::string& directory = context_.settings().change.directory;
+            for (const auto& found : change::changes_of_database(directory, of_this_database)) {
+                if (!change::is_over(found.state)) {
+                    return found.id;
+                }
+            }
+        } catch (const Error&) {
+            return {};
+        }
+        return {};
+    }
+
+    static bool is_promoted(const rekey::Position& position) {
+        return position.last_whole() == position.conversion.name + "_promote";
+    }
+
+    std::string next_step(const rekey::Position& position) {
+        const std::string& name = position.conversion.name;
+        if (position.half) {
+            return "rekey repair";
+        }
+        if (is_promoted(position)) {
+            return "rekey write --contract" + dir_option();
+        }
+        return upgrade_to(name + (position.has_done(rekey::Stage::dual) ? "_promote" : "_dual"));
+    }
+
+    rekey::Plan plan_of(const rekey::Schema& schema) {
+        const auto last = rekey::find_position(session_);
+        if (last && !last->has_done(rekey::Stage::contract)) {
+            throw Error(
+                ErrorKind::refused,
+                "conversion_open",
+                fmt::format(
+                    "the conversion {} is under way in this database", last->conversion.name
+                ),
+                "finish it or roll it back first; `tapline-central rekey status` shows its progress"
+            );
+        }
+        rekey::Names wanted;
+        for (const std::string& typed : options_.tables) {
+            wanted.push_back(rekey::find_table(schema, typed));
+        }
+        const std::string word = "rekey";
+        const int number = last ? std::stoi(last->conversion.name.substr(word.size())) + 1 : 1;
+        return rekey::make_plan(schema, wanted, options_.to, word + std::to_string(number));
+    }
+
+    std::vector<revision::NewRevision> first_phases() {
+        if (options_.tables.empty()) {
+            throw Error(
+                ErrorKind::usage,
+                "no_tables",
+                "no table is named",
+                "name the tables whose keys to convert, as `rekey plan` lists them, or pass "
+                "--contract"
+            );
+        }
+        const rekey::Schema schema = rekey::read_schema(session_);
+        const rekey::Plan made = plan_of(schema);
+        if (!made.refused.empty()) {
+            const rekey::Remark& first = made.refused.front();
+            throw Error(
+                ErrorKind::refused,
+                "key_refused",
+                fmt::format("the key of {} can't be converted: {}", first.table, first.message),
+                "nothing was written; remove the cause or leave this table out"
+            );
+        }
+        return rekey::phases_of(made, schema, options_.paging);
+    }
+
+    revision::NewRevision contract() {
+        const auto quiet =
+            read_duration(options_.quiet, std::chrono::minutes(1), std::chrono::hours(24 * 365));
+        return rekey::contract_of(
+            session_, rekey::position_of(session_), {quiet, options_.ignored}
+        );
+    }
+
+    /// The SQL comes from the live schema, so that has to be the schema that the new files revise.
+    void require_at_head(const revision::Lineage& lineage) {
+        const auto heads = revision::Ledger(session_).heads(revision::LineageName::app);
+        if (heads.size() != 1 || heads != lineage.heads()) {
+            throw Error(
+                ErrorKind::refused,
+                "not_at_head",
+                fmt::format(
+                    "the database is at revision {}, but the newest revision in the files is {}",
+                    heads.empty() ? "base" : joined(heads),
+                    joined(lineage.heads())
+                ),
+                "nothing was written; the files must have a single head, and the database must be "
+                "at it. Run `upgrade` or `stamp`, or delete the unapplied files of an earlier "
+                "`rekey write`"
+            );
+        }
+    }
+
+    void listen(std::chrono::seconds length) {
+        const rekey::Position position = rekey::position_of(session_);
+        const auto end = std::chrono::steady_clock::now() + length;
+        do {
+            rekey::note_old_sessions(session_, position);
+            std::this_thread::sleep_for(std::chrono::milliseconds(100));
+        } while (std::chrono::steady_clock::now() < end && !stop_requested());
+    }
+
+    void end_half_done(const rekey::Position& position) {
+        access::refuse_in_production(
+            session_,
+            "rekey repair",
+            "`tapline-central rekey repair` without flags names the commands"
+        );
+        const revision::LineageSet set = files();
+        revision::RunOptions run = run_options(context_);
+        run.stop = &stop_requested();
+        if (options_.back || position.half->direction == revision::Direction::downgrade) {
+            rekey::retreat(set, run, position.last_whole());
+        }
+        if (options_.complete) {
+            revision::Runner(set, run).upgrade(position.half->id);
+        }
+    }
+
+    void add_findings(const rekey::Position& position) {
+        const rekey::Verified found = rekey::verify(session_, position);
+        out_.add_remarks("findings", "findings (docs/rekey.md has the remedies)", found.findings);
+        out_.json["functions_checked"] = found.functions_checked;
+        // Later revisions may drop or rename what the contract has left, so only `check` can tell.
+        const char* sound = position.has_done(rekey::Stage::contract)
+                                ? "no row lacks its parent; `tapline-central check` compares keys "
+                                  "and indexes with the revisions\n"
+                                : "rows, keys and indexes are in order\n";
+        out_.text += found.findings.empty() ? sound : "";
+        out_.text += found.functions_checked ? ""
+                                             : "functions weren't checked, because the extension "
+                                               "plpgsql_check isn't installed\n";
+        context_.exit_code = found.findings.empty() ? 0 : 1;
+        if (std::ranges::any_of(found.findings, rekey::is_mendable)) {
+            out_.add_command("mend", "to repair the rows", "rekey repair --rows");
+        }
+        if (!position.half || position.running) {
+            return;
+        }
+        const bool live = is_production(session_);
+        if (!live || position.half->direction == revision::Direction::upgrade) {
+            out_.add_command(
+                "complete",
+                "to complete the phase",
+                live ? "change run" : "rekey repair --complete" + dir_option()
+            );
+        }
+        out_.add_command(
+            "back",
+            "to roll the phase back",
+            live ? "change recover --phases current" : "rekey repair --back" + dir_option()
+        );
+    }
+
+    Context& context_;
+    const RekeyOptions& options_;
+    pg::Session session_;
+    RekeyOutput out_;
+};
+
+Option* add_rekey_type(Verb& verb, RekeyOptions& options) {
+    return verb.add_option("--to", options.to, "the new type; default: uuid")
+        ->one_of({"uuid", "bigint"});
+}
+
+Option* add_rekey_directory(Verb& verb, RekeyOptions& options) {
+    return verb.add_option("--dir", options.directory, "directory of the revision files")
+        ->type_name("DIR");
+}
+
+void add_rekey_write_options(Verb& verb, RekeyOptions& options) {
+    auto* tables = verb.add_option("tables", options.tables, "the tables whose keys to convert")
+                       ->delimiter(',');
+    add_rekey_type(verb, options);
+    add_rekey_directory(verb, options)->required();
+    verb.add_option("--rows", options.paging.rows, "keys to fill per transaction; default: 1000")
+        ->in_range(1, revision::max_batch_rows);
+    verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed pause after each page of rows")
+        ->in_range(0, 60'000);
+    auto* contract =
+        verb.add_flag(
+                "--contract", options.contract, "write the revision that drops the old columns"
+        )
+            ->excludes(tables);
+    verb.add_option("--quiet", options.quiet, "how long the old columns must have been unused")
+        ->type_name("24h")
+        ->needs(contract);
+    verb.add_option(
+            "--ignore",
+            options.ignored,
+            "with --contract: ignore this program or function, although it seems to use an old "
+            "column"
+    )
+        ->type_name("NAME")
+        ->needs(contract);
+}
+
+void add_rekey_repair_options(Verb& verb, RekeyOptions& options) {
+    auto* directory = add_rekey_directory(verb, options);
+    auto* complete = verb.add_flag("--complete", options.complete, "complete the interrupted phase")
+                         ->needs(directory);
+    verb.add_flag("--back", options.back, "roll back the interrupted phase")
+        ->needs(directory)
+        ->excludes(complete);
+    verb.add_flag("--rows", options.rows, "repair missing keys, the maps and tapline's receipts");
+    add_confirm_option(verb, options.confirm);
+}
+
+}  // namespace
+
+change::RekeyMatrix read_rekey_matrix(ConfigFile& file) {
+    const auto read = [&file](const std::string& key, change::Reaction& reaction) {
+        const auto& words = change::reaction_words;
+        const std::string word =
+            file.text("change.rekey." + key).value_or(words[static_cast<int>(reaction)]);
+        const auto* found = std::find(std::next(words), std::end(words), word);
+        if (found == std::end(words)) {
+            throw Error(
+                ErrorKind::usage,
+                "config",
+                fmt::format("change.rekey.{} can't be '{}'", key, word),
+                "write warn, ask, back_phase or back_all"
+            );
+        }
+        reaction = static_cast<change::Reaction>(found - words);
+    };
+    change::RekeyMatrix matrix;
+    read("broken", matrix.broken);
+    read("refused", matrix.refused);
+    read("failing", matrix.failing);
+    read("much_slower", matrix.much_slower);
+    read("slower", matrix.slower);
+    read("large_index", matrix.large_index);
+    matrix.index_times =
+        file.integer("change.rekey.index_times", 2, 1'000).value_or(matrix.index_times);
+    matrix.every_s = file.integer("change.rekey.every_s", 1, 3'600).value_or(matrix.every_s);
+    return matrix;
+}
+
+void add_rekey_verbs(Verb& app, Context& context) {
+    Verb* family =
+        app.add_subcommand("rekey", "convert integer keys to uuid or bigint while the bar is open");
+    family->require_subcommand();
+    const auto options = std::make_shared<RekeyOptions>();
+    const auto add =
+        [&](const char* name, const char* help, const char* example, void (Rekey::*work)()
+        ) -> Verb& {
+        Verb* verb = add_verb(*family, context, name, help);
+        verb->footer(fmt::format("Example:\n  tapline-central rekey {} {}", name, example));
+        verb->callback([&context, options, work] {
+            Rekey run(context, *options);
+            (run.*work)();
+            print(context, run.output().json, run.output().text);
+        });
+        return *verb;
+    };
+    Verb& plan =
+        add("plan",
+            "show the tables, disk space and time of a conversion, and the keys it can't convert",
+            "--table guests,kegs",
+            &Rekey::plan);
+    plan.add_option("--table", options->tables, "only the keys of these tables")->delimiter(',');
+    add_rekey_type(plan, *options);
+    add_rekey_write_options(
+        add("write",
+            "write the revision files of a conversion",
+            "guests,kegs --dir migrations",
+            &Rekey::write),
+        *options
+    );
+    add("status",
+        "show each table's phase and who uses the old keys",
+        "--listen 10m",
+        &Rekey::status)
+        .add_option(
+            "--listen", options->listen, "watch this long for reads of old columns, then report"
+        )
+        ->type_name("10m");
+    add("verify", "check rows, maps, keys, indexes and functions", "--json", &Rekey::verify);
+    add_rekey_repair_options(
+        add("repair",
+            "show an interrupted phase and how to complete or undo it",
+            "--back --dir migrations",
+            &Rekey::repair),
+        *options
+    );
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,464 @@
+#include "central/cli/schema/version_trouble.hpp"
+
+#include <algorithm>
+#include <array>
+#include <iterator>
+
+#include <fmt/format.h>
+
+#include "central/cli/support/production_hints.hpp"
+#include "central/schema/catalog/accepted.hpp"
+#include "central/schema/catalog/expectation.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "central/schema/preflight/parity.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/counted.hpp"
+#include "common/shell.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+using revision::LineageName;
+using revision::StateHeads;
+using revision::VersionState;
+
+/// Of chains that were deleted: nobody has files with these ids.
+constexpr std::array<std::string_view, 2> ids_of_the_field{"57c6ac405ef5", "a04b8900ce88"};
+
+/// More than this are put right, not accepted.
+constexpr std::size_t most_accepted = 12;
+
+// The owner of what revisions change; schema public's may be the role pg_database_owner.
+constexpr std::string_view owner_sql =
+    "SELECT pg_get_userbyid(coalesce("
+    "(SELECT c.relowner FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    "WHERE n.nspname = 'public' AND c.relname = 'alembic_version'), "
+    "(SELECT nspowner FROM pg_namespace WHERE nspname = 'tapline'), d.datdba)), session_user "
+    "FROM pg_database d WHERE d.datname = current_database()";
+constexpr std::string_view has_tables_sql =
+    "SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    "WHERE c.relkind IN ('r', 'p') AND n.nspname <> 'tapline' "
+    "AND n.nspname <> 'information_schema' AND n.nspname NOT LIKE 'pg\\_%' "
+    "AND c.relname <> 'alembic_version')";
+
+std::string shown_heads(const StateHeads& heads) {
+    return heads.empty() ? "nothing at all" : joined(heads, " and ");
+}
+
+Recognition recognise_one(
+    const revision::LineageSet& set,
+    std::size_t index,
+    const catalog::Catalog& live,
+    catalog::LikenessOptions options,
+    revision::Ledger& ledger
+) {
+    Recognition one;
+    one.lineage = set[index].name;
+    one.base = base_of(set[index].lineage);
+    one.has_table = ledger.has_table(one.lineage);
+    one.rows = ledger.heads(one.lineage);
+    options.rows = one.rows;
+    std::ranges::copy_if(one.rows, std::back_inserter(one.unknown), [&](const std::string& id) {
+        return set[index].lineage.find(id) == nullptr;
+    });
+    const auto all = catalog::likenesses(set, index, live, options);
+    for (const catalog::Likeness& each : all) {
+        if (each.equal()) {
+            one.equal.push_back(each.heads);
+        }
+    }
+    one.nearest = *std::min_element(all.begin(), all.end(), [](const auto& a, const auto& b) {
+        if (a.equal() != b.equal()) {
+            return a.equal();
+        }
+        return !a.equal() && a.distance < b.distance;
+    });
+    one.state = revision::judge_version(set[index].lineage, one.has_table, one.rows, one.equal);
+    if (one.rows.empty() && one.nearest.heads.empty()) {
+        one.state = VersionState::fresh;  // tables of somebody else's at most
+    }
+    return one;
+}
+
+/// The schema tapline beside tables that aren't the bar's: no revision makes it from nothing.
+Recognition recognise_beside_own_tables(
+    const revision::LineageSet& set, const catalog::LikenessOptions& like, revision::Ledger& ledger
+) {
+    Recognition one;
+    one.lineage = LineageName::tapline;
+    one.has_table = true;
+    one.rows = ledger.heads(one.lineage);
+    catalog::CheckOptions check;
+    check.connect = like.connect;
+    check.only = one.lineage;
+    check.accepted = like.accepted;
+    one.nearest.heads = one.rows;
+    one.nearest.findings = catalog::check_database(set, check);
+    if (one.nearest.findings.empty()) {
+        one.equal.push_back(one.rows);
+    }
+    one.state = one.nearest.findings.empty() ? VersionState::fits : VersionState::wrong;
+    return one;
+}
+
+std::string claim_words(const Recognition& one) {
+    const std::string rows = joined(one.rows);
+    switch (one.state) {
+        case VersionState::fits:
+            return fmt::format("the version table says {}, and the schema matches", rows);
+        case VersionState::fresh:
+            return "no revision is applied, and none of the lineage's objects exist";
+        case VersionState::missing:
+            return "there is no version table";
+        case VersionState::empty:
+            return "the version table is empty";
+        case VersionState::several:
+            return fmt::format(
+                "the version table has {} rows that conflict: {}", one.rows.size(), rows
+            );
+        case VersionState::unknown:
+            return fmt::format("the version table says {}, and no file has that id", rows);
+        case VersionState::ahead:
+            return fmt::format("stamped ahead: the version table says {}", rows);
+        case VersionState::behind:
+            return fmt::format("stamped behind: the version table says {}", rows);
+        case VersionState::wrong:
+            return fmt::format("stamped incorrectly: the version table says {}", rows);
+    }
+    return rows;
+}
+
+bool looks_untouched(const Context& context) {
+    pg::Session session(context.connect_options());
+    return !session.run(has_tables_sql)[0].boolean(0);
+}
+
+bool has_unknown(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        for (const std::string& id : applied[i]) {
+            if (set[i].lineage.find(id) == nullptr) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool app_is_at_base(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
+    return set.front().name == LineageName::app && applied.front().empty();
+}
+
+std::string all_words(const std::vector<Recognition>& all) {
+    std::vector<std::string> troubles;
+    for (const Recognition& one : all) {
+        if (!one.is_fine()) {
+            troubles.push_back(fmt::format("{}: {}", to_string(one.lineage), words_of(one)));
+        }
+    }
+    return joined(troubles, "; ");
+}
+
+/// Tables and columns are left out: renaming them would break the bar's running program.
+void find_renames(const Context& context, const RevisionOptions& options, Recognition& one) {
+    const auto has = [&one](catalog::Change change) {
+        return std::ranges::count(one.nearest.findings, change, &catalog::Finding::change) > 0;
+    };
+    if (!has(catalog::Change::added) || !has(catalog::Change::removed)) {
+        return;
+    }
+    const std::vector<draft::Item> items = repair_items(context, options, one);
+    for (const draft::Item& item : items) {
+        const bool renames = item.up.find(" RENAME CONSTRAINT ") != std::string::npos ||
+                             item.up.starts_with("ALTER INDEX ");
+        // The draft's item for the other name only refers to this one.
+        const auto other = std::ranges::find_if(items, [&item](const draft::Item& each) {
+            return each.decide.starts_with(fmt::format("see {},", item.object));
+        });
+        if (renames && other != items.end()) {
+            one.renames.push_back(item.up);
+        }
+    }
+}
+
+/// The better way, which is named before mending_command(); empty: there is none.
+std::string renaming_words(const std::vector<Recognition>& all, bool on_lines) {
+    std::string sql;
+    for (const Recognition& one : all) {
+        for (const std::string& statement : one.renames) {
+            sql += (on_lines ? "\n  " : " ") + statement;
+        }
+    }
+    return sql.empty() ? ""
+                       : fmt::format(
+                             "first run this in psql:{}{}then run `recognise` again; only if you "
+                             "want to keep the other names, ",
+                             sql,
+                             on_lines ? "\n" : " "
+                         );
+}
+
+}  // namespace
+
+revision::LineageSet load_needed(const Context& context, const RevisionOptions& options) {
+    RevisionOptions needed = options;
+    const bool parted = options.directory.empty() ||
+                        std::filesystem::is_directory(options.directory + "/app") ||
+                        std::filesystem::is_directory(options.directory + "/tapline");
+    if (options.lineage == "tapline" || (parted && options.lineage != "app")) {
+        needed.lineage.clear();
+        needed.both = true;
+    }
+    return needed.load_for(context);
+}
+
+std::vector<draft::Item> repair_items(
+    const Context& context, const RevisionOptions& options, const Recognition& one
+) {
+    if (one.is_fine() || one.nearest.heads.empty() || one.nearest.findings.empty()) {
+        return {};
+    }
+    const revision::LineageSet set = load_needed(context, options);
+    catalog::CheckOptions check;
+    check.connect = context.connect_options();
+    check.directory = options.root();
+    revision::AppliedHeads heads(set.size());
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        if (set[i].name == one.lineage) {
+            heads[i] = one.nearest.heads;
+        }
+    }
+    check.heads = heads;
+    preflight::RepairSql sql;
+    sql.listen(check);
+    (void)catalog::check_database(set, check);
+    return sql.about(one.nearest.findings);
+}
+
+std::vector<Recognition> recognise(const Context& context, const RevisionOptions& options) {
+    const revision::LineageSet set = load_needed(context, options);
+    catalog::LikenessOptions like;
+    like.connect = context.connect_options();
+    like.directory = options.root();
+    pg::Session session(like.connect);
+    revision::Ledger ledger(session);
+    like.accepted = catalog::read_accepted(session);
+    const bool own_tables = revision::has_own_tables(session) || revision::keeps_alembic(session);
+    const catalog::Parts live = catalog::split(catalog::read_catalog(like.connect));
+    std::vector<Recognition> all;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        if (options.only().value_or(set[i].name) == set[i].name) {
+            const catalog::Catalog& part =
+                set[i].name == LineageName::app ? live.app : live.tapline;
+            if (own_tables && set[i].name == LineageName::tapline) {
+                all.push_back(recognise_beside_own_tables(set, like, ledger));
+                continue;
+            }
+            Recognition one = recognise_one(set, i, part, like, ledger);
+            if (!one.is_fine() && one.nearest.heads.empty() && !one.nearest.equal()) {
+                catalog::CheckOptions check;
+                check.connect = like.connect;
+                check.directory = like.directory;
+                one.other_files = !catalog::left_behind(set, i, check).empty();
+            }
+            all.push_back(std::move(one));
+        }
+    }
+    for (Recognition& one : all) {
+        one.production = is_production(session);
+        find_renames(context, options, one);
+    }
+    return all;
+}
+
+std::string mending_command(const std::vector<Recognition>& all, const RevisionOptions& options) {
+    std::string targets;
+    std::string extra;
+    bool to_base = false;
+    for (const Recognition& one : all) {
+        if (one.is_fine() || to_base || one.other_files) {
+            continue;
+        }
+        if (one.nearest.heads.empty()) {
+            // `base` alone would mean every lineage.
+            if (one.production) {
+                targets += " " + one.base;
+            } else if (targets.empty()) {
+                targets = fmt::format(" base --lineage {}", to_string(one.lineage));
+                to_base = true;
+            }
+            continue;
+        }
+        targets += " " + joined(one.nearest.heads, " ");
+        if (one.nearest.findings.size() <= most_accepted) {
+            for (const catalog::Finding& finding : one.nearest.findings) {
+                extra += " --accept " + in_shell_quotes(finding.object + "=WHY");
+            }
+        }
+    }
+    if (targets.empty()) {
+        return {};
+    }
+    if (all.front().production) {
+        return plan_stamp_command(targets + extra + revision::directory_option(options.directory));
+    }
+    if (!options.lineage.empty() && !to_base) {
+        extra += " --lineage " + options.lineage;
+    }
+    return "tapline-central stamp --purge" + targets + extra +
+           revision::directory_option(options.directory);
+}
+
+bool has_files_elsewhere(const std::vector<Recognition>& all) {
+    return std::ranges::any_of(all, [](const Recognition& one) {
+        return std::ranges::any_of(one.unknown, [](const std::string& id) {
+            return !has_item(ids_of_the_field, id);
+        });
+    });
+}
+
+std::string mending_words(
+    const std::vector<Recognition>& all, const RevisionOptions& options, const char* quote
+) {
+    const std::string command = mending_command(all, options);
+    std::string text;
+    if (has_files_elsewhere(all)) {
+        text =
+            options.directory.empty()
+                ? "name your files with --dir DIR, or keep your own Alembic (docs/own-alembic.md)"
+                : "name the right files with --dir DIR";
+        text += command.empty() ? "" : "; only if no file has that id any more, ";
+    }
+    if (!command.empty()) {
+        text += renaming_words(all, *quote == '\0');
+        text += fmt::format("fix it with: {1}{0}{1}", command, quote);
+    }
+    return text;
+}
+
+std::string words_of(const Recognition& one) {
+    std::string text = claim_words(one);
+    if (one.is_fine()) {
+        return text;
+    }
+    if (one.equal.empty()) {
+        text += fmt::format(
+            "; the schema matches no revision, the nearest is {} with {}",
+            shown_heads(one.nearest.heads),
+            counted(one.nearest.findings.size(), "difference")
+        );
+        return one.other_files ? text +
+                                     "; the bar's tables exist, so the database isn't at base "
+                                     "either; are these the right files (--dir DIR)?"
+                               : text;
+    }
+    text += fmt::format("; the schema is {}", shown_heads(one.equal.front()));
+    for (std::size_t i = 1; i < one.equal.size(); ++i) {
+        text += fmt::format(" or {}", shown_heads(one.equal[i]));
+    }
+    return text + (one.equal.size() > 1 ? ", which differ in data only" : "");
+}
+
+std::optional<Trouble> find_trouble(
+    const Context& context,
+    const RevisionOptions& options,
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& applied
+) {
+    const bool unknown = has_unknown(set, applied);
+    if (!unknown && (!app_is_at_base(set, applied) || looks_untouched(context))) {
+        return std::nullopt;
+    }
+    const std::vector<Recognition> all = recognise(context, options);
+    const std::string words = all_words(all);
+    if (words.empty()) {
+        return std::nullopt;
+    }
+    const auto first = std::ranges::find_if_not(all, &Recognition::is_fine);
+    const std::string command = mending_command(all, options);
+    const std::string mend = mending_words(all, options, "");
+    return Trouble{
+        {{"state", to_string(first->state)},
+         {"message", words},
+         {"command",
+          command.empty() ? nlohmann::ordered_json(nullptr) : nlohmann::ordered_json(command)},
+         {"files_first", has_files_elsewhere(all)}},
+        fmt::format("{}\n{}{}", words, mend, mend.empty() ? "" : "\n")};
+}
+
+void refuse_unstamped(
+    const Context& context,
+    const RevisionOptions& options,
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& applied
+) {
+    if (!app_is_at_base(set, applied) || looks_untouched(context)) {
+        return;
+    }
+    RevisionOptions app = options;
+    app.lineage = "app";
+    const std::vector<Recognition> all = recognise(context, app);
+    if (all.empty() || all.front().is_fine()) {
+        return;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "unstamped",
+        fmt::format("nothing was run: {}", words_of(all.front())),
+        fmt::format(
+            "{}record the revision with `{}`, and run this again",
+            renaming_words(all, false),
+            mending_command(all, options)
+        )
+    );
+}
+
+bool may_be_misplaced(const Error& error) {
+    // duplicate and undefined: table, column, object
+    constexpr std::array<std::string_view, 6> states{
+        "42P07", "42701", "42710", "42P01", "42703", "42704"};
+    return has_item(states, error.sqlstate());
+}
+
+void throw_with_mend(const Context& context, const RevisionOptions& options, const Error& error) {
+    std::string hint;
+    try {
+        const std::vector<Recognition> all = recognise(context, options);
+        const std::string mend = mending_words(all, options, "`");
+        const std::string words = all_words(all);
+        if (words.empty()) {
+            hint = error.hint();
+        } else if (mend.empty()) {
+            hint = words;
+        } else {
+            hint = has_files_elsewhere(all) ? fmt::format("{}; {}", mend, words)
+                                            : fmt::format("{}; {}", words, mend);
+        }
+    } catch (const Error& why) {
+        // The first error is the one that counts; its own hint names `recognise`.
+        hint = fmt::format("{} (`recognise` was tried and failed: {})", error.hint(), why.what());
+    }
+    throw Error(error.kind(), error.code(), error.what(), hint, error.sqlstate());
+}
+
+void throw_with_owner(const Context& context, const Error& error) {
+    std::string hint = error.hint();
+    try {
+        pg::Session session(context.connect_options());
+        const pg::Result rows = session.run(owner_sql);
+        if (rows[0].text(0) != rows[0].text(1)) {
+            hint = fmt::format(
+                "{} may not do this: connect as {}, which owns the schema, or as a login that is a "
+                "member of it",
+                rows[0].text(1),
+                rows[0].text(0)
+            );
+        }
+    } catch (const Error&) {
+        // The first error is the one that counts.
+    }
+    throw Error(error.kind(), error.code(), error.what(), hint, error.sqlstate());
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,234 @@
+#include "central/cli/support/context.hpp"
+
+#include <fmt/format.h>
+
+#include "central/cli/schema/rekey_verbs.hpp"
+#include "central/cli/support/credentials.hpp"
+#include "central/cli/web/page_options.hpp"
+#include "common/error.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+[[noreturn]] void bad_word(
+    const std::string& path, const std::string& key, const std::string& words
+) {
+    throw Error(
+        ErrorKind::usage,
+        "config",
+        fmt::format("{}: {} must be one of {}", path, key, words),
+        "correct the file"
+    );
+}
+
+TlsSettings read_tls(ConfigFile& file) {
+    constexpr std::int64_t shortest_lifetime_s = 10;
+    constexpr std::int64_t longest_s = std::int64_t{10} * 365 * 86'400;
+    TlsSettings tls;
+    tls.directory = file.text("tls.dir").value_or("");
+    tls.certificate = file.text("tls.cert").value_or("");
+    tls.key = file.text("tls.key").value_or("");
+    tls.ca = file.text("tls.ca").value_or("");
+    tls.ca_key = file.text("tls.ca_key").value_or("");
+    tls.lifetime_s = file.integer("tls.device_lifetime_s", shortest_lifetime_s, longest_s)
+                         .value_or(tls.lifetime_s);
+    tls.grace_s = file.integer("tls.renew_grace_s", 0, longest_s).value_or(tls.grace_s);
+    return tls;
+}
+
+/// A number of [gateway]; the names are those of docs/wire.md, Limits.
+struct Limit {
+    const char* key;
+    std::size_t gateway::ServerLimits::*member;
+    std::int64_t min;
+    std::int64_t max;
+};
+
+struct Wait {
+    const char* key;
+    std::chrono::milliseconds gateway::ServerLimits::*member;
+};
+
+constexpr std::int64_t million = 1'000'000;
+constexpr std::int64_t longest_wait_ms = 3'600'000;
+
+constexpr Limit gateway_limits[] = {
+    {"gateway.max_header_bytes", &gateway::ServerLimits::max_header_bytes, 1'024, 65'536},
+    {"gateway.max_body_bytes",
+     &gateway::ServerLimits::max_body_bytes,
+     static_cast<std::int64_t>(wire::max_body_bytes) / 4,
+     static_cast<std::int64_t>(wire::max_body_bytes)},
+    {"gateway.max_stranger_body_bytes",
+     &gateway::ServerLimits::max_stranger_body_bytes,
+     8'192,
+     static_cast<std::int64_t>(wire::max_body_bytes)},
+    {"gateway.max_connections", &gateway::ServerLimits::max_connections, 1, million},
+    {"gateway.max_connections_per_address",
+     &gateway::ServerLimits::max_connections_per_address,
+     1,
+     million},
+    {"gateway.max_connections_per_device",
+     &gateway::ServerLimits::max_connections_per_device,
+     1,
+     million},
+    {"gateway.max_handshakes", &gateway::ServerLimits::max_handshakes, 1, million},
+    {"gateway.max_requests", &gateway::ServerLimits::max_requests, 1, million},
+    {"gateway.max_stranger_requests", &gateway::ServerLimits::max_stranger_requests, 1, million},
+};
+
+constexpr Wait gateway_waits[] = {
+    {"gateway.handshake_ms", &gateway::ServerLimits::handshake_deadline},
+    {"gateway.read_ms", &gateway::ServerLimits::read_deadline},
+    {"gateway.write_ms", &gateway::ServerLimits::write_deadline},
+    {"gateway.idle_ms", &gateway::ServerLimits::idle_timeout},
+    {"gateway.drain_ms", &gateway::ServerLimits::drain_deadline},
+};
+
+gateway::ServerLimits read_gateway(ConfigFile& file) {
+    gateway::ServerLimits limits;
+    for (const auto& limit : gateway_limits) {
+        if (const auto value = file.integer(limit.key, limit.min, limit.max)) {
+            limits.*limit.member = static_cast<std::size_t>(*value);
+        }
+    }
+    for (const auto& wait : gateway_waits) {
+        if (const auto value = file.integer(wait.key, 1, longest_wait_ms)) {
+            limits.*wait.member = std::chrono::milliseconds(*value);
+        }
+    }
+    constexpr std::int64_t longest_spread_s = 600;
+    if (const auto value = file.integer("gateway.retry_spread_s", 1, longest_spread_s)) {
+        limits.retry_spread = std::chrono::seconds(*value);
+    }
+    return limits;
+}
+
+BackupSettings read_backup(ConfigFile& file) {
+    constexpr std::int64_t most_days = 3'650;
+    BackupSettings backup;
+    backup.directory = file.text("backup.dir").value_or(backup.directory);
+    backup.keep_days = file.integer("backup.keep_days", 1, most_days).value_or(backup.keep_days);
+    backup.jobs = file.integer("backup.jobs", 1, 32).value_or(backup.jobs);
+    backup.scratch_url = file.text("backup.scratch_url").value_or("");
+    return backup;
+}
+
+change::Settings read_change(ConfigFile& file) {
+    constexpr std::int64_t most_hours = 24 * 365;
+    change::Settings change;
+    change.directory = file.text("change.dir").value_or(change.directory);
+    change.one_person = file.boolean("change.one_person").value_or(false);
+    change.people = file.integer("change.people", 1, 4).value_or(change.people);
+    change.contacts = file.texts("change.contacts");
+    std::erase_if(change.contacts, [](const std::string& contact) {
+        return contact.find_first_not_of(" \t") == std::string::npos;
+    });
+    change.smoke = file.texts("change.smoke");
+    const bool other_tables = file.has("change.carry");
+    const auto tables = file.texts("change.carry");
+    change.carry = other_tables ? tables : change.carry;
+    change.backup_age_h =
+        file.integer("change.backup_age_h", 1, most_hours).value_or(change.backup_age_h);
+    change.rehearsal_age_h =
+        file.integer("change.rehearsal_age_h", 1, most_hours).value_or(change.rehearsal_age_h);
+    change.growth_percent =
+        file.integer("change.growth_percent", 0, 1'000).value_or(change.growth_percent);
+    change.freeze_role = file.text("change.freeze_role").value_or("");
+    change.app_role = file.text("change.app_role").value_or("");
+    change.gateway_role = file.text("change.gateway_role").value_or("");
+    change.page_role = file.text("change.page_role").value_or("");
+    change.webhooks = file.texts("change.webhooks");
+    change.slack_webhooks = file.texts("change.slack_webhooks");
+    for (const char* event : change::notice_events) {
+        if (const auto text = file.text(std::string("change.texts.") + event)) {
+            change.texts[event] = *text;
+        }
+    }
+    change.failing_percent =
+        file.integer("change.watch.failing_percent", 1, 100).value_or(change.failing_percent);
+    change.slower_ask_percent = file.integer("change.watch.slower_ask_percent", 1, 10'000)
+                                    .value_or(change.slower_ask_percent);
+    change.slower_warn_percent = file.integer("change.watch.slower_warn_percent", 1, 10'000)
+                                     .value_or(change.slower_warn_percent);
+    change.rekey = read_rekey_matrix(file);
+    return change;
+}
+
+}  // namespace
+
+Settings read_settings(const std::string& path, bool required) {
+    ConfigFile file = ConfigFile::read(path, required);
+    Settings settings;
+    settings.database_url = file.text("database_url").value_or("");
+    settings.listen = file.text("listen").value_or("");
+    settings.metrics = file.text("metrics").value_or("");
+    settings.log_level = file.text("log_level").value_or(settings.log_level);
+    const std::string price = file.text("settle.price").value_or("beverage");
+    settings.tls = read_tls(file);
+    settings.heartbeat_s = file.integer("fleet.heartbeat_s", 5, 60).value_or(settings.heartbeat_s);
+    settings.journals_per_s =
+        file.integer("fleet.journals_per_s", 0, 100'000).value_or(settings.journals_per_s);
+    settings.gateway = read_gateway(file);
+    settings.backup = read_backup(file);
+    settings.change = read_change(file);
+    settings.page = read_page(file);
+    file.finish();
+    if (price != "beverage" && price != "journal") {
+        bad_word(path, "settle.price", "beverage, journal");
+    }
+    settings.price_from_journal = price == "journal";
+    const std::string& level = settings.log_level;
+    if (level != "debug" && level != "info" && level != "warn" && level != "error") {
+        bad_word(path, "log_level", "debug, info, warn, error");
+    }
+    return settings;
+}
+
+const Settings& Context::settings() const {
+    if (!kept_settings) {
+        kept_settings = config_path.empty() ? read_settings(default_config_path, false)
+                                            : read_settings(config_path, true);
+    }
+    return *kept_settings;
+}
+
+std::optional<pg::DatabaseUrl> Context::find_database(const Settings& settings) const {
+    if (!database_url_flag.empty()) {
+        return pg::database_url_from_flag(database_url_flag);
+    }
+    std::optional<pg::DatabaseUrl> url = pg::database_url_from(environment);
+    if (!url) {
+        url = credential_database(environment);
+    }
+    if (!url && !settings.database_url.empty()) {
+        url =
+            pg::parse_database_url(settings.database_url, "database_url in the configuration file");
+    }
+    return url;
+}
+
+pg::DatabaseUrl Context::database() const {
+    std::optional<pg::DatabaseUrl> url = find_database(settings());
+    if (!url) {
+        throw Error(
+            ErrorKind::usage,
+            "no_database",
+            "no database is named",
+            "set DATABASE_URL=postgresql://user:password@host:5432/database. The service reads the "
+            "URL from /etc/tapline/database_url; the URL of the private database of `serve "
+            "--embedded DIR` is in DIR/database_url"
+        );
+    }
+    return std::move(*url);
+}
+
+pg::ConnectOptions Context::connect_options() const {
+    pg::ConnectOptions options;
+    options.url = database().url;
+    options.application_name = program_name;
+    options.unlimited = true;
+    return options;
+}
+
+}  // namespace tapline::cli

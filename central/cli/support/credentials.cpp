@@ -1,0 +1,43 @@
+#include "central/cli/support/credentials.hpp"
+
+#include "common/secret_file.hpp"
+
+namespace fs = std::filesystem;
+
+namespace tapline::cli {
+
+namespace {
+
+/// nullopt: not given.
+std::optional<std::string> read_given(const fs::path& file) {
+    auto text = read_small_file(file);
+    const bool blank = !text || text->find_first_not_of(" \t\r\n") == std::string::npos;
+    return blank ? std::nullopt : std::move(text);
+}
+
+}  // namespace
+
+std::optional<pg::DatabaseUrl> credential_database(
+    const Environment& environment, const std::string& name
+) {
+    const auto directory = environment("CREDENTIALS_DIRECTORY");
+    const auto url = directory ? read_given(fs::path(*directory) / name) : std::nullopt;
+    if (!url) {
+        return std::nullopt;
+    }
+    return pg::parse_database_url(*url, "the credential " + name);
+}
+
+std::optional<trust::Paths> credential_tls(const Environment& environment) {
+    const auto directory = environment("CREDENTIALS_DIRECTORY");
+    auto paths = trust::paths_in(directory.value_or(""));
+    if (!directory || !read_given(paths.certificate)) {
+        return std::nullopt;
+    }
+    if (!read_given(paths.ca_key)) {
+        paths.ca_key.clear();
+    }
+    return paths;
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,150 @@
+#include "central/cli/support/production_hints.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/cli/schema/version_trouble.hpp"
+#include "central/db/access/environment.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/shell.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+bool suggests_stamp(const Error& error) {
+    const auto has = [&error](const char* words) {
+        return error.hint().find(words) != std::string::npos;
+    };
+    return has("tapline-central stamp") || has("stamp --purge") || has("`stamp`");
+}
+
+bool may_want_grants(const Context& context, const Error& error) {
+    if (error.code() != "nothing_to_do") {
+        return false;
+    }
+    const change::Settings& settings = context.settings().change;
+    return !settings.app_role.empty() || !settings.gateway_role.empty() ||
+           !settings.page_role.empty();
+}
+
+std::string instead_of_stamp(
+    const Context& context, const std::string& directory, const Error& error
+) {
+    if (error.code() == "half_done") {
+        return "`tapline-central change run` finishes the interrupted change, and `tapline-central "
+               "change recover` rolls it back";
+    }
+    if (error.code() == "digest_changed") {
+        return "restore the file as it was applied (version control has it) and put the change "
+               "into a new revision";
+    }
+    RevisionOptions options;
+    options.directory = directory;
+    std::string mend = mending_words(recognise(context, options), options, "`");
+    if (!mend.empty()) {
+        return mend;
+    }
+    return fmt::format(
+        "production is migrated by a change: `tapline-central change plan --title upgrade{}`{}",
+        revision::directory_option(directory),
+        error.code() == "not_at_head"
+            ? "; or name another --head, or compare a file with --from schema.sql"
+            : ", with --stamp REVISION if the schema matches that revision already"
+    );
+}
+
+}  // namespace
+
+bool is_production(pg::Session& session) {
+    return access::environment_of(session).environment == access::Environment::production;
+}
+
+std::string plan_stamp_command(const std::string& arguments) {
+    return "tapline-central change plan --title 'record the revision' --stamp" + arguments;
+}
+
+std::string base_of(const revision::Lineage& lineage) {
+    const auto& heads = lineage.heads();
+    return heads.empty() ? "base" : *heads.begin() + "@base";
+}
+
+std::string stamp_by_change(const revision::LineageSet& set, const RevisionOptions& options) {
+    std::string arguments;
+    // By ids, because a change has no --lineage and `heads` would mean both.
+    std::vector<revision::StampPart> parts;
+    try {
+        parts = revision::plan_set_stamp(
+            set, revision::AppliedHeads(set.size()), options.targets, true
+        );
+    } catch (const Error&) {
+        // An unknown or relative name; the refusal comes first.
+        arguments = " REVISION";
+    }
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+        if (parts[i].named && parts[i].plan.heads_after.empty()) {
+            arguments += " " + base_of(set[i].lineage);
+        }
+        for (const std::string& id : parts[i].plan.heads_after) {
+            arguments += " " + id;
+        }
+    }
+    for (const std::string& difference : options.accept) {
+        arguments += " --accept " + in_shell_quotes(difference);
+    }
+    arguments += revision::directory_option(options.directory);
+    return fmt::format("`{}` starts a change", plan_stamp_command(arguments));
+}
+
+std::string plan_grants_words(pg::Session& session, const std::string& directory) {
+    revision::Ledger ledger(session);
+    std::vector<std::string> heads;
+    if (!revision::keeps_alembic(session)) {
+        heads = ledger.heads(revision::LineageName::app);
+    }
+    const revision::LineageSet built_in = RevisionOptions().load();
+    const bool needs_files = std::ranges::any_of(heads, [&built_in](const std::string& id) {
+        return built_in.front().lineage.find(id) == nullptr;
+    });
+    if (heads.empty()) {
+        heads = ledger.heads(revision::LineageName::tapline);
+    }
+    if (heads.empty()) {
+        return "onboard the database (docs/runbooks/onboarding.md)";
+    }
+    // The newest backup may be older than the last change, and a rehearsal can't start from that.
+    return fmt::format(
+        "run `tapline-central backup take` and `tapline-central change plan --title grants --stamp "
+        "{} --to {}{}`",
+        joined(heads, " "),
+        heads.front(),
+        needs_files && directory.empty() ? " --dir DIR" : revision::directory_option(directory)
+    );
+}
+
+Error with_production_hint(
+    const Context& context, const std::string& directory, const Error& error
+) {
+    try {
+        const bool grants = may_want_grants(context, error);
+        if (!grants && !suggests_stamp(error)) {
+            return error;
+        }
+        pg::Session session(context.connect_options());
+        if (!is_production(session)) {
+            return error;
+        }
+        const std::string hint = grants ? error.hint() + "; to apply only the grants, " +
+                                              plan_grants_words(session, directory)
+                                        : instead_of_stamp(context, directory, error);
+        return {error.kind(), error.code(), error.what(), hint, error.sqlstate()};
+    } catch (const Error&) {
+        // The first error is the one that counts.
+        return error;
+    }
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,35 @@
+// Production refuses `stamp` and `grants`. These hints name the change that does the same there.
+#pragma once
+
+#include <string>
+
+#include "central/cli/support/revision_options.hpp"
+#include "central/db/pg/session.hpp"
+#include "common/error.hpp"
+
+namespace tapline::cli {
+
+[[nodiscard]] bool is_production(pg::Session& session);
+
+/// arguments: revisions and further options, each after a space and quoted for a shell.
+[[nodiscard]] std::string plan_stamp_command(const std::string& arguments);
+
+/// A name for the base of this lineage only; `base` alone means every lineage.
+[[nodiscard]] std::string base_of(const revision::Lineage& lineage);
+
+/// How a change does what `stamp` was asked to do with these options.
+[[nodiscard]] std::string stamp_by_change(
+    const revision::LineageSet& set, const RevisionOptions& options
+);
+
+/// How to plan a change that runs no revision and so only applies the grants. directory: the
+/// verb's --dir, or empty.
+[[nodiscard]] std::string plan_grants_words(pg::Session& session, const std::string& directory);
+
+/// The error, with another hint if its own leads nowhere on this database. The code that throws
+/// doesn't know the environment: it also runs offline and on copies. Throws no Error.
+[[nodiscard]] Error with_production_hint(
+    const Context& context, const std::string& directory, const Error& error
+);
+
+}  // namespace tapline::cli

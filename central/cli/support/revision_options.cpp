@@ -1,0 +1,178 @@
+#include "central/cli/support/revision_options.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <set>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/schema/revision/own_tables.hpp"
+#include "common/command_line.hpp"
+#include "common/error.hpp"
+#include "common/json_text.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+/// Files that look like revisions, and that no verb reads.
+std::vector<std::string> passed_over(const fs::path& root) {
+    constexpr std::size_t most =
+        1'000;  // entries: a directory named by mistake may hold a whole tree
+    std::vector<std::string> files;
+    std::error_code unreadable;
+    std::size_t seen = 0;
+    for (fs::recursive_directory_iterator entry(root, unreadable), end;
+         !unreadable && entry != end && ++seen < most;
+         entry.increment(unreadable)) {
+        const fs::path place = entry->path().parent_path();
+        const bool is_lineage = place.parent_path() == root &&
+                                (place.filename() == "app" || place.filename() == "tapline");
+        const std::string ending = entry->path().extension().string();
+        const bool is_read = ending == ".sql" && (place == root || is_lineage);
+        if (!is_read && entry->is_regular_file(unreadable) && lower_case(ending) == ".sql") {
+            files.push_back(fs::relative(entry->path(), root, unreadable).string());
+        }
+    }
+    std::sort(files.begin(), files.end());
+    return files;
+}
+
+}  // namespace
+
+void tell_passed_over(const std::string& directory) {
+    static std::set<std::string> told;
+    if (!told.insert(directory).second) {
+        return;
+    }
+    if (const auto files = passed_over(directory); !files.empty()) {
+        std::cerr << fmt::format(
+            "not read: {}{}; revision files end in .sql and must be in {} itself, or in its "
+            "subdirectory app or tapline\n",
+            printable(joined(files), 300),
+            files.size() == 1 ? "" : fmt::format(" ({} files)", files.size()),
+            directory
+        );
+    }
+}
+
+std::optional<fs::path> RevisionOptions::root() const {
+    return directory.empty() ? std::nullopt : std::optional<fs::path>(directory);
+}
+
+std::optional<revision::LineageName> RevisionOptions::only() const {
+    return lineage.empty() ? std::nullopt : std::optional(revision::parse_lineage_name(lineage));
+}
+
+revision::LineageSet RevisionOptions::load() const {
+    if (!directory.empty()) {
+        tell_passed_over(directory);
+    }
+    return revision::load_lineages(
+        {.directory = root(), .only = only(), .need_files = true, .both = both}
+    );
+}
+
+revision::LineageSet RevisionOptions::load_for(const Context& context) const {
+    if (!directory.empty() || !lineage.empty() || current || sql) {
+        return load();
+    }
+    pg::Session session(context.connect_options());
+    return revision::without_foreign_app(load(), session);
+}
+
+Verb* add_verb(
+    Verb& parent, Context& context, const char* name, const char* help, const char* footer
+) {
+    Verb* verb = parent.add_subcommand(name, help);
+    add_common_options(*verb, context);
+    if (footer != nullptr) {
+        verb->footer(footer);
+    }
+    return verb;
+}
+
+void add_reason_option(Verb& verb, std::string& reason) {
+    const auto not_blank = [](const std::string& text) {
+        const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
+        return blank ? std::string("give a reason for the record") : std::string{};
+    };
+    verb.add_option("--reason", reason, "the reason to record")->required()->check(not_blank);
+}
+
+void add_confirm_option(Verb& verb, std::string& word) {
+    verb.add_option("--confirm", word, "the confirmation word, for non-interactive use")
+        ->type_name("WORD");
+}
+
+Verb* add_revision_verb(
+    Verb& app, Context& context, const char* name, const char* help, RevisionOptions& options
+) {
+    Verb* verb = app.add_subcommand(name, help);
+    verb->add_option("--lineage", options.lineage, "only this lineage: app or tapline");
+    verb->add_option(
+            "--dir", options.directory, "directory of revision files, instead of the built-in ones"
+    )
+        ->type_name("DIR");
+    add_json_option(*verb, context);
+    return verb;
+}
+
+void add_current_option(Verb& verb, RevisionOptions& options) {
+    verb.add_option_function(
+            "--current",
+            [&options](const std::string& text) { options.current = text; },
+            "assume these version rows instead of querying a database; base means none"
+    )
+        ->type_name("ID,ID");
+}
+
+revision::AppliedHeads applied_heads(
+    const Context& context, const RevisionOptions& options, const revision::LineageSet& set
+) {
+    if (options.current) {
+        return revision::parse_applied(set, *options.current);
+    }
+    return revision::Runner(set, run_options(context)).applied();
+}
+
+revision::RunOptions run_options(const Context& context) {
+    revision::RunOptions options;
+    options.connect = context.connect_options();
+    std::ostream& out = context.json ? std::cerr : std::cout;
+    options.say = [&out](const std::string& line) { out << line << std::endl; };
+    return options;
+}
+
+fs::path lineage_directory(const std::string& directory, revision::LineageName name) {
+    const fs::path root = directory;
+    const fs::path folder = root / revision::to_string(name);
+    if (fs::is_directory(folder)) {
+        return folder;
+    }
+    const bool parted = fs::is_directory(root / "app") || fs::is_directory(root / "tapline");
+    if (parted || !fs::is_directory(root)) {
+        throw Error(
+            ErrorKind::usage,
+            "no_directory",
+            fmt::format("there is no directory {}", (parted ? folder : root).string()),
+            "create it, or name the directory of the revision files with --dir DIR"
+        );
+    }
+    return root;
+}
+
+void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text) {
+    if (context.json) {
+        std::cout << json_text(json) << '\n';
+    } else {
+        std::cout << text;
+    }
+}
+
+}  // namespace tapline::cli

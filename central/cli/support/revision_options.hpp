@@ -1,0 +1,85 @@
+// Options shared by the revision verbs: files, database state and output format.
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "central/cli/support/context.hpp"
+#include "central/schema/revision/execute.hpp"
+#include "common/command_line.hpp"
+
+namespace tapline::cli {
+
+/// Options of one verb; lives as long as the App through its callback.
+struct RevisionOptions {
+    std::string lineage;
+    std::string directory;
+    std::optional<std::string> current;  ///< `ID,ID…`: no database is asked
+    std::vector<std::string> targets;
+    bool both = false;  ///< see LineageOptions
+    bool show_steps = false;
+    bool dry_run = false;
+    bool sql = false;
+    bool purge = false;
+    bool verbose = false;
+    bool discard_rows = false;
+    std::vector<std::string> accept;  ///< "OBJECT=REASON"
+
+    /// --dir; nullopt: the built-in files.
+    [[nodiscard]] std::optional<std::filesystem::path> root() const;
+    /// --lineage; nullopt: both.
+    [[nodiscard]] std::optional<revision::LineageName> only() const;
+    [[nodiscard]] revision::LineageSet load() const;
+    /// The same for a database: one with its own tables has nothing to do with the built-in app.
+    [[nodiscard]] revision::LineageSet load_for(const Context& context) const;
+};
+
+/// Prints, once per directory, the files that look like revisions and aren't read.
+void tell_passed_over(const std::string& directory);
+
+/// A sub-command with --json, --config and --database-url. Without a footer it keeps its parent's.
+Verb* add_verb(
+    Verb& parent, Context& context, const char* name, const char* help, const char* footer = nullptr
+);
+
+/// A required --reason. It can't be blank, because somebody may read the record in a year.
+void add_reason_option(Verb& verb, std::string& reason);
+
+/// --confirm, for require_word().
+void add_confirm_option(Verb& verb, std::string& word);
+
+/// A sub-command with --lineage, --dir and --json.
+Verb* add_revision_verb(
+    Verb& app, Context& context, const char* name, const char* help, RevisionOptions& options
+);
+
+/// --current, for verbs that can do without a database; options must outlive the App.
+void add_current_option(Verb& verb, RevisionOptions& options);
+
+/// From --current, else from the database.
+[[nodiscard]] revision::AppliedHeads applied_heads(
+    const Context& context, const RevisionOptions& options, const revision::LineageSet& set
+);
+
+/// Progress goes to stdout, with --json to stderr so that stdout stays one document.
+[[nodiscard]] revision::RunOptions run_options(const Context& context);
+
+/// Where the files of a lineage are: directory itself, or its folder of that name where it has
+/// folders. Throws Error{usage, "no_directory"}.
+[[nodiscard]] std::filesystem::path lineage_directory(
+    const std::string& directory, revision::LineageName name
+);
+
+void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text);
+
+// Families of verbs, called by add_revision_verbs.
+void add_list_verbs(Verb& app, Context& context);
+void add_new_verbs(Verb& app, Context& context);
+void add_export_verb(Verb& app, Context& context);
+void add_init_verbs(Verb& app, Context& context);
+
+}  // namespace tapline::cli

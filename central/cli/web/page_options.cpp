@@ -1,0 +1,136 @@
+#include "central/cli/web/page_options.hpp"
+
+#include "central/cli/support/credentials.hpp"
+#include "central/service/service.hpp"
+#include "central/web/people.hpp"
+#include "common/secret_file.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+/// A relative name is one of systemd's credentials, where there are any.
+std::string page_file(const Context& context, const std::string& name) {
+    if (name.empty()) {
+        return {};
+    }
+    const auto path =
+        std::filesystem::path(context.environment("CREDENTIALS_DIRECTORY").value_or("")) / name;
+    const std::string text = read_small_file(path).value_or("");
+    if (text.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "tls_files",
+            path.string() + " is missing or empty",
+            "correct cert, key or proxy_ca under [page]"
+        );
+    }
+    return text;
+}
+
+void check_page_settings(const page::Settings& settings) {
+    const auto require = [](bool holds, const char* what) {
+        if (!holds) {
+            throw Error(
+                ErrorKind::usage,
+                "config",
+                std::string("under [page], ") + what,
+                "correct the configuration file; docs/page.md has examples"
+            );
+        }
+    };
+    require(
+        settings.certificate.empty() == settings.key.empty(), "cert and key must be set together"
+    );
+    require(
+        settings.proxy_ca.empty() == settings.proxy_name.empty(),
+        "proxy_ca and proxy_name must be set together"
+    );
+    require(settings.proxy_ca.empty() || !settings.key.empty(), "proxy_ca needs cert and key");
+    constexpr std::string_view scheme = "https://";
+    const std::string& url = settings.url;
+    require(
+        url.empty() ||
+            (url.starts_with(scheme) && url.size() > scheme.size() && !url.ends_with(":443") &&
+             url.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-:[]", scheme.size()) ==
+                 std::string::npos),
+        "url must be like https://taps.example: in lower case, without a path or :443"
+    );
+}
+
+/// nullopt: there is no page.
+std::optional<ListenAddress> page_address(const Settings& all, const std::string& flag) {
+    const std::string& listen = flag.empty() ? all.page.listen : flag;
+    if (listen.empty()) {
+        return std::nullopt;
+    }
+    check_page_settings(all.page);
+    const std::string where = flag.empty() ? "listen under [page]" : "--page";
+    const ListenAddress address = parse_listen(listen, true, where);
+    if (!is_loopback(address) && all.page.key.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "page_beyond_loopback",
+            where + ": '" + listen + "' can be reached from other machines, without TLS",
+            "set cert and key under [page], or listen on 127.0.0.1"
+        );
+    }
+    return address;
+}
+
+}  // namespace
+
+page::Settings read_page(ConfigFile& file) {
+    page::Settings read;
+    read.listen = file.text("page.listen").value_or("");
+    read.database_url = file.text("page.database_url").value_or("");
+    read.zone = file.text("page.zone").value_or(read.zone);
+    read.url = file.text("page.url").value_or("");
+    if (read.url.ends_with('/')) {
+        read.url.pop_back();
+    }
+    read.certificate = file.text("page.cert").value_or("");
+    read.key = file.text("page.key").value_or("");
+    read.proxy_ca = file.text("page.proxy_ca").value_or("");
+    read.proxy_name = file.text("page.proxy_name").value_or("");
+    read.session_minutes =
+        file.integer("page.session_minutes", 1, 30 * 24 * 60).value_or(read.session_minutes);
+    read.cache_s = file.integer("page.cache_s", 0, 60).value_or(read.cache_s);
+    return read;
+}
+
+std::optional<page::Options> page_options(const Context& context, const std::string& flag) {
+    const Settings& all = context.settings();
+    const auto address = page_address(all, flag);
+    if (!address) {
+        return std::nullopt;
+    }
+    page::Options options;
+    options.settings = all.page;
+    options.change = all.change;
+    options.price_from_journal = all.price_from_journal;
+    options.host = address->host;
+    options.port = address->port;
+    options.loopback = is_loopback(*address);
+    options.tls_chain = page_file(context, all.page.certificate);
+    options.tls_key = page_file(context, all.page.key);
+    options.proxy_roots = page_file(context, all.page.proxy_ca);
+    if (const auto handed = credential_database(context.environment, "page_database_url")) {
+        options.settings.database_url = handed->url;
+    } else if (!all.page.database_url.empty()) {
+        options.settings.database_url =
+            pg::parse_database_url(all.page.database_url, "database_url under [page]").url;
+    }
+    return options;
+}
+
+void check_page(const Context& context, const std::string& flag) {
+    const Settings& all = context.settings();
+    if (page_address(all, flag)) {
+        pg::Session session(context.connect_options());
+        page::require_page_tables(session);
+        page::require_zone(session, all.page.zone);
+    }
+}
+
+}  // namespace tapline::cli

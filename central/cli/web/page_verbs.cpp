@@ -1,0 +1,227 @@
+// people add, role, password, remove, list, log; controllers bar.
+#include <iostream>
+#include <memory>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/support/revision_options.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/web/bars.hpp"
+#include "central/web/people.hpp"
+#include "common/command_line.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct PeopleFlags {
+    std::string name;
+    std::string role = "see";
+    std::string server_user;
+    bool by_proxy = false;
+    std::int64_t limit = 100;
+};
+
+std::string typed_password(const char* prompt) {
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): the verb has one thread
+    const char* typed = ::getpass(prompt);
+    return typed == nullptr ? "" : typed;
+}
+
+/// Never from an argument, which every user of the machine can read.
+std::string new_password_hash(const PeopleFlags& flags) {
+    if (flags.by_proxy) {
+        return {};
+    }
+    if (::isatty(STDIN_FILENO) != 0) {
+        const std::string password = typed_password("Password: ");
+        if (password != typed_password("Repeat the password: ")) {
+            throw Error(
+                ErrorKind::usage,
+                "bad_password",
+                "the two passwords differ",
+                "nothing was changed; run the command again"
+            );
+        }
+        return page::hash_password(password);
+    }
+    std::string line;
+    for (char c = 0;
+         line.size() < 2 * page::max_password_bytes && std::cin.get(c) && c != '\n' && c != '\r';) {
+        line += c;
+    }
+    constexpr std::string_view byte_order_mark = "\uFEFF";
+    return page::hash_password(
+        line.substr(line.starts_with(byte_order_mark) ? byte_order_mark.size() : 0)
+    );
+}
+
+void print_role(const Context& context, const PeopleFlags& flags) {
+    print(
+        context,
+        {{"name", flags.name}, {"role", flags.role}},
+        fmt::format("{} has the role {}\n", flags.name, flags.role)
+    );
+}
+
+void add_person(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    page::add_account(
+        session,
+        {flags.name, page::role_of(flags.role), new_password_hash(flags), "", flags.server_user},
+        revision::who()
+    );
+    print_role(context, flags);
+}
+
+void change_role(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    page::set_role(session, flags.name, page::role_of(flags.role), revision::who());
+    print_role(context, flags);
+}
+
+void change_password(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    page::set_password(session, flags.name, new_password_hash(flags), revision::who());
+    print(
+        context,
+        {{"name", flags.name}},
+        fmt::format("the old password and the sessions of {} no longer work\n", flags.name)
+    );
+}
+
+void remove_person(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    page::remove_account(session, flags.name, revision::who());
+    const char* open =
+        page::has_accounts(session)
+            ? ""
+            : "; no account is left, so a page on the loopback address needs no login";
+    print(context, {{"removed", flags.name}}, fmt::format("{} is removed{}\n", flags.name, open));
+}
+
+void list_people(const Context& context, pg::Session& session, const PeopleFlags& /*flags*/) {
+    auto json = nlohmann::ordered_json::array();
+    std::string text;
+    for (const page::Account& one : page::list_accounts(session)) {
+        const bool by_proxy = one.password_hash.empty();
+        json.push_back(
+            {{"name", one.name},
+             {"role", to_string(one.role)},
+             {"by_proxy", by_proxy},
+             {"server_user", one.server_user}}
+        );
+        text += fmt::format(
+            "{:<30} {}{}{}\n",
+            one.name,
+            to_string(one.role),
+            one.server_user.empty() ? "" : ", server login " + one.server_user,
+            by_proxy ? ", logs in only through the proxy" : ""
+        );
+    }
+    print(context, {{"people", json}}, text.empty() ? "no accounts\n" : text);
+}
+
+void print_deeds(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    auto json = nlohmann::ordered_json::array();
+    std::string text;
+    for (const page::Deed& one : page::list_deeds(session, INT64_MAX, flags.limit)) {
+        json.push_back(
+            {{"at", one.at},
+             {"who", one.who},
+             {"address", one.address},
+             {"action", one.action},
+             {"detail", one.detail},
+             {"outcome", one.outcome}}
+        );
+        text += fmt::format(
+            "{}  {:<16} {:<15} {:<20} {:<16} {}\n",
+            one.at,
+            one.who,
+            one.address,
+            one.action,
+            one.outcome,
+            one.detail
+        );
+    }
+    print(context, {{"events", json}}, text.empty() ? "nothing is recorded\n" : text);
+}
+
+}  // namespace
+
+void add_people_verbs(Verb& app, Context& context) {
+    Verb* family = app.add_subcommand("people", "manage the accounts of the page");
+    family->require_subcommand();
+    family->footer(
+        "Passwords are asked for, or read from standard input. Examples:\n"
+        "  tapline-central people add anna --role approve\n  tapline-central people role anna "
+        "settle"
+    );
+    const auto flags = std::make_shared<PeopleFlags>();
+    const auto add = [&](const char* name, const char* help, decltype(&add_person) run) {
+        Verb* verb = add_verb(*family, context, name, help);
+        verb->callback([&context, flags, run] {
+            pg::Session session(context.connect_options());
+            page::require_page_tables(session);
+            run(context, session, *flags);
+        });
+        return verb;
+    };
+    Verb* adding = add("add", "add an account", add_person);
+    Verb* role = add("role", "change the role of an account", change_role);
+    Verb* password =
+        add("password", "set a new password and end the account's sessions", change_password);
+    for (Verb* verb : {adding, role, password, add("remove", "remove an account", remove_person)}) {
+        verb->add_option("name", flags->name, "the person's name or e-mail address")->required();
+    }
+    for (Verb* verb : {adding, password}) {
+        verb->add_flag(
+            "--by-proxy",
+            flags->by_proxy,
+            "no password: this person logs in through a trusted proxy"
+        );
+    }
+    const std::vector<std::string> roles{"see", "settle", "approve"};
+    adding->add_option("--role", flags->role, "each role includes those before it; default: see")
+        ->one_of(roles);
+    adding
+        ->add_option(
+            "--server-user",
+            flags->server_user,
+            "this person's login on the server, if it differs from the account's name. Central "
+            "links the two names, so that nobody can review their own change"
+        )
+        ->type_name("NAME");
+    role->add_option("role", flags->role, "the new role")->required()->one_of(roles);
+    add("list", "list the accounts", list_people);
+    add("log", "list logins, actions and refusals, newest first", print_deeds)
+        ->add_option("--limit", flags->limit, "show at most N lines")
+        ->in_range(1, 100'000)
+        ->type_name("N");
+}
+
+void add_bar_verb(Verb& family, Context& context) {
+    const auto name = std::make_shared<std::string>();
+    const auto controllers = std::make_shared<std::vector<std::string>>();
+    Verb* verb = add_verb(
+        family, context, "bar", "assign devices to a bar; the web page groups them by bar"
+    );
+    verb->add_option("bar", *name, "the bar's name; '' for none")->required();
+    verb->add_option("names", *controllers, "the controllers")->required();
+    verb->footer("Example:\n  tapline-central controllers bar 'Old Town' tap-1 tap-2");
+    verb->callback([&context, name, controllers] {
+        pg::Session session(context.connect_options());
+        page::set_bar(session, *controllers, *name, revision::who());
+        print(
+            context,
+            {{"bar", *name}, {"controllers", *controllers}},
+            fmt::format(
+                "the page shows {} under {}\n",
+                joined(*controllers),
+                name->empty() ? "no bar" : *name
+            )
+        );
+    });
+}
+
+}  // namespace tapline::cli
