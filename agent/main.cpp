@@ -20,7 +20,7 @@
 #include "agent/cli/setup_command.hpp"
 #include "agent/cli/status_verb.hpp"
 #include "common/command_line.hpp"
-#include "common/output.hpp"
+#include "common/system/output.hpp"
 
 namespace {
 

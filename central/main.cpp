@@ -2,7 +2,7 @@
 #include <exception>
 
 #include "central/cli/support/context.hpp"
-#include "common/output.hpp"
+#include "common/system/output.hpp"
 
 int main(int argc, char** argv) {
     try {

@@ -42,7 +42,7 @@ endif()
 find_package(SQLite3 REQUIRED)
 find_package(ZLIB REQUIRED)
 
-# Asio and Beast are compiled once, in common/net_impl.cpp; every other unit sees declarations only.
+# Asio and Beast are compiled once, in common/net/net_impl.cpp; every other unit sees declarations only.
 add_library(tapline_asio INTERFACE)
 target_compile_definitions(tapline_asio INTERFACE
     BOOST_ASIO_SEPARATE_COMPILATION BOOST_BEAST_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)

@@ -1,9 +1,10 @@
 tapline_library(tapline_common
-    SOURCES
-        backoff.cpp child.cpp clock.cpp config.cpp error.cpp export_file.cpp hex.cpp http_stream.cpp json_text.cpp output.cpp log.cpp net_impl.cpp notify.cpp net_tls_impl.cpp pki.cpp plain_io.cpp pour.cpp row_hash.cpp secret_file.cpp sha256.cpp shell.cpp
-        strings.cpp text.cpp wire_enroll.cpp wire_epoch.cpp wire_findings.cpp
-        wire_answer.cpp wire_batch.cpp wire_hello.cpp wire_json.cpp wire_parts.cpp wire_value.cpp
-    ALONE http_stream.cpp net_impl.cpp net_tls_impl.cpp row_hash.cpp sha256.cpp
+    SOURCES config.cpp error.cpp hex.cpp json_text.cpp log.cpp pour.cpp row_hash.cpp sha256.cpp strings.cpp text.cpp
+        net/backoff.cpp net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp net/pki.cpp system/child.cpp
+        system/clock.cpp system/notify.cpp system/output.cpp system/plain_io.cpp system/secret_file.cpp system/shell.cpp
+        wire/export_file.cpp wire/wire_answer.cpp wire/wire_batch.cpp wire/wire_enroll.cpp wire/wire_epoch.cpp
+        wire/wire_findings.cpp wire/wire_hello.cpp wire/wire_json.cpp wire/wire_parts.cpp wire/wire_value.cpp
+    ALONE net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp row_hash.cpp sha256.cpp
     LINK
         tapline_asio tapline_log tapline_text nlohmann_json::nlohmann_json
         tapline_toml OpenSSL::Crypto)

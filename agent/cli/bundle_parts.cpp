@@ -12,12 +12,12 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/identity/identity.hpp"
-#include "common/child.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/child.hpp"
+#include "common/system/clock.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {

@@ -14,11 +14,11 @@
 #include "agent/cli/tar_writer.hpp"
 #include "agent/cli/whole_file.hpp"
 #include "agent/service/living.hpp"
-#include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/shell.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {

@@ -15,7 +15,7 @@
 #include "agent/sync/https_transport.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/secret_input.hpp"
+#include "common/system/secret_input.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {

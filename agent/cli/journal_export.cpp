@@ -13,7 +13,7 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/json_text.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 

@@ -7,7 +7,7 @@
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::cli {
 

@@ -17,7 +17,7 @@
 #include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
 

@@ -7,8 +7,8 @@
 #include <sstream>
 
 #include "common/error.hpp"
-#include "common/secret_file.hpp"
 #include "common/strings.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
 

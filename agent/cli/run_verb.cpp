@@ -10,7 +10,7 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
 

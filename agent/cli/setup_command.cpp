@@ -17,7 +17,7 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "common/strings.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
 

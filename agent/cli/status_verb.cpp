@@ -30,13 +30,13 @@
 #include "agent/service/offline.hpp"
 #include "agent/service/settings.hpp"
 #include "agent/service/systemd_unit.hpp"
-#include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/salvage_note.hpp"
-#include "common/shell.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 

@@ -20,8 +20,8 @@
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/plain_io.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/plain_io.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
 

@@ -10,7 +10,7 @@
 #include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace tapline::cli {
 

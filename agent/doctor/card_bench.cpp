@@ -24,7 +24,7 @@
 #include "agent/journal/schema/adopt.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace fs = std::filesystem;
 

@@ -21,13 +21,13 @@
 #include "agent/sync/client.hpp"
 #include "agent/sync/hello_of.hpp"
 #include "agent/sync/https_transport.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 #include "common/version.hpp"
-#include "common/wire_findings.hpp"
+#include "common/wire/wire_findings.hpp"
 
 namespace asio = boost::asio;
 

@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::doctor {
 

@@ -18,7 +18,7 @@
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace tapline::doctor {
 

@@ -8,9 +8,9 @@
 #include "agent/doctor/looks.hpp"
 #include "agent/identity/identity.hpp"
 #include "agent/sync/https_transport.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
-#include "common/shell.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::doctor {
 

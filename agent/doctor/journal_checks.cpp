@@ -13,11 +13,11 @@
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/service/offline.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/pour.hpp"
-#include "common/shell.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::doctor {
 

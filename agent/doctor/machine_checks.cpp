@@ -11,8 +11,8 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "common/child.hpp"
 #include "common/counted.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::doctor {
 

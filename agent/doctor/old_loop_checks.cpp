@@ -7,8 +7,8 @@
 #include "agent/doctor/tap_program.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::doctor {
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::doctor {
 

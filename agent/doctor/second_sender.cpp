@@ -10,9 +10,9 @@
 #include "agent/journal/reading.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
-#include "common/shell.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 #include "common/test_pour.hpp"
 
 namespace tapline::doctor {

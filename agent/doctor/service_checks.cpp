@@ -6,9 +6,9 @@
 #include "agent/doctor/looks.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
-#include "common/child.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::doctor {
 

@@ -8,8 +8,8 @@
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "common/counted.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::doctor {
 

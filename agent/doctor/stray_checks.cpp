@@ -14,9 +14,9 @@
 #include "agent/journal/file/probe.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/service/living.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
+#include "common/system/clock.hpp"
 
 namespace fs = std::filesystem;
 

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace fs = std::filesystem;
 

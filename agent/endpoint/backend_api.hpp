@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "agent/endpoint/credit.hpp"
-#include "common/http.hpp"
+#include "common/net/http.hpp"
 
 namespace tapline::endpoint {
 

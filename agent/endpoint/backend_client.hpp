@@ -8,7 +8,7 @@
 
 #include "agent/endpoint/settings.hpp"
 #include "agent/sync/https_transport.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::endpoint {
 

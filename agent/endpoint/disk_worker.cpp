@@ -9,7 +9,7 @@
 #include "agent/journal/pours/test_pour.hpp"
 #include "agent/sync/signal.hpp"
 #include "common/spdlog.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace asio = boost::asio;
 

@@ -14,7 +14,7 @@
 #include <boost/asio/thread_pool.hpp>
 
 #include "agent/endpoint/credit.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::endpoint {
 

@@ -12,9 +12,9 @@
 #include <boost/asio/use_awaitable.hpp>
 
 #include "agent/endpoint/server.hpp"
-#include "common/notify.hpp"
-#include "common/secret_file.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/notify.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace asio = boost::asio;
 

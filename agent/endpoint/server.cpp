@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 
 #include "agent/endpoint/backend_api.hpp"
-#include "common/http_stream.hpp"
+#include "common/net/http_stream.hpp"
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;

@@ -13,7 +13,7 @@
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/pours/test_pour.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 #include "common/test_pour.hpp"
 
 namespace tapline::handover {

@@ -16,8 +16,8 @@
 #include "agent/journal/file/owner.hpp"
 #include "agent/service/living.hpp"
 #include "common/error.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::handover {
 

@@ -10,9 +10,9 @@
 #include "agent/handover/tap_restart.hpp"
 #include "agent/handover/texts.hpp"
 #include "agent/journal/file/owner.hpp"
-#include "common/secret_file.hpp"
 #include "common/strings.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::handover {
 

@@ -1,7 +1,7 @@
 #include "agent/handover/steps.hpp"
 
 #include "common/error.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::handover {
 

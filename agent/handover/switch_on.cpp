@@ -13,8 +13,8 @@
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/log.hpp"
-#include "common/secret_file.hpp"
-#include "common/shell.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/shell.hpp"
 
 namespace fs = std::filesystem;
 

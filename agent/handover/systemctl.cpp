@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include "agent/service/systemd_unit.hpp"
-#include "common/child.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::handover {
 

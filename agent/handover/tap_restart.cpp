@@ -13,9 +13,9 @@
 
 #include "agent/doctor/tap_phase.hpp"
 #include "agent/handover/systemctl.hpp"
-#include "common/child.hpp"
 #include "common/error.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/child.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::handover {
 

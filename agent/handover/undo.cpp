@@ -16,8 +16,8 @@
 #include "agent/journal/reading.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/counted.hpp"
-#include "common/secret_file.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::handover {
 

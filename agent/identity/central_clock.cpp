@@ -4,8 +4,8 @@
 #include <string>
 
 #include "common/error.hpp"
-#include "common/secret_file.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::identity {
 

@@ -6,7 +6,7 @@
 #include <functional>
 #include <optional>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::identity {
 

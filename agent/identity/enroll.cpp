@@ -10,7 +10,7 @@
 #include "agent/sync/client.hpp"
 #include "agent/sync/https_transport.hpp"
 #include "common/log.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace asio = boost::asio;
 

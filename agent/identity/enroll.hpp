@@ -8,7 +8,7 @@
 #include "agent/identity/identity.hpp"
 #include "agent/identity/token.hpp"
 #include "common/error.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::identity {
 

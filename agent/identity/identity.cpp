@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::identity {
 

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "agent/sync/credentials.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::identity {
 

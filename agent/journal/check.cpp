@@ -8,7 +8,7 @@
 #include "agent/journal/schema/inspect.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/raise.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::journal {
 

@@ -5,9 +5,9 @@
 #include <fmt/format.h>
 
 #include "agent/journal/pours/identity.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
+#include "common/system/clock.hpp"
 #include "common/version.hpp"
 
 namespace tapline::journal {

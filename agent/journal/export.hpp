@@ -1,4 +1,4 @@
-// Exports a journal's pours to a file for central (common/export_file.hpp).
+// Exports a journal's pours to a file for central (common/wire/export_file.hpp).
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "agent/journal/journal.hpp"
-#include "common/export_file.hpp"
+#include "common/wire/export_file.hpp"
 
 namespace tapline::journal {
 

@@ -39,10 +39,10 @@
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/journal/unsent_keeper.hpp"
-#include "common/clock.hpp"
 #include "common/log.hpp"
-#include "common/shell.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 #include "common/test_pour.hpp"
 
 namespace tapline::journal {

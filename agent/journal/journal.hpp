@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "agent/journal/pours/values.hpp"
-#include "common/clock.hpp"
 #include "common/pour.hpp"
 #include "common/row_hash.hpp"
-#include "common/wire.hpp"
+#include "common/system/clock.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::journal {
 

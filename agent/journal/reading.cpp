@@ -13,7 +13,7 @@
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/raise.hpp"
 #include "common/error.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::journal {
 

@@ -12,7 +12,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
 

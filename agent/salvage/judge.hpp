@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "agent/salvage/found.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::salvage {
 

@@ -31,7 +31,7 @@
 #include "agent/salvage/scan.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::salvage {
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "common/backoff.hpp"
 #include "common/config.hpp"
+#include "common/net/backoff.hpp"
 
 namespace tapline::service {
 

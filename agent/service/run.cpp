@@ -3,7 +3,7 @@
 #include <malloc.h>
 
 #include "agent/service/service.hpp"
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::service {
 

@@ -21,8 +21,8 @@
 #include "agent/service/status_file.hpp"
 #include "agent/service/wear.hpp"
 #include "agent/sync/watch.hpp"
-#include "common/clock.hpp"
-#include "common/notify.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/notify.hpp"
 
 namespace tapline::service {
 

@@ -9,11 +9,11 @@
 
 #include "agent/service/service.hpp"
 #include "agent/service/status_json.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 #include "common/version.hpp"
 
 namespace asio = boost::asio;

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "common/backoff.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"
+#include "common/net/backoff.hpp"
 
 namespace tapline::service {
 

@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "agent/journal/file/disk_use.hpp"
-#include "common/clock.hpp"
 #include "common/pour.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::service {
 

@@ -8,7 +8,7 @@
 #include <boost/asio/awaitable.hpp>
 
 #include "agent/sync/transport.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::sync {
 

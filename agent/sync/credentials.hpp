@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "common/pki.hpp"
-#include "common/tls_context.hpp"
+#include "common/net/pki.hpp"
+#include "common/net/tls_context.hpp"
 
 namespace tapline::sync {
 

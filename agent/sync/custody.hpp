@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::sync {
 

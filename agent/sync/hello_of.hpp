@@ -2,7 +2,7 @@
 #pragma once
 
 #include "agent/journal/journal.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::sync {
 

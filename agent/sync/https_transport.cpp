@@ -15,8 +15,8 @@
 #include <openssl/ssl.h>
 
 #include "common/error.hpp"
-#include "common/http_stream.hpp"
 #include "common/log.hpp"
+#include "common/net/http_stream.hpp"
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <optional>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::sync {
 

@@ -7,7 +7,7 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::sync {
 

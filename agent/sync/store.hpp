@@ -11,7 +11,7 @@
 #include <boost/asio/awaitable.hpp>
 
 #include "agent/journal/journal.hpp"
-#include "common/run_on.hpp"
+#include "common/net/run_on.hpp"
 
 namespace tapline::sync {
 

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "agent/sync/room.hpp"
-#include "common/clock.hpp"
 #include "common/pour.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::sync {
 

@@ -12,7 +12,7 @@
 #include "agent/sync/waits.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;

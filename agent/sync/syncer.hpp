@@ -22,9 +22,9 @@
 #include "agent/sync/store.hpp"
 #include "agent/sync/sync_status.hpp"
 #include "agent/sync/upkeep.hpp"
-#include "common/backoff.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/net/backoff.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::sync {
 

@@ -7,7 +7,7 @@
 #include "agent/sync/hello_of.hpp"
 #include "agent/sync/syncer.hpp"
 #include "common/spdlog.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace asio = boost::asio;
 

@@ -8,7 +8,7 @@
 #include "agent/sync/syncer.hpp"
 #include "agent/sync/waits.hpp"
 #include "common/log.hpp"
-#include "common/run_on.hpp"
+#include "common/net/run_on.hpp"
 #include "common/spdlog.hpp"
 
 namespace asio = boost::asio;

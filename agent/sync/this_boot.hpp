@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::sync {
 

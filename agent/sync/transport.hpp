@@ -6,7 +6,7 @@
 
 #include <boost/asio/awaitable.hpp>
 
-#include "common/http.hpp"
+#include "common/net/http.hpp"
 
 namespace tapline::sync {
 

@@ -14,9 +14,9 @@
 #include "agent/sync/store.hpp"
 #include "agent/sync/sync_status.hpp"
 #include "agent/sync/this_boot.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
-#include "common/wire.hpp"
+#include "common/system/clock.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::sync {
 

@@ -11,9 +11,9 @@
 
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/sync/waits.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/clock.hpp"
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;

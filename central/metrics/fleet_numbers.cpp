@@ -5,8 +5,8 @@
 #include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/net/run_on.hpp"
 #include "common/one_line.hpp"
-#include "common/run_on.hpp"
 #include "common/spdlog.hpp"
 
 namespace asio = boost::asio;

@@ -11,7 +11,7 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/thread_pool.hpp>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::metrics {
 

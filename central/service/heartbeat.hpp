@@ -5,7 +5,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 
-#include "common/notify.hpp"
+#include "common/system/notify.hpp"
 
 namespace tapline::cli {
 

@@ -20,8 +20,8 @@
 #include "central/service/gateway_run.hpp"
 #include "central/service/start_checks.hpp"
 #include "common/error.hpp"
-#include "common/secret_file.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
 

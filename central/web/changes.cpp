@@ -9,7 +9,7 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace tapline::page {
 

@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "central/web/views.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::page {
 

@@ -4,7 +4,7 @@
 #include "central/web/service.hpp"
 #include "central/web/view.hpp"
 #include "common/error.hpp"
-#include "common/http.hpp"
+#include "common/net/http.hpp"
 
 namespace tapline::page {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "central/web/web.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::page {
 

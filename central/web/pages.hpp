@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "central/web/door.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::page {
 

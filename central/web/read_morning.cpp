@@ -10,7 +10,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::page {
 

@@ -3,7 +3,7 @@
 #include "central/web/read.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::page {
 

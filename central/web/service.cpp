@@ -15,8 +15,8 @@
 #include "central/web/exports.hpp"
 #include "central/web/pages.hpp"
 #include "common/log.hpp"
+#include "common/net/run_on.hpp"
 #include "common/one_line.hpp"
-#include "common/run_on.hpp"
 #include "common/spdlog.hpp"
 
 namespace tapline::page {

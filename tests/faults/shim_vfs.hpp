@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::test {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <map>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::test {
 

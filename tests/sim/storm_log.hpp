@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::test {
 

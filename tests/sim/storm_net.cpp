@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 #include "tests/sim/ledger.hpp"
 #include "tests/sqlite/files.hpp"
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "agent/sync/transport.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
-#include "common/wire.hpp"
+#include "common/system/clock.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::test {
 

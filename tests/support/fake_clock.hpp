@@ -9,7 +9,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::test {
 

@@ -8,8 +8,8 @@
 #include "agent/sync/credentials.hpp"
 #include "central/ingest/gateway/server_tls.hpp"
 #include "central/ingest/trust/authority.hpp"
-#include "common/clock.hpp"
-#include "common/pki.hpp"
+#include "common/net/pki.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::test {
 

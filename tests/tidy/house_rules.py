@@ -64,7 +64,7 @@ ALLOWED["central/service"] = set(ALLOWED["central/cli"])
 ALLOWED["central/cli"].add("central/service")
 # Which folders may include a library's headers.
 FENCES = {
-    r"<boost/beast": ("agent/sync/https_transport", "agent/endpoint/server", "central/ingest/gateway/server", "common/http_stream", "common/net_impl"),
+    r"<boost/beast": ("agent/sync/https_transport", "agent/endpoint/server", "central/ingest/gateway/server", "common/net/http_stream", "common/net/net_impl"),
     r"<libpq-fe.h": ("central/db/pg/", "bench/"),
     r"<pqxx/": ("central/metrics/",),
     r"<SQLiteCpp": ("agent/journal/", "bench/"),

@@ -1,4 +1,4 @@
-#include "common/backoff.hpp"
+#include "common/net/backoff.hpp"
 
 #include <catch2/catch.hpp>
 

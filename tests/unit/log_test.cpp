@@ -2,10 +2,10 @@
 
 #include <catch2/catch.hpp>
 
-#include "common/clock.hpp"
 #include "common/error.hpp"
-#include "common/http.hpp"
+#include "common/net/http.hpp"
 #include "common/one_line.hpp"
+#include "common/system/clock.hpp"
 
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
 

@@ -1,4 +1,4 @@
-#include "common/run_on.hpp"
+#include "common/net/run_on.hpp"
 
 #include <stdexcept>
 #include <string>

@@ -5,11 +5,11 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "common/clock.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"
-#include "common/pki.hpp"
-#include "common/secret_file.hpp"
+#include "common/net/pki.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::test {
 

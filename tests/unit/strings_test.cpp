@@ -5,7 +5,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
 

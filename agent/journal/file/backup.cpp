@@ -15,9 +15,9 @@
 
 #include "agent/journal/file/disk_use.hpp"
 #include "agent/journal/file/probe.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::journal {
 

@@ -17,7 +17,7 @@
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::journal {
 

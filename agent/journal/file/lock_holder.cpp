@@ -15,7 +15,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace tapline::journal {
 

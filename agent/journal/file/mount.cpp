@@ -15,9 +15,9 @@
 #include <fmt/format.h>
 #include <linux/magic.h>
 
-#include "common/plain_io.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/plain_io.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::journal {
 

@@ -12,8 +12,8 @@
 #include "agent/journal/file/rival.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
-#include "common/shell.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::journal {
 

@@ -16,8 +16,8 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::journal {
 

@@ -14,7 +14,7 @@
 
 #include "agent/journal/file/backup.hpp"
 #include "common/error.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::journal {
 

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
-#include "common/clock.hpp"
 #include "common/pour.hpp"
-#include "common/wire.hpp"
+#include "common/system/clock.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::journal {
 

@@ -4,9 +4,9 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/secret_file.hpp"
 #include "common/spdlog.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
 

@@ -9,7 +9,7 @@
 
 #include "common/pour.hpp"
 #include "common/row_hash.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::journal {
 

@@ -15,7 +15,7 @@
 #include "common/pour.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::journal {
 

@@ -14,7 +14,7 @@
 #include "agent/journal/schema/rehearse.hpp"
 #include "agent/journal/schema/schema_run.hpp"
 #include "agent/journal/schema/step_tables.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
 

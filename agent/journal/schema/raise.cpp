@@ -10,8 +10,8 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
-#include "common/secret_file.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::journal {
 

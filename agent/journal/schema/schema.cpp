@@ -10,7 +10,7 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/journal/schema/stepped.hpp"
 #include "agent/journal/schema/totals.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
 

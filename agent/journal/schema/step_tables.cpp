@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/first_column.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
 

@@ -9,7 +9,7 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "agent/journal/schema/totals.hpp"
 #include "common/revision/digest.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 #include "common/version.hpp"
 
 namespace tapline::journal {

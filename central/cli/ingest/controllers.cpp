@@ -12,8 +12,8 @@
 #include "central/ingest/trust/files.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
-#include "common/secret_file.hpp"
 #include "common/strings.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
 

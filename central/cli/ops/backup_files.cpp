@@ -14,12 +14,12 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::cli {
 

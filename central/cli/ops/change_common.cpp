@@ -9,7 +9,7 @@
 #include "central/ops/plan/planned.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/output.hpp"
+#include "common/system/output.hpp"
 
 namespace tapline::cli {
 

@@ -11,12 +11,12 @@
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/standing.hpp"
-#include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::cli {
 

@@ -15,11 +15,11 @@
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/standing.hpp"
 #include "central/ops/rollback/way_back.hpp"
-#include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::cli {
 

@@ -17,10 +17,10 @@
 #include "central/service/service.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
-#include "common/secret_file.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/shell.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
 

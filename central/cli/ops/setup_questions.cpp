@@ -4,8 +4,8 @@
 
 #include <unistd.h>
 
-#include "common/secret_input.hpp"
 #include "common/strings.hpp"
+#include "common/system/secret_input.hpp"
 
 namespace tapline::cli {
 

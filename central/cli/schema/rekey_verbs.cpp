@@ -21,11 +21,11 @@
 #include "central/schema/rekey/phases.hpp"
 #include "central/schema/rekey/retreat.hpp"
 #include "central/schema/rekey/verify.hpp"
-#include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 

@@ -15,8 +15,8 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 

@@ -8,11 +8,11 @@
 #include "central/cli/schema/revision_autogenerate.hpp"
 #include "central/cli/schema/revision_file.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "common/clock.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::cli {
 

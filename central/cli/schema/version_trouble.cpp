@@ -13,8 +13,8 @@
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/counted.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 

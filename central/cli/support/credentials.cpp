@@ -1,6 +1,6 @@
 #include "central/cli/support/credentials.hpp"
 
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace fs = std::filesystem;
 

@@ -8,8 +8,8 @@
 #include "central/db/access/environment.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 

@@ -3,7 +3,7 @@
 #include "central/cli/support/credentials.hpp"
 #include "central/service/service.hpp"
 #include "central/web/people.hpp"
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "central/db/compat/verdict.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::compat {
 

@@ -14,7 +14,7 @@
 
 #include "common/error.hpp"
 #include "common/row_hash.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::pg {
 

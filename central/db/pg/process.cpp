@@ -15,9 +15,9 @@
 
 #include <fmt/format.h>
 
-#include "common/child.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::pg {
 

@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "central/db/pg/session.hpp"
-#include "common/child.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::pg {
 

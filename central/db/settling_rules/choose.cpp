@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/fit.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::bar {
 

@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "common/clock.hpp"
 #include "common/row_hash.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::fleet {
 

@@ -10,7 +10,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/pki.hpp"
+#include "common/net/pki.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::fleet {

@@ -8,7 +8,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ingest/fleet/caller.hpp"
 #include "central/ingest/trust/authority.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::fleet {
 

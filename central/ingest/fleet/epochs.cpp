@@ -16,7 +16,7 @@
 #include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::fleet {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "central/db/pg/session.hpp"
-#include "common/wire_findings.hpp"
+#include "common/wire/wire_findings.hpp"
 
 namespace tapline::fleet {
 

@@ -16,10 +16,10 @@
 #include "central/ingest/settle/rows.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::fleet {
 

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <string>
 
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::fleet::problems {
 

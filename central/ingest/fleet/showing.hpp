@@ -6,7 +6,7 @@
 #include <string>
 
 #include "central/db/pg/session.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::fleet {
 

@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::gateway {
 

@@ -9,8 +9,8 @@
 
 #include "central/ingest/fleet/caller.hpp"
 #include "central/ingest/settle/settler.hpp"
-#include "common/wire.hpp"
-#include "common/wire_findings.hpp"
+#include "common/wire/wire.hpp"
+#include "common/wire/wire_findings.hpp"
 
 namespace tapline::gateway {
 

@@ -5,7 +5,7 @@
 #include <chrono>
 #include <cstddef>
 
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::gateway {
 

@@ -38,7 +38,7 @@ std::optional<std::chrono::seconds> Pace::ask(const std::string& journal, MonoTi
         remember(journal, {.inside = true, .until = now + rules_.session, .turn = {}, .place = {}});
         return std::nullopt;
     }
-    // Agents add up to half of what they are told (common/backoff.hpp), and a minute for a slow
+    // Agents add up to half of what they are told (common/net/backoff.hpp), and a minute for a slow
     // one.
     const auto turn = now + wait;
     const auto until = turn + wait / 2 + std::chrono::minutes(1);

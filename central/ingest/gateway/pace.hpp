@@ -11,7 +11,7 @@
 #include <string>
 #include <unordered_map>
 
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::gateway {
 

@@ -7,8 +7,8 @@
 #include "central/ingest/gateway/problem.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/net/run_on.hpp"
 #include "common/one_line.hpp"
-#include "common/run_on.hpp"
 #include "common/spdlog.hpp"
 
 namespace asio = boost::asio;

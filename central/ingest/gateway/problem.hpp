@@ -5,8 +5,8 @@
 #include <chrono>
 #include <string>
 
-#include "common/http.hpp"
-#include "common/wire.hpp"
+#include "common/net/http.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::gateway {
 

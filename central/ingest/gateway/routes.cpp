@@ -11,7 +11,7 @@
 #include "central/ingest/gateway/problem.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
-#include "common/run_on.hpp"
+#include "common/net/run_on.hpp"
 #include "common/strings.hpp"
 
 namespace asio = boost::asio;

@@ -15,7 +15,7 @@
 #include "central/ingest/gateway/attempts.hpp"
 #include "central/ingest/gateway/backend.hpp"
 #include "central/ingest/gateway/pace.hpp"
-#include "common/http.hpp"
+#include "common/net/http.hpp"
 
 namespace tapline::gateway {
 

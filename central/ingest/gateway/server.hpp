@@ -13,7 +13,7 @@
 #include "central/ingest/gateway/limits.hpp"
 #include "central/ingest/gateway/server_tls.hpp"
 #include "central/ingest/gateway/tally.hpp"
-#include "common/http.hpp"
+#include "common/net/http.hpp"
 
 namespace tapline::gateway {
 

@@ -16,7 +16,7 @@
 
 #include "central/ingest/gateway/server.hpp"
 #include "central/ingest/gateway/turnstile.hpp"
-#include "common/http_stream.hpp"
+#include "common/net/http_stream.hpp"
 
 namespace tapline::gateway {
 

@@ -6,7 +6,7 @@
 #include <openssl/ssl.h>
 
 #include "common/error.hpp"
-#include "common/pki.hpp"
+#include "common/net/pki.hpp"
 
 namespace asio = boost::asio;
 

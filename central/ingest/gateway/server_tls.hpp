@@ -5,8 +5,8 @@
 
 #include <boost/asio/ssl/verify_context.hpp>
 
-#include "common/http.hpp"
-#include "common/tls_context.hpp"
+#include "common/net/http.hpp"
+#include "common/net/tls_context.hpp"
 
 namespace tapline::gateway {
 

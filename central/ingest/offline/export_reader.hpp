@@ -1,4 +1,4 @@
-// A file of `tapline-agent journal export`, line by line (common/export_file.hpp). Packed or not.
+// A file of `tapline-agent journal export`, line by line (common/wire/export_file.hpp). Packed or not.
 #pragma once
 
 #include <filesystem>
@@ -6,8 +6,8 @@
 #include <optional>
 #include <string>
 
-#include "common/export_file.hpp"
-#include "common/wire.hpp"
+#include "common/wire/export_file.hpp"
+#include "common/wire/wire.hpp"
 
 struct gzFile_s;  // zlib's
 

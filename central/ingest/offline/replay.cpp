@@ -9,8 +9,8 @@
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/settle/group.hpp"
 #include "central/ingest/settle/prepare.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::offline {
 

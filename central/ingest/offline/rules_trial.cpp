@@ -12,9 +12,9 @@
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/rows.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::offline {
 

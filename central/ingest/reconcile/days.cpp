@@ -7,7 +7,7 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::reconcile {
 

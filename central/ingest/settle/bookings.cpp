@@ -2,8 +2,8 @@
 
 #include "central/db/pg/array.hpp"
 #include "central/ingest/settle/charge.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::settle {
 

@@ -15,11 +15,11 @@
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/pour_ids.hpp"
 #include "central/ingest/settle/statements.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::settle {
 

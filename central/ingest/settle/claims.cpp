@@ -6,8 +6,8 @@
 #include <set>
 
 #include "central/db/pg/array.hpp"
-#include "common/clock.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::settle {
 

@@ -9,8 +9,8 @@
 #include "central/ingest/settle/ladder.hpp"
 #include "central/ingest/settle/parts.hpp"
 #include "central/ingest/settle/problems.hpp"
-#include "common/clock.hpp"
 #include "common/one_line.hpp"
+#include "common/system/clock.hpp"
 #include "common/test_pour.hpp"
 
 namespace tapline::settle {

@@ -16,7 +16,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/settler.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::settle {
 

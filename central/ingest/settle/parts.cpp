@@ -11,7 +11,7 @@
 #include "central/ingest/settle/shape_gate.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::settle {
 

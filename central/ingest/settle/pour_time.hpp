@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "common/pour.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::settle {
 

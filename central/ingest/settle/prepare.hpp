@@ -10,7 +10,7 @@
 
 #include "central/ingest/settle/pour_time.hpp"
 #include "common/row_hash.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::settle {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "common/pour.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::settle::problems {
 

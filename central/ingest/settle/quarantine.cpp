@@ -21,7 +21,7 @@
 #include "common/one_line.hpp"
 #include "common/salvage_note.hpp"
 #include "common/test_pour.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::settle {
 

@@ -17,12 +17,12 @@
 #include "central/ingest/settle/statements.hpp"
 #include "central/ingest/settle/tap_owner.hpp"
 #include "central/ingest/settle/visit_review.hpp"
-#include "common/clock.hpp"
 #include "common/log.hpp"
 #include "common/refusal_row.hpp"
 #include "common/salvage_note.hpp"
 #include "common/strings.hpp"
-#include "common/wire.hpp"
+#include "common/system/clock.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::settle {
 

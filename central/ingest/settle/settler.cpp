@@ -15,7 +15,7 @@
 
 #include "central/ingest/settle/lanes.hpp"
 #include "central/ingest/settle/problems.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::settle {
 

@@ -13,7 +13,7 @@
 
 #include <boost/asio/awaitable.hpp>
 
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::settle {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "common/pki.hpp"
+#include "common/net/pki.hpp"
 
 namespace tapline::trust {
 

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "common/secret_file.hpp"
-#include "common/shell.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::trust {
 

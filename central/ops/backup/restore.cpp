@@ -10,12 +10,12 @@
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/plain_io.hpp"
 #include "common/strings.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/plain_io.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::backup {
 

@@ -9,7 +9,7 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::backup {
 

@@ -20,7 +20,7 @@
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::backup {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "central/db/pg/session.hpp"
-#include "common/child.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::backup {
 

@@ -18,12 +18,12 @@
 #include "central/schema/rekey/conversion.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
-#include "common/clock.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::change {
 

@@ -12,8 +12,8 @@
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
-#include "common/plain_io.hpp"
 #include "common/strings.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace tapline::change {
 

@@ -17,8 +17,8 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::change {
 

@@ -5,12 +5,12 @@
 
 #include <fmt/format.h>
 
-#include "common/child.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
-#include "common/secret_file.hpp"
+#include "common/system/child.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::change {
 

@@ -13,14 +13,14 @@
 
 #include <fmt/format.h>
 
-#include "common/clock.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
-#include "common/plain_io.hpp"
 #include "common/row_hash.hpp"
-#include "common/secret_file.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/plain_io.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::change {
 

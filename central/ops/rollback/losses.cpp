@@ -13,8 +13,8 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
-#include "common/shell.hpp"
 #include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::change {
 

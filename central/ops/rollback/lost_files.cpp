@@ -7,7 +7,7 @@
 
 #include "common/log.hpp"
 #include "common/one_line.hpp"
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::change {
 

@@ -19,8 +19,8 @@
 #include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/carry_page.hpp"
 #include "central/ops/rollback/swap.hpp"
-#include "common/clock.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::change {
 

@@ -9,9 +9,9 @@
 #include "central/ops/setup/config_edit.hpp"
 #include "common/config.hpp"
 #include "common/log.hpp"
-#include "common/secret_file.hpp"
 #include "common/strings.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/secret_file.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::setup {
 

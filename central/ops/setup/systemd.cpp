@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include "common/child.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::setup {
 

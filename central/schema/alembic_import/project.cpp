@@ -9,8 +9,8 @@
 
 #include "central/schema/alembic_import/traceback.hpp"
 #include "common/error.hpp"
-#include "common/plain_io.hpp"
 #include "common/strings.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace tapline::alembic {
 

@@ -14,7 +14,7 @@
 
 #include "central/schema/alembic_import/convert.hpp"
 #include "central/schema/alembic_import/history.hpp"
-#include "common/child.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::alembic {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "common/child.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::alembic {
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 namespace tapline::lint {
 

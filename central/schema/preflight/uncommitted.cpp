@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "common/child.hpp"
 #include "common/config.hpp"
 #include "common/log.hpp"
+#include "common/system/child.hpp"
 
 namespace tapline::preflight {
 

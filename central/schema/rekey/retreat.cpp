@@ -9,7 +9,7 @@
 #include "central/schema/revision/alone.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::rekey {
 

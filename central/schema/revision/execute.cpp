@@ -15,7 +15,7 @@
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/strings.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::revision {
 

@@ -7,7 +7,7 @@
 #include "central/schema/revision/embedded_files.hpp"
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::revision {
 

@@ -10,7 +10,7 @@
 #include "central/schema/revision/rules_table.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
-#include "common/test_hook.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::revision {
 

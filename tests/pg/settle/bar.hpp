@@ -10,7 +10,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ingest/fleet/hello.hpp"
 #include "central/ingest/settle/settler.hpp"
-#include "common/wire.hpp"
+#include "common/wire/wire.hpp"
 
 namespace tapline::test {
 

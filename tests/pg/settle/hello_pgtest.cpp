@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/fleet/controllers.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 #include "tests/pg/settle/bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -11,7 +11,7 @@
 #include "central/ingest/reconcile/read_accounts.hpp"
 #include "central/ingest/settle/quarantine.hpp"
 #include "central/ingest/settle/release.hpp"
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 #include "tests/pg/settle/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
 

@@ -1,4 +1,4 @@
-#include "common/child.hpp"
+#include "common/system/child.hpp"
 
 #include <csignal>
 #include <cstdlib>

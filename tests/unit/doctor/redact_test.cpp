@@ -5,7 +5,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "common/pki.hpp"
+#include "common/net/pki.hpp"
 
 namespace tapline::test {
 

@@ -9,7 +9,7 @@
 #include <catch2/catch.hpp>
 
 #include "agent/endpoint/backend_api.hpp"
-#include "common/http_stream.hpp"
+#include "common/net/http_stream.hpp"
 
 namespace tapline::test {
 

@@ -1,5 +1,5 @@
 // Another program, with limits.
-#include "common/child.hpp"
+#include "common/system/child.hpp"
 
 #include <catch2/catch.hpp>
 

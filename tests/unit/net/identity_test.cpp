@@ -14,7 +14,7 @@
 #include "agent/identity/token.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "common/error.hpp"
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 #include "tests/support/fake_clock.hpp"
 
 namespace asio = boost::asio;

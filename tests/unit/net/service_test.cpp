@@ -13,7 +13,7 @@
 #include "agent/service/status_file.hpp"
 #include "agent/service/status_json.hpp"
 #include "common/error.hpp"
-#include "common/notify.hpp"
+#include "common/system/notify.hpp"
 
 using namespace std::chrono_literals;
 using tapline::service::Flags;

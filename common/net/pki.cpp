@@ -1,4 +1,4 @@
-#include "common/pki.hpp"
+#include "common/net/pki.hpp"
 
 #include <array>
 #include <ctime>

@@ -1,7 +1,7 @@
 #include "common/format.hpp"
 #include "common/json_text.hpp"
-#include "common/wire_parts.hpp"
-#include "common/wire_value.hpp"
+#include "common/wire/wire_parts.hpp"
+#include "common/wire/wire_value.hpp"
 
 namespace tapline::wire {
 

@@ -1,10 +1,10 @@
-#include "common/wire_findings.hpp"
+#include "common/wire/wire_findings.hpp"
 
 #include <algorithm>
 #include <span>
 
 #include "common/log.hpp"
-#include "common/wire_json.hpp"
+#include "common/wire/wire_json.hpp"
 
 namespace tapline::wire {
 

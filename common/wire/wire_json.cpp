@@ -1,4 +1,4 @@
-#include "common/wire_json.hpp"
+#include "common/wire/wire_json.hpp"
 
 #include <algorithm>
 

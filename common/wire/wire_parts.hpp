@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "common/wire.hpp"
-#include "common/wire_json.hpp"
+#include "common/wire/wire.hpp"
+#include "common/wire/wire_json.hpp"
 
 namespace tapline::wire {
 

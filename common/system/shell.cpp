@@ -1,4 +1,4 @@
-#include "common/shell.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline {
 

@@ -1,8 +1,8 @@
-#include "common/export_file.hpp"
+#include "common/wire/export_file.hpp"
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/wire_json.hpp"
+#include "common/wire/wire_json.hpp"
 
 namespace tapline::wire {
 

@@ -1,4 +1,4 @@
-#include "common/notify.hpp"
+#include "common/system/notify.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -1,4 +1,4 @@
-#include "common/wire_value.hpp"
+#include "common/wire/wire_value.hpp"
 
 #include <algorithm>
 #include <array>
@@ -10,8 +10,8 @@
 #include <openssl/evp.h>
 
 #include "common/format.hpp"
-#include "common/wire.hpp"
-#include "common/wire_json.hpp"
+#include "common/wire/wire.hpp"
+#include "common/wire/wire_json.hpp"
 
 namespace tapline::wire {
 

@@ -1,5 +1,5 @@
 #include "common/error.hpp"
-#include "common/wire_parts.hpp"
+#include "common/wire/wire_parts.hpp"
 
 namespace tapline::wire {
 

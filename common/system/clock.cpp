@@ -1,4 +1,4 @@
-#include "common/clock.hpp"
+#include "common/system/clock.hpp"
 
 #include <fstream>
 

@@ -1,4 +1,4 @@
-#include "common/secret_file.hpp"
+#include "common/system/secret_file.hpp"
 
 #include <array>
 #include <cerrno>

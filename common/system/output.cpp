@@ -1,4 +1,4 @@
-#include "common/output.hpp"
+#include "common/system/output.hpp"
 
 #include <cerrno>
 #include <cstdio>

@@ -1,4 +1,4 @@
-#include "common/http_stream.hpp"
+#include "common/net/http_stream.hpp"
 
 #include <array>
 #include <span>

@@ -1,5 +1,5 @@
-#include "common/pki.hpp"
-#include "common/wire_parts.hpp"
+#include "common/net/pki.hpp"
+#include "common/wire/wire_parts.hpp"
 
 namespace tapline::wire {
 

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "common/wire_parts.hpp"
+#include "common/wire/wire_parts.hpp"
 
 namespace tapline::wire {
 

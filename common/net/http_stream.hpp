@@ -18,7 +18,7 @@
 #include <boost/beast/http/string_body.hpp>
 #include <openssl/types.h>
 
-#include "common/tls_context.hpp"
+#include "common/net/tls_context.hpp"
 
 namespace boost::asio::ssl {
 class verify_context;

@@ -1,4 +1,4 @@
-#include "common/wire_parts.hpp"
+#include "common/wire/wire_parts.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "common/plain_io.hpp"
+#include "common/system/plain_io.hpp"
 
 #include <cerrno>
 #include <fstream>

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "common/clock.hpp"
 #include "common/row_hash.hpp"
+#include "common/system/clock.hpp"
 
 struct evp_pkey_st;
 struct x509_st;

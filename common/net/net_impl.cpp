@@ -4,7 +4,7 @@
 #include <boost/asio/impl/src.hpp>
 #include <boost/beast/src.hpp>
 
-#include "common/http.hpp"
+#include "common/net/http.hpp"
 
 namespace tapline::http {
 
