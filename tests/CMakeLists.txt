@@ -113,11 +113,16 @@ function(tapline_pg_tests name)
     endforeach()
 endfunction()
 
-foreach(folder IN ITEMS unit unit/doctor unit/endpoint unit/handover unit/revision unit/net sqlite journal_next faults)
+foreach(folder IN ITEMS unit/common unit/common/revision unit/agent/doctor unit/agent/endpoint unit/agent/handover
+        unit/agent/sync sqlite journal_next faults)
     add_subdirectory(${folder})
 endforeach()
 if(TAPLINE_CENTRAL)
-    foreach(folder IN ITEMS unit/lint unit/settle unit/reconcile unit/catalog unit/import unit/backup unit/change unit/rekey unit/page pg pg/settle pg/catalog pg/draft sim fuzz)
+    foreach(folder IN ITEMS ingest/fleet ingest/gateway ingest/reconcile ingest/settle schema/alembic_import
+            schema/catalog schema/lint schema/rekey ops/backup ops/change web)
+        add_subdirectory(unit/central/${folder})
+    endforeach()
+    foreach(folder IN ITEMS pg pg/ingest pg/schema/autogenerate pg/schema/catalog sim fuzz)
         add_subdirectory(${folder})
     endforeach()
     # These run programs and scripts, and are there once: not in the second tree.

@@ -2,7 +2,7 @@
 tapline_pg_tests(sim_tests
     SOURCES ledger.cpp sim_bar.cpp sim_central.cpp sim_fleet.cpp storm.cpp storm_central.cpp storm_device.cpp
         storm_net.cpp storm_plan.cpp storm_tap.cpp ../faults/faulty_disk.cpp ../faults/shim_vfs.cpp
-        ../pg/settle/bar.cpp ../sqlite/files.cpp
+        ../pg/ingest/bar.cpp ../sqlite/files.cpp
     FILES fleet_pgtest.cpp storm_pgtest.cpp
     LINK tapline_gateway tapline_fleet tapline_hold tapline_settle tapline_sync tapline_journal tapline_agent_service
         SQLite::SQLite3)

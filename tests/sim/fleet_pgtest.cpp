@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 
 #include "common/spdlog.hpp"
-#include "tests/pg/settle/bar.hpp"
+#include "tests/pg/ingest/bar.hpp"
 #include "tests/sim/sim_bar.hpp"
 #include "tests/sim/sim_central.hpp"
 #include "tests/sim/sim_fleet.hpp"

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "tests/pg/settle/bar.hpp"
+#include "tests/pg/ingest/bar.hpp"
 #include "tests/sim/sim_bar.hpp"
 #include "tests/sqlite/files.hpp"
 

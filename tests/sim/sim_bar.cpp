@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "tests/pg/settle/bar.hpp"
+#include "tests/pg/ingest/bar.hpp"
 
 namespace tapline::test {
 

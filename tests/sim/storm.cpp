@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "tests/pg/settle/bar.hpp"
+#include "tests/pg/ingest/bar.hpp"
 #include "tests/sim/sim_bar.hpp"
 
 using namespace std::chrono_literals;

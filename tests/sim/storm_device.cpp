@@ -14,7 +14,7 @@
 
 #include "agent/journal/schema/adopt.hpp"
 #include "agent/service/mending.hpp"
-#include "tests/pg/settle/bar.hpp"
+#include "tests/pg/ingest/bar.hpp"
 #include "tests/sim/sim_fleet.hpp"
 
 namespace asio = boost::asio;

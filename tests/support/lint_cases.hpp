@@ -1,4 +1,4 @@
-// The cases of tests/unit/lint/hazards.txt: SQL and what lint must find in it. The unit test judges
+// The cases of tests/unit/central/schema/lint/hazards.txt: SQL and what lint must find in it. The unit test judges
 // lint by them, the PostgreSQL test judges them by a server.
 #pragma once
 

@@ -1,8 +1,8 @@
 """Asks the real Alembic 1.8 what it makes of many graphs, database states and arguments, and prints the answers as
-the fixture of tests/unit/revision/alembic_test.cpp. Run by hand, with Debian's python3-alembic:
+the fixture of tests/unit/common/revision/alembic_test.cpp. Run by hand, with Debian's python3-alembic:
 
     export PYTHONHASHSEED=0
-    python3 tests/support/revision/alembic_expectations.py > tests/unit/revision/alembic_expectations.json
+    python3 tests/support/revision/alembic_expectations.py > tests/unit/common/revision/alembic_expectations.json
 
 The graphs are made here, from a fixed seed. Steps are written as a set: Alembic's order between independent branches
 differs from version to version. An answer is the kind of an error (the words of our JSON contract), or

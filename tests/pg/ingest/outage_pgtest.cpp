@@ -1,0 +1,563 @@
+// The bar keeps working while pours wait on a tap: it authorises, books by hand, changes prices and
+// kegs, closes shifts and migrates. Its books must be right once those pours arrive.
+#include <catch2/catch.hpp>
+#include <fmt/format.h>
+
+#include "central/db/access/grants.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/reconcile/correct.hpp"
+#include "central/ingest/reconcile/journals.hpp"
+#include "central/ingest/reconcile/late_pours.hpp"
+#include "central/ingest/reconcile/read_accounts.hpp"
+#include "central/ingest/settle/quarantine.hpp"
+#include "central/ingest/settle/release.hpp"
+#include "common/system/clock.hpp"
+#include "tests/pg/ingest/later_bar.hpp"
+#include "tests/support/pg_cluster.hpp"
+
+namespace tapline::test {
+
+namespace {
+
+std::string evening(int second) {
+    return fmt::format("2026-11-20T18:{:02}:{:02}Z", second / 60, second % 60);
+}
+
+/// Two visits with 100.00 each, and one tap whose beer costs a cent per ml. Times are in seconds of
+/// the evening, and a pour takes four.
+struct OutageFixture {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    Bar bar{session};
+    LaterBar backend{session};
+    FakeJournal journal{1};
+    std::string price_per_ml = "0.01";
+    bool reports_flow = true;
+    bool clock_is_set = true;
+    Seq recorded = 0;
+    Seq delivered = 0;
+
+    explicit OutageFixture(const std::string& revision = "0016") {
+        session.run("SET search_path = public");  // the test role is named like our schema
+        bar.keg(1, 50'000, 1'000);
+        bar.keg(2, 50'000, 2'000);
+        bar.tap(1, 1);
+        raise_bar(session, revision);
+        for (const int guest : {1, 2}) {
+            bar.guest(guest, 10'000);
+            bar.card(fmt::format("card{}", guest), guest);
+            backend.visit(guest, guest, fmt::format("card{}", guest), evening(0));
+        }
+        session.query("UPDATE tapline.balance_change SET began_at = $1", evening(0));
+        journal.hello(session);
+    }
+
+    void pour_at(int second, const std::string& id, std::int64_t volume_ml, int visit = 1) {
+        backend.authorise(visit, 1, evening(second), price_per_ml);
+        if (reports_flow && volume_ml > 0) {
+            backend.report_flow(visit, evening(second + 1), id, 5, "started");
+            backend.report_flow(visit, evening(second + 4), id, volume_ml, "stopped");
+        }
+        RawPour row = pour(++recorded, id, volume_ml);
+        set(row, "card_uid", Text{fmt::format("card{}", visit)});
+        set(row, "recorded_at", Text{clock_is_set ? evening(second + 4) : "1970-01-01T00:05:00Z"});
+        journal.add(std::move(row));
+    }
+
+    void power_cut_at(int second, std::int64_t volume_ml) {
+        backend.authorise(1, 1, evening(second), price_per_ml);
+        backend.report_flow(
+            1, evening(second + 2), fmt::format("cut-{}", second), volume_ml, "updated"
+        );
+    }
+
+    void book_at(int second, std::int64_t volume_ml, const std::string& short_id = "000000") {
+        backend.book_by_hand(1, evening(second), short_id, volume_ml, volume_ml);
+    }
+
+    void change_at(int second, const std::string& sql) {
+        session.run(sql);
+        session.query("UPDATE tapline.price_history SET changed_at = $1", evening(second));
+        session.query("UPDATE tapline.tap_keg_history SET changed_at = $1", evening(second));
+    }
+
+    void deliver(Seq batch_rows = 100) {
+        while (delivered < recorded) {
+            const Seq last = std::min(recorded, delivered + batch_rows);
+            const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
+            const auto batch = settle::prepare(
+                journal.controller(), journal.batch(delivered + 1, last), now.count()
+            );
+            static_cast<void>(
+                ack(settle::settle_group(session, {&std::get<settle::Prepared>(batch)}, {}).at(0))
+            );
+            delivered = last;
+        }
+    }
+
+    void idle() {
+        session.run("UPDATE tapline.journal SET reported_at = now(), depth = 0");
+        settle::release_idle_taps(session, {});
+    }
+
+    void resolve_all(const settle::Override& instead = {}) {
+        for (const auto& item : settle::list_quarantine(session, {})) {
+            const auto result =
+                settle::resolve_quarantined(session, item.id, instead, {"tester", "checked"});
+            CHECK(result.detail == "");
+        }
+    }
+
+    void retry_all() {
+        settle::retry_all(session, {}, {"tester", "again"}, [](const settle::MoveResult&) {});
+    }
+
+    std::int64_t paid_cents() { return 10'000 - bar.balance_cents(1); }
+
+    std::string quarantined() {
+        return bar.text(
+            "SELECT string_agg(client_tx_id || ' ' || code, ', ' ORDER BY seq) FROM "
+            "tapline.quarantine"
+        );
+    }
+
+    std::int64_t audit_lines(const std::string& action) {
+        return session.query("SELECT count(*) FROM audit_logs WHERE action = $1", action)[0]
+            .integer(0);
+    }
+
+    /// The first guest has paid for exactly this much, nothing waits, and `reconcile` agrees.
+    void check_books(std::int64_t cents) {
+        CHECK(paid_cents() == cents);
+        CHECK(quarantined() == "");
+        CHECK(backend.left_open() == 0);
+        const reconcile::Books books(session);
+        for (const auto subject : {reconcile::Subject::guest, reconcile::Subject::keg}) {
+            for (const auto& account : reconcile::read_accounts(books, subject, std::nullopt)) {
+                CHECK(account.difference() == 0);
+            }
+        }
+        CHECK(reconcile::read_journals(books, std::nullopt).at(0).fault_count == 0);
+    }
+};
+
+}  // namespace
+
+TEST_CASE("A booking by hand pays for its pour whatever short id staff typed", "[outage]") {
+    OutageFixture f(GENERATE("0004", "0016"));
+    f.clock_is_set = GENERATE(true, false);
+    f.pour_at(10, "first", 400);
+    f.book_at(60, 400);
+    f.deliver();
+    f.check_books(400);
+    CHECK(f.audit_lines("late_sync_matched") == 1);
+    f.pour_at(61, "second", 400);
+    f.deliver();
+    f.check_books(800);
+}
+
+TEST_CASE("Two bookings pay for two of five waiting pours", "[outage]") {
+    OutageFixture f;
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 300);
+    f.book_at(25, 300);
+    f.pour_at(26, "c", 300);
+    f.pour_at(40, "named-id", 300);
+    f.book_at(50, 300, "named-id");
+    f.pour_at(51, "e", 300);
+    f.deliver(GENERATE(1, 2, 100));
+    f.check_books(1'600);
+    CHECK(
+        f.bar.text("SELECT string_agg(client_tx_id, ' ' ORDER BY poured_at) FROM pours WHERE "
+                   "is_manual_reconcile") == "b named-id"
+    );
+}
+
+TEST_CASE(
+    "A booking pays for one pour only, also across batches without flow reports", "[outage]"
+) {
+    OutageFixture f;
+    f.reports_flow = false;
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 400);
+    f.book_at(60, 400);
+    f.deliver(1);
+    f.check_books(800);
+}
+
+TEST_CASE("An ambiguous booking waits for an operator, and the guest pays once", "[outage]") {
+    OutageFixture f;
+    const std::int64_t booked_ml = GENERATE(400, 800);
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 400);
+    f.book_at(60, booked_ml);
+    f.deliver();
+    f.retry_all();
+    CHECK(f.quarantined() == "a booking_ambiguous, b booking_ambiguous");
+    CHECK(f.paid_cents() == booked_ml);
+    f.resolve_all();
+    f.check_books(800);
+}
+
+TEST_CASE("A sum that is booked under one pour's short id charges no pour twice", "[outage]") {
+    OutageFixture f;
+    f.pour_at(10, "first-id", 300);
+    f.pour_at(20, "other-id", 200);
+    f.book_at(60, 500, GENERATE("FIRST-ID", "OTHER-ID"));
+    f.deliver(GENERATE(1, 100));
+    f.retry_all();
+    CHECK(f.paid_cents() == 500);
+    f.resolve_all();
+    f.check_books(500);
+}
+
+TEST_CASE("One of several pours can't be resolved with their booked sum", "[outage]") {
+    OutageFixture f;
+    f.pour_at(10, "named-id", 300);
+    f.pour_at(20, "b", 200);
+    f.book_at(60, 500, GENERATE("000000", "NAMED-ID"));
+    f.deliver();
+    f.retry_all();
+    settle::Override instead;
+    instead.volume_ml = 500;
+    CHECK_THROWS_AS(f.resolve_all(instead), Error);
+    f.resolve_all();
+    f.check_books(500);
+}
+
+TEST_CASE("Resolving doesn't take the booking of a later, interrupted pour", "[outage]") {
+    OutageFixture f;
+    const std::int64_t booked_ml = GENERATE(250, 300);
+    f.pour_at(10, "a", 300);
+    f.pour_at(20, "b", 300);
+    f.book_at(60, 300);
+    f.power_cut_at(100, 240);
+    f.book_at(200, booked_ml, "111111");
+    f.deliver();
+    f.resolve_all();
+    f.check_books(600 + booked_ml);
+}
+
+TEST_CASE("Resolving a pour that was booked with another volume corrects the booking", "[outage]") {
+    OutageFixture f;
+    const std::int64_t booked_ml = GENERATE(300, 1'000);
+    f.pour_at(10, "named-id", 900);
+    f.book_at(60, booked_ml, booked_ml == 300 ? "NAMED-ID" : "000000");
+    f.deliver();
+    CHECK(f.quarantined() == "named-id booking_volume_differs");
+    CHECK(f.paid_cents() == booked_ml);
+    settle::Override instead;
+    if (GENERATE(false, true)) {
+        instead.volume_ml = booked_ml;
+    }
+    f.resolve_all(instead);
+    f.check_books(instead.volume_ml.value_or(900));
+    CHECK(f.bar.keg_volume_ml(1) == 50'000 - instead.volume_ml.value_or(900));
+    CHECK(f.bar.number("SELECT count(*) FROM pours") == 1);
+}
+
+TEST_CASE("An interrupted pour stays for staff to book", "[outage]") {
+    OutageFixture f;
+    const int next_visit = GENERATE(1, 2);
+    f.pour_at(10, "before", 100);
+    if (GENERATE(true, false)) {
+        f.deliver();
+    }
+    f.power_cut_at(20, 450);
+    for (const int second : {100, 200}) {
+        f.pour_at(second, fmt::format("after-{}", second), 450, next_visit);
+        f.deliver(1);
+        CHECK(f.bar.text("SELECT status FROM taps") == "active");
+        f.idle();
+        CHECK(f.backend.left_open() == 2);
+    }
+    f.book_at(300, 450);
+    f.pour_at(301, "last", 450);
+    f.deliver();
+    f.check_books(next_visit == 1 ? 1'900 : 1'000);
+}
+
+TEST_CASE("The booking of an interrupted pour doesn't pay for the guest's next pour", "[outage]") {
+    OutageFixture f;
+    const std::int64_t next_ml = GENERATE(300, 450);
+    f.power_cut_at(10, 450);
+    f.pour_at(100, "next", next_ml);
+    f.book_at(200, 450);
+    f.deliver();
+    CHECK(f.quarantined() == (next_ml == 450 ? "next booking_ambiguous" : ""));
+    settle::Override instead;
+    instead.separate = true;
+    f.resolve_all(instead);
+    f.check_books(450 + next_ml);
+}
+
+TEST_CASE("A force-unlock waives an interrupted pour but not a waiting one", "[outage]") {
+    OutageFixture f;
+    f.pour_at(10, "waiting", 100);
+    f.backend.force_unlock(1, evening(20));
+    f.deliver();
+    f.power_cut_at(100, 450);
+    f.backend.force_unlock(1, evening(150));
+    if (GENERATE(false, true)) {
+        f.idle();
+        f.check_books(100);
+    }
+    f.pour_at(200, "again", 300);
+    f.deliver();
+    f.check_books(400);
+    f.power_cut_at(300, 450);
+    f.idle();
+    CHECK(f.backend.left_open() >= 2);
+}
+
+TEST_CASE("Ordinary pours don't read the audit log, even beside an interrupted one", "[outage]") {
+    OutageFixture f;
+    const auto scans = [&f] {
+        f.session.run("SELECT pg_stat_force_next_flush()");
+        return f.bar.number(
+            "SELECT seq_scan + idx_scan FROM pg_stat_user_tables WHERE relname = 'audit_logs'"
+        );
+    };
+    const std::int64_t at_start = scans();
+    f.power_cut_at(10, 450);
+    f.pour_at(100, "first", 100, 2);
+    f.deliver();
+    const std::int64_t after_first = scans();
+    CHECK(after_first > at_start);
+    f.pour_at(200, "second", 100, 2);
+    f.deliver();
+    CHECK(scans() == after_first);
+}
+
+TEST_CASE("Pours that share a pending row each get their own price and keg", "[outage]") {
+    OutageFixture f;
+    const bool new_keg = GENERATE(false, true);
+    f.clock_is_set = GENERATE(true, false);
+    f.pour_at(10, "cheap", 100);
+    f.change_at(
+        15,
+        new_keg ? fmt::format("UPDATE taps SET keg_id = '{}'", keg_id(2))
+                : "UPDATE beverages SET sell_price_per_liter = 20"
+    );
+    f.price_per_ml = "0.02";
+    f.pour_at(16, "dear", 300);
+    f.deliver();
+    f.check_books(100 + 600);
+    CHECK(f.bar.keg_volume_ml(1) == (new_keg ? 49'900 : 49'600));
+}
+
+TEST_CASE("Prices are rounded as the backend of each revision does", "[outage]") {
+    const auto [revision, per_ml, cents] = GENERATE(table<std::string, std::string, int>(
+        {{"0010", "0", 885}, {"0011", "0.0088", 880}, {"0016", "0.0088", 880}}
+    ));
+    OutageFixture f(revision);
+    f.session.query("UPDATE alembic_version SET version_num = $1", revision + "_name");
+    f.change_at(0, "UPDATE beverages SET sell_price_per_liter = 8.85");
+    f.price_per_ml = per_ml;
+    f.pour_at(10, "a", 1'000);
+    f.pour_at(20, "b", 1'000);
+    f.deliver(1);
+    f.check_books(2 * cents);
+    reconcile::KnownPrice price;
+    price.beverage = "beer 1";
+    price.per_liter = "8.85";
+    price.until = evening(100);
+    CHECK(reconcile::find_wrong(reconcile::Books(f.session), std::nullopt, price).empty());
+}
+
+TEST_CASE("Empty sessions are rejected from revision 0014 on", "[outage]") {
+    const std::string revision = GENERATE("0013", "0014", "0016");
+    OutageFixture f(revision);
+    f.pour_at(10, "a", 0);
+    f.pour_at(20, "b", 0);
+    f.deliver();
+    f.check_books(0);
+    const int rejected = revision == "0013" ? 0 : 2;
+    CHECK(
+        f.bar.number(
+            "SELECT count(*) FROM pours WHERE sync_status = 'rejected' AND synced_at IS NULL"
+        ) == rejected
+    );
+    CHECK(f.audit_lines("sync_rejected_zero_volume") == rejected);
+    CHECK(f.audit_lines("pos_stub_pour_notified") == 2 - rejected);
+}
+
+TEST_CASE("A refusal ends its authorisation and leaves no row", "[outage]") {
+    OutageFixture f;
+    f.clock_is_set = GENERATE(true, false);
+    f.pour_at(10, "a", 400);
+    if (GENERATE(false, true)) {
+        f.deliver();
+    }
+    f.pour_at(3'000, "tapline-refusal-1", 0);
+    f.deliver(1);
+    f.check_books(400);
+    CHECK(f.bar.number("SELECT count(*) FROM pours") == 1);
+    CHECK(f.audit_lines("pos_stub_pour_notified") == 1);
+}
+
+TEST_CASE("A pour that staff booked on a refusal's pending row isn't charged twice", "[outage]") {
+    OutageFixture f;
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 300);
+    f.book_at(60, 300);
+    f.pour_at(100, "tapline-refusal-1", 0);
+    f.book_at(200, 400, "111111");
+    f.deliver();
+    CHECK(f.quarantined() == "a booking_ambiguous");
+    f.retry_all();
+    f.resolve_all();
+    f.check_books(700);
+}
+
+TEST_CASE(
+    "A late pour lands in its own shift, or is listed as missing from the Z report", "[outage]"
+) {
+    OutageFixture f;
+    const bool report_comes_first = GENERATE(false, true);
+    f.clock_is_set = GENERATE(true, false);
+    f.backend.open_shift(evening(0));
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 300);
+    f.book_at(60, 300);
+    f.backend.close_shift(evening(100));
+    f.backend.open_shift(evening(200));
+    if (report_comes_first) {
+        CHECK(f.backend.make_z_reports() == 300);
+    }
+    f.deliver();
+    CHECK(f.backend.make_z_reports() == (report_comes_first ? 0 : 700));
+    const reconcile::Books books(f.session);
+    const auto late = reconcile::find_late_pours(books, 10);
+    REQUIRE(late.recent == (report_comes_first ? 1 : 0));
+    if (report_comes_first) {
+        CHECK(late.listed.at(0).amount_cents == 400);
+        CHECK(late.listed.at(0).cause == "after_z_report");
+        f.session.run(
+            "UPDATE tapline.receipt SET settled_at = settled_at - interval '7 days';"
+            "UPDATE shift_reports SET generated_at = generated_at - interval '7 days'"
+        );
+        CHECK(reconcile::find_late_pours(books, 10).recent == 0);
+        CHECK(reconcile::find_late_pours(books, 10).count == 1);
+    }
+}
+
+TEST_CASE("A NOT NULL column stops only the pours that have no pending row", "[outage]") {
+    OutageFixture f;
+    f.pour_at(1, "empty", 0);
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 300);
+    f.pour_at(30, "behind", 200, 2);
+    f.session.run(
+        "ALTER TABLE pours ADD kind text NOT NULL DEFAULT 'sale'; ALTER TABLE pours ALTER kind "
+        "DROP DEFAULT"
+    );
+    f.deliver();
+    CHECK(f.quarantined() == "b no_pending_row");
+    CHECK(f.bar.balance_cents(2) == 9'800);
+    f.session.run("ALTER TABLE pours ALTER kind SET DEFAULT 'sale'");
+    f.retry_all();
+    f.check_books(700);
+}
+
+TEST_CASE("A gateway role settles with the grants of the previous release", "[outage]") {
+    OutageFixture f;
+    f.session.run("ALTER TABLE cards DROP guest_id; CREATE ROLE outage_gateway LOGIN");
+    const auto grant = [&f] {
+        access::run_grants(f.session, access::plan_gateway_grants(f.session, "outage_gateway"));
+    };
+    const auto deliver_as_gateway = [&f] {
+        bar::forget_rules();
+        f.session.run("SET ROLE outage_gateway");
+        f.deliver();
+        const auto denied = bar::choose_rules(f.session).rules->denied_sections;
+        f.session.run("RESET ROLE");
+        return denied;
+    };
+    grant();
+    f.session.run(
+        "REVOKE SELECT ON audit_logs, shifts, shift_reports FROM outage_gateway;"
+        "REVOKE SELECT (keg_id, poured_at) ON pours FROM outage_gateway"
+    );
+    f.pour_at(10, "a", 400);
+    f.pour_at(20, "b", 300);
+    f.book_at(60, 300);
+    f.pour_at(70, "empty", 0);
+    CHECK_FALSE(deliver_as_gateway().empty());
+    f.check_books(700);
+    grant();
+    f.power_cut_at(100, 450);
+    f.pour_at(200, "c", 100);
+    CHECK(deliver_as_gateway().empty());
+    CHECK(f.backend.left_open() == 2);
+}
+
+TEST_CASE("Stored rules with their own `open pours` and `release` work as before", "[outage]") {
+    OutageFixture f;
+    const bar::Rules& base = bar::built_in_rules().front();
+    f.session.query(
+        "INSERT INTO tapline.settling_rules (name, body) VALUES ('mine', $1)",
+        fmt::format(
+            "-- Rules: mine\n-- Based On: bar_0016\n-- tapline: open pours\n{}\n"
+            "-- tapline: release\n{}",
+            base.open_pours.sql,
+            base.release.sql
+        )
+    );
+    f.backend.authorise(2, 1, evening(1));
+    f.pour_at(10, "named-id", 400);
+    f.book_at(60, 390, "named-id");
+    f.pour_at(70, "b", 300);
+    f.deliver();
+    f.check_books(690);
+}
+
+TEST_CASE("Our triggers block neither the bar's DDL nor its later writes", "[outage]") {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    Bar bar(session);
+    furnish(bar);
+    const pg::Result keys = session.run(
+        "SELECT format('ALTER TABLE %s DROP CONSTRAINT %I', conrelid::regclass, conname) FROM "
+        "pg_constraint"
+        " WHERE contype = 'f' AND connamespace = 'public'::regnamespace"
+    );
+    for (const pg::Row key : keys) {
+        session.run(key.text(0));
+    }
+    const std::array<const char*, 4> watched[] = {
+        {"guests", "guest_id", "balance", "7"},
+        {"kegs", "keg_id", "current_volume_ml", "7"},
+        {"beverages", "beverage_id", "sell_price_per_liter", "7"},
+        {"taps", "tap_id", "keg_id", "gen_random_uuid()"},
+        {"cards", "card_uid", "guest_id", "gen_random_uuid()"}};
+    // {0} is the table, {1} its key, {2} the watched column and {3} a new value for it.
+    const char* changes[] = {
+        "DROP {1}; UPDATE {0} SET {2} = {3}",
+        "DROP {2}; UPDATE {0} SET {1} = {1}",
+        "RENAME {1} TO other; UPDATE {0} SET {2} = {3}",
+        "RENAME {2} TO other; UPDATE {0} SET other = {3}",
+        "ALTER {1} TYPE text; UPDATE {0} SET {1} = 'word'; UPDATE {0} SET {2} = {3}",
+        "ALTER {2} TYPE text; UPDATE {0} SET {2} = 'word'"};
+    for (const auto& [name, key, column, value] : watched) {
+        for (const std::string change : changes) {
+            const std::string sql = fmt::format(
+                fmt::runtime(
+                    "ALTER TABLE {0} " + change +
+                    "; WITH old AS (DELETE FROM {0} RETURNING *) INSERT INTO {0} SELECT * FROM old"
+                ),
+                name,
+                key,
+                column,
+                value
+            );
+            INFO(sql);
+            const pg::Transaction rolled_back(session);
+            CHECK_NOTHROW(session.run(sql));
+        }
+    }
+    session.run("ALTER TABLE taps ALTER keg_id TYPE text; UPDATE taps SET keg_id = NULL");
+    CHECK(bar.text("SELECT old_keg_id FROM tapline.tap_keg_history") == keg_id(1));
+}
+
+}  // namespace tapline::test

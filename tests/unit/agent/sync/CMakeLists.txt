@@ -1,0 +1,5 @@
+tapline_tests(mend_tests unit SANITIZED SOURCES sync_states_test.cpp syncer_mend_test.cpp syncer_recover_test.cpp LINK tapline_sync)
+tapline_tests(sync_tests unit SANITIZED
+    SOURCES ages_test.cpp restarts_test.cpp room_test.cpp service_test.cpp sync_custody_test.cpp sync_transport_test.cpp
+        syncer_epoch_test.cpp syncer_raise_test.cpp syncer_test.cpp upkeep_prune_test.cpp
+    LINK tapline_agent_service tapline_sync tapline_identity SQLite::SQLite3)
