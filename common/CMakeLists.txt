@@ -12,7 +12,7 @@ if(TAPLINE_STATIC OR TAPLINE_PORTABLE)
     target_sources(tapline_common PRIVATE log_impl.cpp)
     tapline_library(tapline_fmt SOURCES fmt_impl.cpp)
 endif()
-target_compile_definitions(tapline_common PUBLIC TAPLINE_VERSION="${PROJECT_VERSION}")
+target_link_libraries(tapline_common PUBLIC tapline_version)
 # Most tests link the library above and need no command line.
 tapline_library(tapline_command_line SMALL SOURCES command_line.cpp LINK tapline_common CLI11::CLI11)
 add_subdirectory(revision)

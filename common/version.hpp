@@ -1,10 +1,10 @@
-// The version of both programs, from CMakeLists.txt.
+// The version of both programs, from cmake/version.cmake.
 #pragma once
 
 #include <string_view>
 
 namespace tapline {
 
-inline constexpr std::string_view version = TAPLINE_VERSION;
+extern const std::string_view version;
 
 }  // namespace tapline

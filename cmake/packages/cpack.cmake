@@ -1,7 +1,7 @@
 # The Debian packages: one per component, with what dpkg-shlibdeps finds as Depends.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME tapline)
-set(CPACK_PACKAGE_VERSION ${PROJECT_VERSION})
+set(CPACK_PACKAGE_VERSION ${TAPLINE_BUILD_VERSION})
 set(CPACK_PACKAGE_CONTACT "tapline maintainers <maintainers@tapline.invalid>")
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)

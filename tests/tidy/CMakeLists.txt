@@ -4,6 +4,8 @@ add_test(NAME tidy.progress COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}
 set_tests_properties(tidy.progress PROPERTIES LABELS tidy TIMEOUT 120)
 add_test(NAME tidy.build_lock COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/build_lock_test.py)
 set_tests_properties(tidy.build_lock PROPERTIES LABELS tidy TIMEOUT 120)
+add_test(NAME tidy.version COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/version_test.py)
+set_tests_properties(tidy.version PROPERTIES LABELS tidy TIMEOUT 120)
 add_test(NAME tidy.lint COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint.py)
 add_test(NAME tidy.lint_test COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
 set_tests_properties(tidy.lint tidy.lint_test PROPERTIES LABELS tidy TIMEOUT 600 RESOURCE_GROUPS halves:2)
