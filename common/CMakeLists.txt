@@ -1,3 +1,10 @@
+# The hooks are chosen when linking, so that ./package can reuse every other object that ./test has compiled.
+option(TAPLINE_TEST_HOOKS "Let TAPLINE_TEST_* variables kill, hang and slow the programs; off for packages" ON)
+if(TAPLINE_TEST_HOOKS)
+    tapline_library(tapline_test_hooks SOURCES system/test_hook.cpp)
+else()
+    tapline_library(tapline_test_hooks SOURCES system/test_hook_disabled.cpp)
+endif()
 tapline_library(tapline_common
     SOURCES config.cpp error.cpp hex.cpp json_text.cpp log.cpp pour.cpp row_hash.cpp sha256.cpp strings.cpp text.cpp
         net/backoff.cpp net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp net/pki.cpp system/child.cpp
@@ -7,7 +14,7 @@ tapline_library(tapline_common
     ALONE net/http_stream.cpp net/net_impl.cpp net/net_tls_impl.cpp row_hash.cpp sha256.cpp
     LINK
         tapline_asio tapline_log tapline_text nlohmann_json::nlohmann_json
-        tapline_toml OpenSSL::Crypto)
+        tapline_test_hooks tapline_toml OpenSSL::Crypto)
 if(TAPLINE_STATIC OR TAPLINE_PORTABLE)
     target_sources(tapline_common PRIVATE log_impl.cpp)
     tapline_library(tapline_fmt SOURCES fmt_impl.cpp)

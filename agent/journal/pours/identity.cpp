@@ -16,6 +16,7 @@
 #include "common/hex.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
 
@@ -56,7 +57,7 @@ std::string make_uuid() {
 }
 
 std::string hardware_fingerprint() {
-    if (const char* instead = std::getenv("TAPLINE_TEST_FINGERPRINT"); instead != nullptr) {
+    if (const char* instead = test_setting("FINGERPRINT"); instead != nullptr) {
         return instead;
     }
     const auto machine = read_small("/etc/machine-id");
