@@ -9,7 +9,7 @@ tapline_library(tapline_central_cli SMALL
         schema/revision_export.cpp schema/revision_file.cpp schema/revision_init.cpp schema/revision_list.cpp
         schema/revision_new.cpp schema/revision_text.cpp schema/revision_verbs.cpp schema/verify_verb.cpp
         schema/version_trouble.cpp serve.cpp support/context.cpp support/credentials.cpp support/duration.cpp
-        support/fleet_text.cpp support/interrupt.cpp support/operator_name.cpp support/private_server.cpp
+        support/fleet_text.cpp support/interrupt.cpp support/operator_name.cpp
         support/production_hints.cpp support/revision_options.cpp support/typed_word.cpp web/page_options.cpp
         web/page_verbs.cpp
     LINK tapline_central_service tapline_change tapline_import tapline_draft tapline_reconcile tapline_setup

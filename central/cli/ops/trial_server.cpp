@@ -103,7 +103,7 @@ TrialServer::TrialServer(
     const std::function<void(const std::string& line)>& say
 )
     : place_{home} {
-    sweep_private_directories(roomy_directory());
+    pg::sweep_private_directories(roomy_directory());
     pg::Session session(home);
     const pg::Result found = session.run(home_sql);
     std::string why(found[0].text(1));

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "central/cli/support/private_server.hpp"
+#include "central/db/pg/private_server.hpp"
 #include "central/ops/backup/restore.hpp"
 
 namespace tapline::cli {
@@ -31,7 +31,7 @@ class TrialServer {
     [[nodiscard]] pg::ConnectOptions as_at_home(const catalog::ScratchDatabase& copy) const;
 
   private:
-    std::optional<PrivateServer> private_;
+    std::optional<pg::PrivateServer> private_;
     backup::TrialPlace place_;
     std::string search_path_;  ///< home's
 };

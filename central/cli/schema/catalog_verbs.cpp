@@ -9,8 +9,8 @@
 
 #include "central/cli/schema/version_trouble.hpp"
 #include "central/cli/support/context.hpp"
-#include "central/cli/support/private_server.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/pg/private_server.hpp"
 #include "central/schema/autogenerate/repair.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
@@ -222,7 +222,7 @@ void run_snapshot(Context& context, CatalogOptions options) {
     }
     const revision::LineageSet set = load_needed(context, options.files);
     const std::optional<revision::LineageName> only = options.files.only();
-    std::optional<PrivateServer> server;
+    std::optional<pg::PrivateServer> server;
     const pg::ConnectOptions connect = server_or_private(context, server);
     nlohmann::ordered_json written = nlohmann::ordered_json::array();
     for (const catalog::Snapshot& snapshot : catalog::make_snapshots(set, connect)) {

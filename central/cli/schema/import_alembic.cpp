@@ -14,8 +14,8 @@
 #include "central/cli/schema/import_report.hpp"
 #include "central/cli/schema/revision_file.hpp"
 #include "central/cli/support/interrupt.hpp"
-#include "central/cli/support/private_server.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/pg/private_server.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -121,7 +121,7 @@ std::vector<alembic::StepProof> prove(
 ) {
     const revision::LineageSet set =
         revision::load_lineages({directory, revision::LineageName::app});
-    const PrivateServer server;
+    const pg::PrivateServer server;
     pg::ConnectOptions connect;
     connect.application_name = program_name;
     connect.url = server.url();

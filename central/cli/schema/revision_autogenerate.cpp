@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/schema/revision_file.hpp"
-#include "central/cli/support/private_server.hpp"
+#include "central/db/pg/private_server.hpp"
 #include "central/schema/autogenerate/positions.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
@@ -253,7 +253,7 @@ class Autogeneration {
 
     const AutogenerateInput& input_;
     LineageName name_;
-    std::optional<PrivateServer> server_;
+    std::optional<pg::PrivateServer> server_;
     pg::ConnectOptions connect_;
 };
 

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/support/private_server.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/pg/private_server.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/read.hpp"
@@ -141,7 +141,7 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
     const auto steps = revision::plan_set(
         set, revision::AppliedHeads(set.size()), revision::Direction::upgrade, "heads"
     );
-    std::optional<PrivateServer> server;
+    std::optional<pg::PrivateServer> server;
     Verification verification(set, server_or_private(context, server));
     bool good = true;
     bool all = true;

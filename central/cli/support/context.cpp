@@ -231,4 +231,17 @@ pg::ConnectOptions Context::connect_options() const {
     return options;
 }
 
+pg::ConnectOptions server_or_private(
+    const Context& context, std::optional<pg::PrivateServer>& server
+) {
+    pg::ConnectOptions connect;
+    connect.application_name = program_name;
+    if (const auto database = context.find_database(context.settings())) {
+        connect.url = database->url;
+    } else {
+        connect.url = server.emplace().url();
+    }
+    return connect;
+}
+
 }  // namespace tapline::cli

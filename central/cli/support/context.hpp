@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "central/db/pg/private_server.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/gateway/limits.hpp"
@@ -69,8 +70,8 @@ struct Context {
 
     /// Read once: a file that is edited while a verb works changes nothing of it.
     [[nodiscard]] const Settings& settings() const;
-    /// --database-url, else the environment (central/db/pg/url.hpp), else systemd's credential, else
-    /// the file. nullopt: none of them.
+    /// --database-url, else the environment (central/db/pg/url.hpp), else systemd's credential,
+    /// else the file. nullopt: none of them.
     [[nodiscard]] std::optional<pg::DatabaseUrl> find_database(const Settings& settings) const;
     /// The same; Error{usage, "no_database"} where there is none.
     [[nodiscard]] pg::DatabaseUrl database() const;
@@ -79,6 +80,11 @@ struct Context {
 
     mutable std::optional<Settings> kept_settings;  ///< of settings()
 };
+
+/// The server of the database that is named, else a private one, which is then in `server`.
+[[nodiscard]] pg::ConnectOptions server_or_private(
+    const Context& context, std::optional<pg::PrivateServer>& server
+);
 
 /// --database-url, --config and --json; each verb that talks to the database calls it.
 void add_common_options(Verb& verb, Context& context);

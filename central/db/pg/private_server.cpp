@@ -1,4 +1,4 @@
-#include "central/cli/support/private_server.hpp"
+#include "central/db/pg/private_server.hpp"
 
 #include <cerrno>
 #include <csignal>
@@ -15,7 +15,7 @@
 #include "central/db/pg/process.hpp"
 #include "common/log.hpp"
 
-namespace tapline::cli {
+namespace tapline::pg {
 
 namespace fs = std::filesystem;
 
@@ -28,7 +28,7 @@ void remove_with_server(const fs::path& directory) {
     constexpr int patience = 100;
     const fs::path data = fs::path(directory) / "data";
     for (int tries = 0; tries < patience; ++tries) {
-        const auto left = pg::processes_in(data);
+        const auto left = processes_in(data);
         if (left.empty()) {
             break;
         }
@@ -107,15 +107,4 @@ PrivateServer::~PrivateServer() {
     server_.stop();
 }
 
-pg::ConnectOptions server_or_private(const Context& context, std::optional<PrivateServer>& server) {
-    pg::ConnectOptions connect;
-    connect.application_name = program_name;
-    if (const auto database = context.find_database(context.settings())) {
-        connect.url = database->url;
-    } else {
-        connect.url = server.emplace().url();
-    }
-    return connect;
-}
-
-}  // namespace tapline::cli
+}  // namespace tapline::pg

@@ -3,13 +3,11 @@
 #pragma once
 
 #include <filesystem>
-#include <optional>
 #include <string>
 
-#include "central/cli/support/context.hpp"
 #include "central/db/pg/embedded.hpp"
 
-namespace tapline::cli {
+namespace tapline::pg {
 
 /// Removes what killed programs of this user have left in `beside`, and whatever runs in it.
 void sweep_private_directories(const std::filesystem::path& beside);
@@ -45,12 +43,7 @@ class PrivateServer {
 
   private:
     PrivateDirectory directory_;
-    pg::EmbeddedServer server_;
+    EmbeddedServer server_;
 };
 
-/// The server of the database that is named, else a private one, which is then in `server`.
-[[nodiscard]] pg::ConnectOptions server_or_private(
-    const Context& context, std::optional<PrivateServer>& server
-);
-
-}  // namespace tapline::cli
+}  // namespace tapline::pg
