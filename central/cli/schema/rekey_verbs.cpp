@@ -406,35 +406,6 @@ void add_rekey_repair_options(Verb& verb, RekeyOptions& options) {
 
 }  // namespace
 
-change::RekeyMatrix read_rekey_matrix(ConfigFile& file) {
-    const auto read = [&file](const std::string& key, change::Reaction& reaction) {
-        const auto& words = change::reaction_words;
-        const std::string word =
-            file.text("change.rekey." + key).value_or(words[static_cast<int>(reaction)]);
-        const auto* found = std::find(std::next(words), std::end(words), word);
-        if (found == std::end(words)) {
-            throw Error(
-                ErrorKind::usage,
-                "config",
-                fmt::format("change.rekey.{} can't be '{}'", key, word),
-                "write warn, ask, back_phase or back_all"
-            );
-        }
-        reaction = static_cast<change::Reaction>(found - words);
-    };
-    change::RekeyMatrix matrix;
-    read("broken", matrix.broken);
-    read("refused", matrix.refused);
-    read("failing", matrix.failing);
-    read("much_slower", matrix.much_slower);
-    read("slower", matrix.slower);
-    read("large_index", matrix.large_index);
-    matrix.index_times =
-        file.integer("change.rekey.index_times", 2, 1'000).value_or(matrix.index_times);
-    matrix.every_s = file.integer("change.rekey.every_s", 1, 3'600).value_or(matrix.every_s);
-    return matrix;
-}
-
 void add_rekey_verbs(Verb& app, Context& context) {
     Verb* family =
         app.add_subcommand("rekey", "convert integer keys to uuid or bigint while the bar is open");

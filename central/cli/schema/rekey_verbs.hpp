@@ -8,7 +8,4 @@ namespace tapline::cli {
 
 void add_rekey_verbs(Verb& app, Context& context);
 
-/// Throws as ConfigFile, and Error{usage, "config"} for a word that is no reaction.
-[[nodiscard]] change::RekeyMatrix read_rekey_matrix(ConfigFile& file);
-
 }  // namespace tapline::cli

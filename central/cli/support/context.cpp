@@ -1,10 +1,10 @@
 #include "central/cli/support/context.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
-#include "central/cli/schema/rekey_verbs.hpp"
 #include "central/cli/support/credentials.hpp"
-#include "central/cli/web/page_options.hpp"
 #include "common/error.hpp"
 
 namespace tapline::cli {
@@ -112,6 +112,54 @@ BackupSettings read_backup(ConfigFile& file) {
     backup.jobs = file.integer("backup.jobs", 1, 32).value_or(backup.jobs);
     backup.scratch_url = file.text("backup.scratch_url").value_or("");
     return backup;
+}
+
+page::Settings read_page(ConfigFile& file) {
+    page::Settings read;
+    read.listen = file.text("page.listen").value_or("");
+    read.database_url = file.text("page.database_url").value_or("");
+    read.zone = file.text("page.zone").value_or(read.zone);
+    read.url = file.text("page.url").value_or("");
+    if (read.url.ends_with('/')) {
+        read.url.pop_back();
+    }
+    read.certificate = file.text("page.cert").value_or("");
+    read.key = file.text("page.key").value_or("");
+    read.proxy_ca = file.text("page.proxy_ca").value_or("");
+    read.proxy_name = file.text("page.proxy_name").value_or("");
+    read.session_minutes =
+        file.integer("page.session_minutes", 1, 30 * 24 * 60).value_or(read.session_minutes);
+    read.cache_s = file.integer("page.cache_s", 0, 60).value_or(read.cache_s);
+    return read;
+}
+
+change::RekeyMatrix read_rekey_matrix(ConfigFile& file) {
+    const auto read = [&file](const std::string& key, change::Reaction& reaction) {
+        const auto& words = change::reaction_words;
+        const std::string word =
+            file.text("change.rekey." + key).value_or(words[static_cast<int>(reaction)]);
+        const auto* found = std::find(std::next(words), std::end(words), word);
+        if (found == std::end(words)) {
+            throw Error(
+                ErrorKind::usage,
+                "config",
+                fmt::format("change.rekey.{} can't be '{}'", key, word),
+                "write warn, ask, back_phase or back_all"
+            );
+        }
+        reaction = static_cast<change::Reaction>(found - words);
+    };
+    change::RekeyMatrix matrix;
+    read("broken", matrix.broken);
+    read("refused", matrix.refused);
+    read("failing", matrix.failing);
+    read("much_slower", matrix.much_slower);
+    read("slower", matrix.slower);
+    read("large_index", matrix.large_index);
+    matrix.index_times =
+        file.integer("change.rekey.index_times", 2, 1'000).value_or(matrix.index_times);
+    matrix.every_s = file.integer("change.rekey.every_s", 1, 3'600).value_or(matrix.every_s);
+    return matrix;
 }
 
 change::Settings read_change(ConfigFile& file) {

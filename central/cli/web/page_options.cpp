@@ -80,25 +80,6 @@ std::optional<ListenAddress> page_address(const Settings& all, const std::string
 
 }  // namespace
 
-page::Settings read_page(ConfigFile& file) {
-    page::Settings read;
-    read.listen = file.text("page.listen").value_or("");
-    read.database_url = file.text("page.database_url").value_or("");
-    read.zone = file.text("page.zone").value_or(read.zone);
-    read.url = file.text("page.url").value_or("");
-    if (read.url.ends_with('/')) {
-        read.url.pop_back();
-    }
-    read.certificate = file.text("page.cert").value_or("");
-    read.key = file.text("page.key").value_or("");
-    read.proxy_ca = file.text("page.proxy_ca").value_or("");
-    read.proxy_name = file.text("page.proxy_name").value_or("");
-    read.session_minutes =
-        file.integer("page.session_minutes", 1, 30 * 24 * 60).value_or(read.session_minutes);
-    read.cache_s = file.integer("page.cache_s", 0, 60).value_or(read.cache_s);
-    return read;
-}
-
 std::optional<page::Options> page_options(const Context& context, const std::string& flag) {
     const Settings& all = context.settings();
     const auto address = page_address(all, flag);

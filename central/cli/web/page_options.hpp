@@ -6,9 +6,6 @@
 
 namespace tapline::cli {
 
-/// The table [page]. Throws as ConfigFile does.
-[[nodiscard]] page::Settings read_page(ConfigFile& file);
-
 /// nullopt: there is no page. Its database_url is empty if it has no role of its own.
 /// Error{usage, "config" | "listen_address" | "tls_files"}; Error{refused, "page_beyond_loopback"}.
 [[nodiscard]] std::optional<page::Options> page_options(
