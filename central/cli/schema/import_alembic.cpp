@@ -12,10 +12,10 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/import_report.hpp"
-#include "central/cli/schema/revision_file.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/private_server.hpp"
+#include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -209,7 +209,7 @@ void import_project(Context& context, alembic::Project& project, const ImportOpt
     const std::vector<revision::SourceFile> files = convert(all);
     directory.make();
     for (const revision::SourceFile& file : files) {
-        write_new_file(directory.hidden(), file.name, file.bytes);
+        revision::write_new_file(directory.hidden(), file.name, file.bytes);
     }
     std::vector<alembic::AlembicRevision> revisions;
     for (const ImportedFiles& each : all) {

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "central/cli/schema/rekey_output.hpp"
-#include "central/cli/schema/revision_file.hpp"
 #include "central/cli/support/duration.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/production_hints.hpp"
@@ -21,6 +20,7 @@
 #include "central/schema/rekey/phases.hpp"
 #include "central/schema/rekey/retreat.hpp"
 #include "central/schema/rekey/verify.hpp"
+#include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -86,7 +86,7 @@ class Rekey {
         auto made = rekey::files_of(phases, lineage, today);
         // The first file comes last: what a kill leaves lacks its parent, and so can't be applied.
         for (auto file = made.rbegin(); file != made.rend(); ++file) {
-            write_new_file(directory, file->name, file->bytes);
+            revision::write_new_file(directory, file->name, file->bytes);
         }
         for (std::size_t i = 0; i < made.size(); ++i) {
             const std::string path = (directory / made[i].name).string();

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "central/cli/schema/revision_file.hpp"
 #include "central/db/pg/private_server.hpp"
 #include "central/schema/autogenerate/positions.hpp"
 #include "central/schema/catalog/read.hpp"
@@ -13,6 +12,7 @@
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/revision_file.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -119,7 +119,8 @@ class Autogeneration {
     void read_file_in_scratch(draft::Sides& sides, std::string& shown_as) {
         shown_as = input_.from == "-" ? "stdin" : input_.from;
         const revision::SourceFile file{
-            shown_as, without_psql_lines(read_file(input_.from, revision::max_file_bytes))};
+            shown_as,
+            without_psql_lines(revision::read_input(input_.from, revision::max_file_bytes))};
         const revision::Section section = revision::parse_plain(
             file, revision::Dialect::postgres, revision::TransactionControl::keep
         );

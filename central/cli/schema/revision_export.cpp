@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/schema/revision_file.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -107,7 +107,7 @@ revision::IdSet ids_in(const fs::path& versions) {
         if (entry.path().extension() != ".py") {
             continue;
         }
-        const std::string script = read_file(entry.path().string(), max_script_bytes);
+        const std::string script = revision::read_input(entry.path().string(), max_script_bytes);
         for (const std::string& line : split_at(script, '\n')) {
             std::smatch match;
             if (std::regex_search(line, match, assignment)) {
@@ -130,7 +130,7 @@ void export_alembic(const Context& context, const RevisionOptions& options) {
             continue;
         }
         const std::string name = fs::path(each.file).stem().string() + ".py";
-        write_new_file(versions, name, stub(each));
+        revision::write_new_file(versions, name, stub(each));
         written.push_back((versions / name).string());
     }
     print(

@@ -8,10 +8,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/schema/revision_file.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/catalog/embedded_snapshots.hpp"
 #include "central/schema/revision/embedded_files.hpp"
+#include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
@@ -56,7 +56,7 @@ void write_embedded(
 ) {
     make_directories(directory);
     for (const revision::EmbeddedFile& file : files) {
-        write_new_file(directory, std::string(file.name), file.body);
+        revision::write_new_file(directory, std::string(file.name), file.body);
         written.push_back((directory / file.name).string());
     }
 }

@@ -6,8 +6,8 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/revision_autogenerate.hpp"
-#include "central/cli/schema/revision_file.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
@@ -128,10 +128,11 @@ NewRevision draft(const NewOptions& options, const Place& place) {
         fresh.irreversible = options.irreversible;
     }
     if (!options.sql_file.empty()) {
-        fresh.sql = read_file(options.sql_file, revision::max_file_bytes);
+        fresh.sql = revision::read_input(options.sql_file, revision::max_file_bytes);
     }
     if (!options.downgrade_file.empty()) {
-        fresh.downgrade_sql = read_file(options.downgrade_file, revision::max_file_bytes);
+        fresh.downgrade_sql =
+            revision::read_input(options.downgrade_file, revision::max_file_bytes);
     }
     return fresh;
 }
@@ -156,7 +157,7 @@ void write(const Context& context, const Place& place, const NewRevision& fresh)
     std::vector<revision::Revision> all = place.lineage.revisions();
     all.push_back(revision::parse(file, fresh.dialect));
     (void)Lineage(std::move(all), place.elsewhere);
-    write_new_file(place.directory, file.name, file.bytes);
+    revision::write_new_file(place.directory, file.name, file.bytes);
     const std::string path = (place.directory / file.name).string();
     print(context, described(place, fresh, path), path + "\n");
 }
@@ -171,7 +172,7 @@ void write_all(const Place& place, const std::vector<draft::DraftFile>& files) {
     std::vector<fs::path> written;
     try {
         for (const draft::DraftFile& each : files) {
-            write_new_file(place.directory, each.file.name, each.file.bytes);
+            revision::write_new_file(place.directory, each.file.name, each.file.bytes);
             written.push_back(place.directory / each.file.name);
         }
     } catch (const Error&) {

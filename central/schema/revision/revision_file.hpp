@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace tapline::cli {
+namespace tapline::revision {
 
 /// Writes directory/name so that a crash leaves the whole file or none: a temporary file, fsync,
 /// rename. Throws Error{usage, "file_exists"} when the name is taken, Error{storage, "file_write"},
@@ -15,6 +15,6 @@ void write_new_file(
 );
 
 /// The bytes of a file; `-`: of stdin. Throws Error{usage, "file_read"}, also beyond max_bytes.
-[[nodiscard]] std::string read_file(const std::string& path, std::size_t max_bytes);
+[[nodiscard]] std::string read_input(const std::string& path, std::size_t max_bytes);
 
-}  // namespace tapline::cli
+}  // namespace tapline::revision

@@ -1,4 +1,4 @@
-#include "central/cli/schema/revision_file.hpp"
+#include "central/schema/revision/revision_file.hpp"
 
 #include <array>
 #include <cerrno>
@@ -15,7 +15,7 @@
 
 #include "common/error.hpp"
 
-namespace tapline::cli {
+namespace tapline::revision {
 
 namespace {
 
@@ -119,7 +119,7 @@ void write_new_file(const fs::path& directory, const std::string& name, std::str
     sync_directory(directory);
 }
 
-std::string read_file(const std::string& path, std::size_t max_bytes) {
+std::string read_input(const std::string& path, std::size_t max_bytes) {
     std::ifstream file;
     if (path != "-") {
         file.open(path, std::ios::binary);
@@ -146,4 +146,4 @@ std::string read_file(const std::string& path, std::size_t max_bytes) {
     return bytes;
 }
 
-}  // namespace tapline::cli
+}  // namespace tapline::revision
