@@ -152,7 +152,7 @@ void grant_roles(const Context& context, const AccessOptions& options) {
         text += statement + ";\n";
     }
     if (!options.dry_run) {
-        if (!revision::is_being_connected(session) && is_production(session)) {
+        if (!revision::is_being_connected(session) && access::is_production(session)) {
             access::refuse_in_production(session, "grants", instead_of_grants(session, options));
         }
         access::run_grants(session, plan, options.revoke);

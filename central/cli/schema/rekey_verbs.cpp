@@ -9,7 +9,6 @@
 #include "central/cli/schema/rekey_output.hpp"
 #include "central/cli/support/duration.hpp"
 #include "central/cli/support/interrupt.hpp"
-#include "central/cli/support/production_hints.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/access/environment.hpp"
@@ -81,7 +80,8 @@ class Rekey {
         const revision::Lineage lineage = files().front().lineage;
         const auto phases = options_.contract ? std::vector{contract()} : first_phases();
         require_at_head(lineage);
-        const auto directory = lineage_directory(options_.directory, revision::LineageName::app);
+        const auto directory =
+            revision::lineage_directory(options_.directory, revision::LineageName::app);
         const std::string today = format_utc(system_clock().now_utc()).substr(0, 10);
         auto made = rekey::files_of(phases, lineage, today);
         // The first file comes last: what a kill leaves lacks its parent, and so can't be applied.
@@ -150,7 +150,7 @@ class Rekey {
         }
         if (options_.rows) {
             access::require_maintainer(session_, "repair rows");
-            if (is_production(session_)) {
+            if (access::is_production(session_)) {
                 const std::string database(session_.run("SELECT current_database()")[0].text(0));
                 require_word(
                     database, options_.confirm, "new keys, maps and receipts will be repaired"
@@ -174,15 +174,16 @@ class Rekey {
     }
 
     std::string upgrade_to(const std::string& id) {
-        return (is_production(session_) ? fmt::format("change plan --title {0} --to {0}", id)
-                                        : "upgrade " + id) +
+        return (access::is_production(session_)
+                    ? fmt::format("change plan --title {0} --to {0}", id)
+                    : "upgrade " + id) +
                dir_option();
     }
 
     /// Returns the id of this database's open change, which blocks any new plan. The result is
     /// also empty if this user can't read the records, because the status must work without them.
     std::string open_change() {
-        if (!is_production(session_)) {
+        if (!access::is_production(session_)) {
             return {};
         }
         try {
@@ -335,7 +336,7 @@ class Rekey {
         if (!position.half || position.running) {
             return;
         }
-        const bool live = is_production(session_);
+        const bool live = access::is_production(session_);
         if (!live || position.half->direction == revision::Direction::upgrade) {
             out_.add_command(
                 "complete",

@@ -94,8 +94,8 @@ void edit(const RevisionOptions& options) {
             "name one of them"
         );
     }
-    const fs::path file =
-        lineage_directory(options.directory, lineage.name) / lineage.lineage.at(ids.front()).file;
+    const fs::path file = revision::lineage_directory(options.directory, lineage.name) /
+                          lineage.lineage.at(ids.front()).file;
     // The shell, because an editor's setting may hold options: EDITOR="code --wait".
     constexpr const char* script = "exec ${VISUAL:-${EDITOR:-vi}} \"$1\"";
     execl("/bin/sh", "sh", "-c", script, "sh", file.c_str(), nullptr);

@@ -55,7 +55,7 @@ Place find_place(const NewOptions& options) {
     place.name = options.only().value_or(revision::LineageName::app);
     const std::string root = options.directory.empty() ? default_new_directory : options.directory;
     place.root = root;
-    place.directory = lineage_directory(root, place.name);
+    place.directory = revision::lineage_directory(root, place.name);
     revision::LineageOptions load;
     load.directory = root;
     load.only = place.name;

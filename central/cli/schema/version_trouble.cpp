@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/cli/support/production_hints.hpp"
+#include "central/db/access/environment.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/read.hpp"
@@ -266,7 +267,7 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
         }
     }
     for (Recognition& one : all) {
-        one.production = is_production(session);
+        one.production = access::is_production(session);
         find_renames(context, options, one);
     }
     return all;

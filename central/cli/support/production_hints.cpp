@@ -59,10 +59,6 @@ std::string instead_of_stamp(
 
 }  // namespace
 
-bool is_production(pg::Session& session) {
-    return access::environment_of(session).environment == access::Environment::production;
-}
-
 std::string plan_stamp_command(const std::string& arguments) {
     return "tapline-central change plan --title 'record the revision' --stamp" + arguments;
 }
@@ -134,7 +130,7 @@ Error with_production_hint(
             return error;
         }
         pg::Session session(context.connect_options());
-        if (!is_production(session)) {
+        if (!access::is_production(session)) {
             return error;
         }
         const std::string hint = grants ? error.hint() + "; to apply only the grants, " +

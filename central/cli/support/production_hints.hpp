@@ -9,8 +9,6 @@
 
 namespace tapline::cli {
 
-[[nodiscard]] bool is_production(pg::Session& session);
-
 /// arguments: revisions and further options, each after a space and quoted for a shell.
 [[nodiscard]] std::string plan_stamp_command(const std::string& arguments);
 

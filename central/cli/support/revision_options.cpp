@@ -1,6 +1,5 @@
 #include "central/cli/support/revision_options.hpp"
 
-#include <algorithm>
 #include <iostream>
 #include <set>
 
@@ -16,41 +15,12 @@
 
 namespace tapline::cli {
 
-namespace fs = std::filesystem;
-
-namespace {
-
-/// Files that look like revisions, and that no verb reads.
-std::vector<std::string> passed_over(const fs::path& root) {
-    constexpr std::size_t most =
-        1'000;  // entries: a directory named by mistake may hold a whole tree
-    std::vector<std::string> files;
-    std::error_code unreadable;
-    std::size_t seen = 0;
-    for (fs::recursive_directory_iterator entry(root, unreadable), end;
-         !unreadable && entry != end && ++seen < most;
-         entry.increment(unreadable)) {
-        const fs::path place = entry->path().parent_path();
-        const bool is_lineage = place.parent_path() == root &&
-                                (place.filename() == "app" || place.filename() == "tapline");
-        const std::string ending = entry->path().extension().string();
-        const bool is_read = ending == ".sql" && (place == root || is_lineage);
-        if (!is_read && entry->is_regular_file(unreadable) && lower_case(ending) == ".sql") {
-            files.push_back(fs::relative(entry->path(), root, unreadable).string());
-        }
-    }
-    std::sort(files.begin(), files.end());
-    return files;
-}
-
-}  // namespace
-
 void tell_passed_over(const std::string& directory) {
     static std::set<std::string> told;
     if (!told.insert(directory).second) {
         return;
     }
-    if (const auto files = passed_over(directory); !files.empty()) {
+    if (const auto files = revision::ignored_sql_files(directory); !files.empty()) {
         std::cerr << fmt::format(
             "not read: {}{}; revision files end in .sql and must be in {} itself, or in its "
             "subdirectory app or tapline\n",
@@ -59,14 +29,6 @@ void tell_passed_over(const std::string& directory) {
             directory
         );
     }
-}
-
-std::optional<fs::path> RevisionOptions::root() const {
-    return directory.empty() ? std::nullopt : std::optional<fs::path>(directory);
-}
-
-std::optional<revision::LineageName> RevisionOptions::only() const {
-    return lineage.empty() ? std::nullopt : std::optional(revision::parse_lineage_name(lineage));
 }
 
 revision::LineageSet RevisionOptions::load() const {
@@ -147,24 +109,6 @@ revision::RunOptions run_options(const Context& context) {
     std::ostream& out = context.json ? std::cerr : std::cout;
     options.say = [&out](const std::string& line) { out << line << std::endl; };
     return options;
-}
-
-fs::path lineage_directory(const std::string& directory, revision::LineageName name) {
-    const fs::path root = directory;
-    const fs::path folder = root / revision::to_string(name);
-    if (fs::is_directory(folder)) {
-        return folder;
-    }
-    const bool parted = fs::is_directory(root / "app") || fs::is_directory(root / "tapline");
-    if (parted || !fs::is_directory(root)) {
-        throw Error(
-            ErrorKind::usage,
-            "no_directory",
-            fmt::format("there is no directory {}", (parted ? folder : root).string()),
-            "create it, or name the directory of the revision files with --dir DIR"
-        );
-    }
-    return root;
 }
 
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text) {

@@ -10,14 +10,13 @@
 
 #include "central/cli/support/context.hpp"
 #include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/selection.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
 
 /// Options of one verb; lives as long as the App through its callback.
-struct RevisionOptions {
-    std::string lineage;
-    std::string directory;
+struct RevisionOptions : revision::LineageSelection {
     std::optional<std::string> current;  ///< `ID,ID…`: no database is asked
     std::vector<std::string> targets;
     bool both = false;  ///< see LineageOptions
@@ -29,10 +28,6 @@ struct RevisionOptions {
     bool discard_rows = false;
     std::vector<std::string> accept;  ///< "OBJECT=REASON"
 
-    /// --dir; nullopt: the built-in files.
-    [[nodiscard]] std::optional<std::filesystem::path> root() const;
-    /// --lineage; nullopt: both.
-    [[nodiscard]] std::optional<revision::LineageName> only() const;
     [[nodiscard]] revision::LineageSet load() const;
     /// The same for a database: one with its own tables has nothing to do with the built-in app.
     [[nodiscard]] revision::LineageSet load_for(const Context& context) const;
@@ -67,12 +62,6 @@ void add_current_option(Verb& verb, RevisionOptions& options);
 
 /// Progress goes to stdout, with --json to stderr so that stdout stays one document.
 [[nodiscard]] revision::RunOptions run_options(const Context& context);
-
-/// Where the files of a lineage are: directory itself, or its folder of that name where it has
-/// folders. Throws Error{usage, "no_directory"}.
-[[nodiscard]] std::filesystem::path lineage_directory(
-    const std::string& directory, revision::LineageName name
-);
 
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text);
 

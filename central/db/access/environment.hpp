@@ -30,6 +30,10 @@ struct FoundEnvironment {
 /// A word that isn't one of the three is production.
 [[nodiscard]] FoundEnvironment environment_of(pg::Session& session);
 
+[[nodiscard]] inline bool is_production(pg::Session& session) {
+    return environment_of(session).environment == Environment::production;
+}
+
 /// Nothing of anybody's is in it: no table, view or function but an extension's.
 [[nodiscard]] bool is_empty(pg::Session& session);
 
