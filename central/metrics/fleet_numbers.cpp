@@ -1,8 +1,6 @@
 #include "central/metrics/fleet_numbers.hpp"
 
-#include <pqxx/pqxx>
-
-#include "central/db/pg/session.hpp"
+#include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/run_on.hpp"
@@ -16,7 +14,8 @@ namespace tapline::metrics {
 namespace {
 
 constexpr const char* limits_sql =
-    "SET LOCAL lock_timeout = '500ms'; SET LOCAL statement_timeout = '2s'";
+    "SET TRANSACTION READ ONLY; SET LOCAL lock_timeout = '500ms'; SET LOCAL statement_timeout = "
+    "'2s'";
 constexpr const char* journals_sql =
     "SELECT count(*), "
     "count(*) FILTER (WHERE coalesce(reported_at, created_at) < now() - interval '10 minutes'), "
@@ -29,26 +28,27 @@ constexpr const char* quarantine_sql =
     "SELECT code, count(*) FROM tapline.quarantine WHERE state = 'waiting' GROUP BY code "
     "ORDER BY 2 DESC LIMIT 100";
 
-std::map<std::string, std::int64_t> counts(const pqxx::result& rows) {
+std::map<std::string, std::int64_t> counts(const pg::Result& rows) {
     std::map<std::string, std::int64_t> found;
-    for (const auto& row : rows) {
-        found.emplace(row[0].as<std::string>(), row[1].as<std::int64_t>());
+    for (const pg::Row row : rows) {
+        found.emplace(row.text(0), row.integer(1));
     }
     return found;
 }
 
-FleetView fleet_of(pqxx::connection& connection) {
-    pqxx::read_transaction transaction(connection);
-    transaction.exec(limits_sql);
+FleetView fleet_of(pg::Session& session) {
+    pg::Transaction transaction(session, limits_sql);
     FleetView view;
-    const pqxx::result journals = transaction.exec(journals_sql);
-    view.journals = journals[0][0].as<std::int64_t>();
-    view.silent_journals = journals[0][1].as<std::int64_t>();
-    view.depth_pours = journals[0][2].as<std::int64_t>();
-    view.max_depth_pours = journals[0][3].as<std::int64_t>();
-    view.hold_open = journals[0][4].as<bool>();
-    view.controllers = counts(transaction.exec(controllers_sql));
-    view.quarantine = counts(transaction.exec(quarantine_sql));
+    pg::decode_into(
+        session.run(journals_sql)[0],
+        view.journals,
+        view.silent_journals,
+        view.depth_pours,
+        view.max_depth_pours,
+        view.hold_open
+    );
+    view.controllers = counts(session.run(controllers_sql));
+    view.quarantine = counts(session.run(quarantine_sql));
     transaction.commit();
     view.reached = true;
     return view;
@@ -63,9 +63,9 @@ FleetView read_fleet(const std::string& database_url) {
     try {
         // A new connection each time finds the new primary after a failover, and none is left open
         // for a restore to end.
-        pqxx::connection connection(pg::connection_string(options));
-        return fleet_of(connection);
-    } catch (const std::exception& failure) {  // libpqxx 7 has no common base class of its own
+        pg::Session session(options);
+        return fleet_of(session);
+    } catch (const Error& failure) {
         throw Error(ErrorKind::unreachable, "no_numbers", failure.what());
     }
 }

@@ -4,8 +4,10 @@
 #include <charconv>
 #include <chrono>
 
+#include <pqxx/strconv>
+
+#include "central/db/pg/errors.hpp"
 #include "common/error.hpp"
-#include "common/hex.hpp"
 
 namespace tapline::pg {
 
@@ -15,53 +17,22 @@ constexpr std::int64_t us_per_day = 86'400'000'000;
 constexpr std::int64_t first_timestamp_us = -62'135'596'800'000'000;  // 0001-01-01 00:00 UTC
 constexpr std::int64_t last_timestamp_us = 253'402'300'799'999'999;   // 9999-12-31 23:59:59.999999
 
-bool is_plain(std::string_view value) noexcept {
-    for (const char c : value) {
-        const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-        const bool other = (c >= '0' && c <= '9') || c == '.' || c == '+' || c == '-';
-        if (!letter && !other) {
-            return false;
-        }
-    }
-    return !value.empty();
-}
-
 }  // namespace
 
-void ArrayBuilder::next() {
-    TAPLINE_CHECK(!closed_);
-    if (size_ != 0) {
-        text_.push_back(',');
-    }
-    ++size_;
+void ArrayBuilder::null() {
+    TAPLINE_CHECK(literal_.empty());
+    lengths_.push_back(std::string::npos);
 }
 
-void ArrayBuilder::null() {
-    next();
-    text_.append("NULL");
+void ArrayBuilder::plain(std::string_view value) {
+    TAPLINE_CHECK(literal_.empty());
+    lengths_.push_back(value.size());
+    values_.append(value).push_back('\0');
 }
 
 void ArrayBuilder::text(std::string_view value) {
-    if (value.find('\0') != std::string_view::npos) {
-        throw Error(
-            ErrorKind::data,
-            "nul_byte",
-            "a text for PostgreSQL holds a zero byte, which its text types can't store"
-        );
-    }
-    next();
-    text_.push_back('"');
-    // Every key of a pour passes here, and find_first_of would call memchr for each of its bytes.
-    std::size_t from = 0;
-    for (std::size_t at = 0; at < value.size(); ++at) {
-        if (value[at] == '"' || value[at] == '\\') {
-            text_.append(value, from, at - from);
-            text_.push_back('\\');
-            from = at;
-        }
-    }
-    text_.append(value.substr(from));
-    text_.push_back('"');
+    require_no_nul(value);
+    plain(value);
 }
 
 void ArrayBuilder::text(const std::optional<std::string>& value) {
@@ -73,10 +44,9 @@ void ArrayBuilder::text(const std::optional<std::string>& value) {
 }
 
 void ArrayBuilder::integer(std::int64_t value) {
-    next();
     std::array<char, 20> digits{};
     const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr;
-    text_.append(digits.data(), end);
+    plain({digits.data(), end});
 }
 
 void ArrayBuilder::integer(const std::optional<std::int64_t>& value) {
@@ -88,29 +58,17 @@ void ArrayBuilder::integer(const std::optional<std::int64_t>& value) {
 }
 
 void ArrayBuilder::boolean(bool value) {
-    next();
-    text_.push_back(value ? 't' : 'f');
+    plain(value ? "t" : "f");
 }
 
 void ArrayBuilder::real(double value) {
-    next();
     std::array<char, 32> digits{};
     const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr;
-    text_.append(digits.data(), end);
+    plain({digits.data(), end});
 }
 
 void ArrayBuilder::bytes(std::string_view value) {
-    next();
-    text_.append("\"\\\\x");
-    append_hex(text_, value);
-    text_.push_back('"');
-}
-
-void ArrayBuilder::plain(std::string_view value) {
-    // "null" in any case, unquoted, is the NULL element.
-    TAPLINE_CHECK(is_plain(value) && value.size() != 4);
-    next();
-    text_.append(value);
+    plain(pqxx::to_string(pqxx::binary_cast(value)));
 }
 
 void ArrayBuilder::timestamp_us(std::int64_t value) {
@@ -120,13 +78,12 @@ void ArrayBuilder::timestamp_us(std::int64_t value) {
     );
     const std::chrono::year_month_day date(days);
     const std::int64_t in_day = value - days.time_since_epoch().count() * us_per_day;
-    next();
     // Settling waits while the four times of each pour are written, so this does without fmt.
-    std::size_t at = text_.size();
-    text_.append("\"0000-00-00 00:00:00.000000+00\"");
+    std::size_t at = values_.size();
+    plain("0000-00-00 00:00:00.000000+00");
     const auto put = [&](std::int64_t number, std::size_t width) {
         for (std::size_t digit = width; digit > 0; --digit, number /= 10) {
-            text_[at + digit] = static_cast<char>('0' + number % 10);
+            values_[at + digit - 1] = static_cast<char>('0' + number % 10);
         }
         at += width + 1;
     };
@@ -148,17 +105,24 @@ void ArrayBuilder::timestamp_us(const std::optional<std::int64_t>& value) {
 }
 
 const std::string& ArrayBuilder::literal() {
-    if (!closed_) {
-        text_.push_back('}');
-        closed_ = true;
+    if (literal_.empty()) {
+        std::vector<const char*> elements(lengths_.size(), nullptr);
+        const char* next = values_.c_str();
+        for (std::size_t i = 0; i < elements.size(); ++i) {
+            if (lengths_[i] != std::string::npos) {
+                elements[i] = next;
+                next += lengths_[i] + 1;
+            }
+        }
+        pqxx::into_string(elements, literal_);
     }
-    return text_;
+    return literal_;
 }
 
 void ArrayBuilder::clear() {
-    text_.assign("{");
-    size_ = 0;
-    closed_ = false;
+    values_.clear();
+    lengths_.clear();
+    literal_.clear();
 }
 
 }  // namespace tapline::pg

@@ -1,5 +1,4 @@
-// The one encoder of array parameters: PostgreSQL's array text form
-// (https://www.postgresql.org/docs/15/arrays.html#ARRAYS-IO), for `unnest($1::bigint[], …)`.
+// Collects the elements of an array parameter, as in `unnest($1::bigint[], …)`. libpqxx encodes it.
 #pragma once
 
 #include <cstddef>
@@ -7,15 +6,14 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace tapline::pg {
 
 /// Builds one array of any element type; the statement's cast says which ($1::uuid[]).
 class ArrayBuilder {
   public:
-    ArrayBuilder() : text_("{") {}
-
-    void reserve(std::size_t bytes) { text_.reserve(bytes); }
+    void reserve(std::size_t bytes) { values_.reserve(bytes); }
 
     void null();
     /// Any bytes but zero: quotes, backslashes, commas, braces, "NULL" and "" are themselves.
@@ -32,16 +30,15 @@ class ArrayBuilder {
     void real(double value);
     /// bytea of any bytes.
     void bytes(std::string_view value);
-    /// What the server's own input function reads and what needs no quoting: uuid. Only
-    /// [0-9A-Za-z.+-], and never four of them, which "null" has; else aborts (our own mistake).
+    /// Text that we have made or validated, such as a uuid. It isn't checked for zero bytes.
     void plain(std::string_view value);
     /// timestamptz, microseconds since 1970 UTC, from year 1 to 9999; outside aborts.
     void timestamp_us(std::int64_t value);
     void timestamp_us(const std::optional<std::int64_t>& value);
 
-    [[nodiscard]] std::size_t size() const noexcept { return size_; }
+    [[nodiscard]] std::size_t size() const noexcept { return lengths_.size(); }
 
-    [[nodiscard]] bool empty() const noexcept { return size_ == 0; }
+    [[nodiscard]] bool empty() const noexcept { return lengths_.empty(); }
 
     /// The literal; nothing may be added after it until clear().
     [[nodiscard]] const std::string& literal();
@@ -49,11 +46,11 @@ class ArrayBuilder {
     void clear();
 
   private:
-    void next();
-
-    std::string text_;
-    std::size_t size_ = 0;
-    bool closed_ = false;
+    /// The elements' texts, each followed by a zero byte. One buffer saves an allocation for each.
+    std::string values_;
+    /// Of each element; npos for NULL.
+    std::vector<std::size_t> lengths_;
+    std::string literal_;
 };
 
 }  // namespace tapline::pg

@@ -1,49 +1,44 @@
 #include "central/db/pg/connection.hpp"
 
 #include <algorithm>
-#include <array>
-#include <string>
-#include <string_view>
-#include <vector>
-
-#include <fmt/format.h>
+#include <chrono>
+#include <cstdlib>
 
 #include "central/db/pg/url.hpp"
 #include "common/error.hpp"
+#include "common/system/test_hook.hpp"
 
 namespace tapline::pg {
 
 namespace {
 
-struct FreeOptions {
-    void operator()(PQconninfoOption* options) const noexcept { PQconninfoFree(options); }
-};
+constexpr std::string_view session_defaults_sql =
+    "SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; SET bytea_output = 'hex'; "
+    "SET standard_conforming_strings = on; SET default_transaction_isolation = 'read committed'; "
+    // By a warning alone PostgreSQL tells that a COMMIT didn't wait for its standby.
+    "SET client_min_messages = 'notice'; SELECT pg_backend_pid()";
 
-struct Setting {
-    std::string name;
-    std::string value;
-};
-
-Error unreachable(const std::string& message) {
-    return {
-        ErrorKind::unreachable,
-        "connect_failed",
-        fmt::format(
-            "can't connect to PostgreSQL: {}", message.substr(0, message.find_last_not_of('\n') + 1)
-        ),
-        "check that the server is running, and check the address, role and password in "
-        "DATABASE_URL"};
+/// Lifts the session's time limits. The server's version tells which limits it has, because asking
+/// pg_settings is slow.
+std::string unlimited_sql(int server_version) {
+    std::string sql = "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; ";
+    if (server_version >= 140'000) {
+        sql += "SET idle_session_timeout = 0; ";
+    }
+    if (server_version >= 170'000) {
+        sql += "SET transaction_timeout = 0; ";
+    }
+    return sql;
 }
 
-/// What the URL says, by keyword. libpq reads URIs and key=value strings alike.
-std::vector<Setting> parse(const std::string& url) {
-    char* message = nullptr;
-    const std::unique_ptr<PQconninfoOption, FreeOptions> parsed(
-        PQconninfoParse(url.c_str(), &message)
-    );
-    if (!parsed) {
-        // libpq's message quotes what it couldn't read, which may be the password.
-        PQfreemem(message);
+std::chrono::milliseconds standby_wait_limit() {
+    const char* shorter = test_setting("STANDBY_LIMIT_MS");
+    return std::chrono::milliseconds(shorter == nullptr ? 30'000 : std::atoi(shorter));
+}
+
+libpq::Settings parse_settings(const std::string& url) {
+    std::optional<libpq::Settings> settings = libpq::parse_url(url);
+    if (!settings) {
         throw Error(
             ErrorKind::usage,
             "database_url",
@@ -51,27 +46,21 @@ std::vector<Setting> parse(const std::string& url) {
             "write it as postgresql://user:password@host:5432/database"
         );
     }
-    std::vector<Setting> settings;
-    for (const PQconninfoOption* option = parsed.get(); option->keyword != nullptr; ++option) {
-        if (option->val != nullptr) {
-            settings.push_back({option->keyword, option->val});
-        }
-    }
-    return settings;
+    return std::move(*settings);
 }
 
-void add_unless_set(std::vector<Setting>& settings, std::string name, std::string value) {
-    for (const Setting& setting : settings) {
-        if (setting.name == name) {
+void add_unless_set(libpq::Settings& settings, std::string name, std::string value) {
+    for (const auto& setting : settings) {
+        if (setting.first == name) {
             return;
         }
     }
-    settings.push_back({std::move(name), std::move(value)});
+    settings.emplace_back(std::move(name), std::move(value));
 }
 
-bool has_several_hosts(const std::vector<Setting>& settings) {
-    return std::any_of(settings.begin(), settings.end(), [](const Setting& setting) {
-        return setting.name.starts_with("host") && setting.value.find(',') != std::string::npos;
+bool has_several_hosts(const libpq::Settings& settings) {
+    return std::any_of(settings.begin(), settings.end(), [](const auto& setting) {
+        return setting.first.starts_with("host") && setting.second.find(',') != std::string::npos;
     });
 }
 
@@ -84,19 +73,19 @@ std::string escaped(const std::string& value) {
     return text;
 }
 
-void add_role(std::vector<Setting>& settings, const std::string& role) {
+void add_role(libpq::Settings& settings, const std::string& role) {
     const std::string text = "-c role=" + escaped(role);
-    for (Setting& setting : settings) {
-        if (setting.name == "options") {
-            setting.value += ' ' + text;
+    for (auto& setting : settings) {
+        if (setting.first == "options") {
+            setting.second += ' ' + text;
             return;
         }
     }
-    settings.push_back({"options", text});
+    settings.emplace_back("options", text);
 }
 
-std::vector<Setting> settings_of(const ConnectOptions& options) {
-    std::vector<Setting> settings = parse(options.url);
+libpq::Settings settings_of(const ConnectOptions& options) {
+    libpq::Settings settings = parse_settings(options.url);
     if (!options.role.empty()) {
         add_role(settings, options.role);
     }
@@ -114,80 +103,103 @@ std::vector<Setting> settings_of(const ConnectOptions& options) {
     return settings;
 }
 
-/// Two arrays, as libpq wants them.
-class Keywords {
-  public:
-    explicit Keywords(const ConnectOptions& options) : settings_(settings_of(options)) {
-        for (const Setting& setting : settings_) {
-            names_.push_back(setting.name.c_str());
-            values_.push_back(setting.value.c_str());
-        }
-        names_.push_back(nullptr);
-        values_.push_back(nullptr);
-    }
-
-    [[nodiscard]] const char* const* names() const noexcept { return names_.data(); }
-
-    [[nodiscard]] const char* const* values() const noexcept { return values_.data(); }
-
-  private:
-    std::vector<Setting> settings_;
-    std::vector<const char*> names_;
-    std::vector<const char*> values_;
-};
-
 }  // namespace
 
-std::string connection_string(const ConnectOptions& options) {
-    std::string text;
-    for (const Setting& setting : settings_of(options)) {
-        text += setting.name + '=' + quoted_value(setting.value) + ' ';
-    }
-    return text;
-}
-
 bool accepts_connections(const ConnectOptions& options) {
-    const Keywords keywords(options);
-    return PQpingParams(keywords.names(), keywords.values(), 0) == PQPING_OK;
+    return libpq::ping(settings_of(options));
 }
 
 ConnectOptions at_one_host(const ConnectOptions& options) {
-    if (!has_several_hosts(parse(options.url))) {
+    if (!has_several_hosts(parse_settings(options.url))) {
         return options;
     }
-    const Connection found(options);
-    ConnectOptions one = options;
-    one.url = with_host(options.url, PQhost(found.handle()), PQport(found.handle()));
-    return one;
+    Connection primary(options);
+    ConnectOptions narrowed = options;
+    narrowed.url = with_host(options.url, primary.client().hostname(), primary.client().port());
+    return narrowed;
 }
 
-Connection::Connection(const ConnectOptions& options) {
-    const Keywords keywords(options);
-    handle_.reset(PQconnectdbParams(keywords.names(), keywords.values(), 0));
-    if (!handle_) {
-        throw std::bad_alloc();
-    }
-    if (PQstatus(handle()) != CONNECTION_OK) {
-        throw unreachable(PQerrorMessage(handle()));
-    }
-    PQsetNoticeReceiver(handle(), &Connection::notice, this);
-    cancel_.reset(PQgetCancel(handle()));
-}
+Connection::Connection(const ConnectOptions& options)
+    : options_(options),
+      handle_(settings_of(options)),
+      client_(pqxx::connection::seize_raw_connection(handle_.get())) {}
 
-void Connection::notice(void* connection, const PGresult* message) noexcept {
-    // PostgreSQL's syncrep.c; its SQLSTATE, 01000, is that of every warning.
-    const char* function = PQresultErrorField(message, PG_DIAG_SOURCE_FUNCTION);
-    if (function != nullptr && std::string_view(function) == "SyncRepWaitForLSN") {
-        static_cast<Connection*>(connection)->unreplicated_ = true;
+void Connection::apply_session_defaults() {
+    backend_pid_ = run(session_defaults_sql).one_field().as<int>();
+    if (options_.unlimited) {
+        run(unlimited_sql(client_.server_version()));
     }
 }
 
-void Connection::cancel() noexcept {
-    std::array<char, 256> message{};
-    if (cancel_) {
-        // A failure means that the server is gone, which the session's own thread finds out.
-        (void)PQcancel(cancel_.get(), message.data(), static_cast<int>(message.size()));
+pqxx::result Connection::run(std::string_view sql) {
+    pqxx::result result;
+    checked([&] { result = innermost().exec(sql); });
+    return result;
+}
+
+pqxx::result Connection::exec(std::string_view sql, pqxx::params params) {
+    pqxx::result result;
+    checked([&] { result = innermost().exec(sql, std::move(params)); });
+    return result;
+}
+
+pqxx::result Connection::exec_prepared(
+    std::string_view name, std::string_view sql, const pqxx::params& params
+) {
+    auto statement = prepared_.find(name);
+    if (statement == prepared_.end()) {
+        checked([&] { client_.prepare(std::string(name), std::string(sql)); });
+        statement = prepared_.emplace(name, sql).first;
     }
+    TAPLINE_CHECK(statement->second == sql);
+    pqxx::result result;
+    checked([&] { result = innermost().exec(pqxx::prepped(statement->first), params); });
+    return result;
+}
+
+// No server setting limits a COMMIT that waits for a standby, and disconnecting would leave the
+// backend waiting with its locks. So the wait is cancelled, which PostgreSQL reports as a success.
+void Connection::commit() {
+    const auto started = std::chrono::steady_clock::now();
+    handle_.commit([&] {
+        const bool overdue = std::chrono::steady_clock::now() - started > standby_wait_limit();
+        // A COMMIT that checks deferred constraints may take as long as it needs.
+        if (overdue && waits_for_standby()) {
+            handle_.cancel();
+        }
+    });
+    if (handle_.outcome().error) {
+        throw statement_error(handle_.last_error(), client_.is_open());
+    }
+    if (handle_.outcome().standby_wait_canceled) {
+        close();
+        throw Error(
+            ErrorKind::unreachable, "connection_lost", "no standby has confirmed the commit in time"
+        );
+    }
+}
+
+bool Connection::waits_for_standby() const {
+    constexpr std::string_view sql =
+        "SELECT 1 FROM pg_stat_activity WHERE pid = $1 AND wait_event = 'SyncRep'";
+    try {
+        return !Connection(options_).exec(sql, pqxx::params(backend_pid_)).empty();
+    } catch (const Error&) {
+        return false;  // The caller asks again a second later.
+    }
+}
+
+void Connection::reject_copy() {
+    if (handle_.outcome().copy_started) {
+        // Nothing feeds or drains a script's COPY, so the connection would be stuck in it.
+        close();
+        throw statement_error({"COPY with STDIN or STDOUT isn't possible here", "0A000"}, true);
+    }
+}
+
+void Connection::close() {
+    handle_.detach();
+    client_.close();
 }
 
 }  // namespace tapline::pg

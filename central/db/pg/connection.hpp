@@ -1,49 +1,85 @@
-// The libpq connection of a session. It never reconnects automatically. Private to central/db/pg.
+// The libpqxx connection behind a Session. It never reconnects. Private to central/db/pg.
 #pragma once
 
-#include <memory>
-#include <utility>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
 
-#include <libpq-fe.h>
+#include <pqxx/pqxx>
 
-#include "central/db/pg/session.hpp"
+#include "central/db/pg/connect_options.hpp"
+#include "central/db/pg/libpq.hpp"
 
 namespace tapline::pg {
 
 class Connection {
   public:
-    /// Throws Error{unreachable, "connect_failed"} with libpq's message.
+    /// Throws Error{unreachable, "connect_failed"}.
     explicit Connection(const ConnectOptions& options);
 
-    Connection(const Connection&) = delete;
-    Connection& operator=(const Connection&) = delete;
+    /// Applies the settings that Session promises, and reads backend_pid().
+    void apply_session_defaults();
 
-    /// Since the last call: PostgreSQL has called a COMMIT done whose wait for a standby somebody
-    /// cut off. It says so in a warning only.
-    [[nodiscard]] bool take_unreplicated() noexcept { return std::exchange(unreplicated_, false); }
+    /// Runs a call into libpqxx and turns its failure into an Error.
+    template <typename Call>
+    void checked(const Call& call) {
+        handle_.clear_outcome();
+        try {
+            call();
+        } catch (const pqxx::failure&) {
+            throw statement_error(handle_.last_error(), client_.is_open());
+        }
+        reject_copy();
+    }
 
-    /// nullptr after close(); libpq's functions take that for a lost connection.
-    [[nodiscard]] PGconn* handle() const noexcept { return handle_.get(); }
+    pqxx::result run(std::string_view sql);
+    pqxx::result exec(std::string_view sql, pqxx::params params);
+    /// Prepares the statement at its first use.
+    pqxx::result exec_prepared(
+        std::string_view name, std::string_view sql, const pqxx::params& params
+    );
+    /// Runs COMMIT, with a limit on its wait for a standby.
+    void commit();
 
-    void close() noexcept { handle_.reset(); }
+    /// Statements run in the transaction or savepoint that was entered last and not yet left.
+    [[nodiscard]] pqxx::dbtransaction& innermost() noexcept { return *scopes_.back(); }
 
-    /// Safe from another thread while this object lives.
-    void cancel() noexcept;
+    void enter(pqxx::dbtransaction& scope) { scopes_.push_back(&scope); }
+
+    /// Returns false if it was left before.
+    bool leave(pqxx::dbtransaction& scope) noexcept { return std::erase(scopes_, &scope) != 0; }
+
+    [[nodiscard]] pqxx::connection& client() noexcept { return client_; }
+
+    [[nodiscard]] const libpq::Handle& handle() const noexcept { return handle_; }
+
+    [[nodiscard]] const ConnectOptions& options() const noexcept { return options_; }
+
+    [[nodiscard]] int backend_pid() const noexcept { return backend_pid_; }
 
   private:
-    struct Finish {
-        void operator()(PGconn* connection) const noexcept { PQfinish(connection); }
+    /// Like pqxx::nontransaction, but it allows a savepoint after a script's own BEGIN.
+    class Autocommit final : public pqxx::dbtransaction {
+      public:
+        explicit Autocommit(pqxx::connection& client) : dbtransaction(client, "", nullptr) {}
+
+      private:
+        void do_commit() override {}
     };
 
-    struct FreeCancel {
-        void operator()(PGcancel* cancel) const noexcept { PQfreeCancel(cancel); }
-    };
+    void close();
+    void reject_copy();
+    [[nodiscard]] bool waits_for_standby() const;
 
-    static void notice(void* connection, const PGresult* message) noexcept;
-
-    bool unreplicated_ = false;
-    std::unique_ptr<PGconn, Finish> handle_;
-    std::unique_ptr<PGcancel, FreeCancel> cancel_;
+    ConnectOptions options_;
+    libpq::Handle handle_;
+    pqxx::connection client_;
+    Autocommit autocommit_{client_};
+    std::vector<pqxx::dbtransaction*> scopes_{&autocommit_};
+    /// The SQL of each prepared statement, by name.
+    std::map<std::string, std::string_view, std::less<>> prepared_;
+    int backend_pid_ = 0;
 };
 
 }  // namespace tapline::pg

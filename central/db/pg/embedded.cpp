@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <libpq-fe.h>
 
 #include "central/db/pg/embedded_directory.hpp"
 #include "central/db/pg/session.hpp"
@@ -49,7 +48,7 @@ std::string first_line(const fs::path& file) {
 }
 
 bool answers(const std::string& url) {
-    return PQping(url.c_str()) == PQPING_OK;
+    return accepts_connections({.url = url});
 }
 
 }  // namespace

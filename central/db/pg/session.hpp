@@ -1,10 +1,7 @@
-// One connection to PostgreSQL, blocking; the only place that turns what the server says into
-// Error. Call it from a worker thread, never from an I/O thread.
+// A blocking PostgreSQL session. Call it from a worker thread, never from an I/O thread.
 //
-// Straight on libpq, because libpqxx 6.4 gets in the way of each thing settling needs: its
-// transactions abort as a whole at the first failed statement (no savepoints per row), parameters
-// and cells are copied, it reconnects by itself, and it leaks the result of a statement during
-// which the connection broke.
+// These classes wrap libpqxx. They turn its exceptions into Errors with stable codes, and keep its
+// headers, which are slow to compile, out of the rest of the program. See decode.hpp for wide rows.
 //
 // How to use it:
 //
@@ -48,6 +45,11 @@
 #include <vector>
 
 #include "central/db/pg/array.hpp"
+#include "central/db/pg/connect_options.hpp"
+
+namespace pqxx {
+class result;
+}  // namespace pqxx
 
 namespace tapline::pg {
 
@@ -58,6 +60,7 @@ struct Statement {
     std::string_view sql;
 };
 
+class Connection;
 class Result;
 
 /// A row of a Result, which must outlive it. Columns count from 0 in the order of the SELECT list.
@@ -65,6 +68,7 @@ class Row {
   public:
     Row(const Result& result, int row) noexcept : result_(&result), row_(row) {}
 
+    [[nodiscard]] int columns() const noexcept;
     [[nodiscard]] bool is_null(int column) const;
     /// The server's text; valid as long as the Result. NULL reads as "".
     [[nodiscard]] std::string_view text(int column) const;
@@ -73,6 +77,7 @@ class Row {
     [[nodiscard]] std::int64_t integer(int column) const;
     [[nodiscard]] std::optional<std::int64_t> optional_integer(int column) const;
     [[nodiscard]] bool boolean(int column) const;
+    [[nodiscard]] double real(int column) const;
     /// bytea, decoded. NULL reads as "".
     [[nodiscard]] std::string bytes(int column) const;
 
@@ -85,6 +90,7 @@ class Row {
 class Result {
   public:
     Result() = default;
+    Result(pqxx::result data, std::int64_t affected);
 
     [[nodiscard]] int rows() const noexcept { return rows_; }
 
@@ -123,11 +129,10 @@ class Result {
     [[nodiscard]] Iterator end() const noexcept { return {*this, rows_}; }
 
   private:
-    friend class Session;
     friend class Row;
-    [[nodiscard]] const char* cell(int row, int column, std::size_t& size) const;
+    [[nodiscard]] std::optional<std::string_view> cell(int row, int column) const;
 
-    std::shared_ptr<const void> data_;
+    std::shared_ptr<const pqxx::result> data_;
     int rows_ = 0;
     int columns_ = 0;
     std::int64_t affected_ = 0;
@@ -167,7 +172,8 @@ class Params {
         }
     }
 
-    [[nodiscard]] const char* const* values() const noexcept { return values_.data(); }
+    /// nullptr stands for NULL.
+    [[nodiscard]] const std::vector<const char*>& values() const noexcept { return values_; }
 
     [[nodiscard]] int count() const noexcept { return static_cast<int>(values_.size()); }
 
@@ -177,33 +183,6 @@ class Params {
     std::vector<const char*> values_;
     std::deque<std::string> owned_;
 };
-
-struct ConnectOptions {
-    /// A libpq URI or "key=value" string; several hosts allowed (see central/db/pg/url.hpp).
-    std::string url;
-    /// Shown in pg_stat_activity; at most 63 bytes reach the server.
-    std::string application_name = "tapline-central";
-    /// Per host; libpq rounds to whole seconds and never waits less than 2.
-    std::chrono::seconds connect_timeout{5};
-    /// How long sent data may stay unacknowledged before the kernel gives the connection up.
-    std::chrono::milliseconds tcp_user_timeout{15'000};
-    /// Whose rights it has, whoever logs in; empty: its own.
-    std::string role{};
-    /// Time limits of the server, the database and the role don't hold: for a person's work, which
-    /// may take hours.
-    bool unlimited = false;
-};
-
-/// The same, of several hosts only the one that takes writes now: PostgreSQL's own programs and a
-/// database that its standbys don't have yet need that. Connects where several are named.
-[[nodiscard]] ConnectOptions at_one_host(const ConnectOptions& options);
-
-/// The options as one "key=value" string, for a client other than Session. It may hold a password.
-[[nodiscard]] std::string connection_string(const ConnectOptions& options);
-
-/// Whether a server answers there and takes connections, whatever it thinks of the user: false
-/// while it is away, starting up or shutting down. Blocks for connect_timeout at most, per host.
-[[nodiscard]] bool accepts_connections(const ConnectOptions& options);
 
 class Session {
   public:
@@ -257,11 +236,12 @@ class Session {
     [[nodiscard]] int server_version() const noexcept;
     [[nodiscard]] const std::string& application_name() const noexcept;
 
+    /// For the code in central/db/pg.
+    [[nodiscard]] const std::shared_ptr<Connection>& connection() noexcept { return connection_; }
+
   private:
-    friend class Transaction;
-    class Impl;
-    void commit();
-    std::unique_ptr<Impl> impl_;
+    /// Shared with open transactions, because libpqxx needs a connection to outlive them.
+    std::shared_ptr<Connection> connection_;
 };
 
 /// BEGIN … COMMIT. One at a time per session.
@@ -288,9 +268,9 @@ class Transaction {
     [[nodiscard]] const Result& begun() const noexcept { return begun_; }
 
   private:
-    Session& session_;
+    class Impl;
+    std::unique_ptr<Impl> impl_;
     Result begun_;
-    bool open_ = true;
 };
 
 /// A part of a transaction that can be undone alone. They nest by scope.
@@ -306,8 +286,8 @@ class Savepoint {
     void rollback();
 
   private:
-    Session& session_;
-    bool open_ = true;
+    class Impl;
+    std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace tapline::pg

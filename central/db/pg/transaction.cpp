@@ -1,79 +1,152 @@
 #include <fmt/format.h>
 
+#include "central/db/pg/connection.hpp"
 #include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 
 namespace tapline::pg {
 
-Transaction::Transaction(Session& session) : session_(session) {
-    TAPLINE_CHECK(!session.in_transaction());
-    session_.run("BEGIN");
-}
+namespace scopes {
 
-Transaction::Transaction(Session& session, std::string_view first) : session_(session) {
-    TAPLINE_CHECK(!session.in_transaction());
-    try {
-        begun_ = session_.run(fmt::format("BEGIN; {}", first));
-    } catch (const Error&) {
-        if (session_.is_open()) {
-            session_.run("ROLLBACK");
+/// Unlike pqxx::work it limits its COMMIT, and leaves BEGIN to the caller, who can then send more
+/// in the same round trip.
+class TimedTransaction final : public pqxx::dbtransaction {
+  public:
+    explicit TimedTransaction(Connection& connection)
+        : dbtransaction(connection.client(), "", nullptr), connection_(connection) {}
+
+    [[nodiscard]] static std::string rollback_sql() { return "ROLLBACK"; }
+
+  private:
+    void do_commit() override { connection_.commit(); }
+
+    Connection& connection_;
+};
+
+/// Unlike its base it is released after a rollback too. Otherwise each failed row of a batch would
+/// nest all later rows one level deeper.
+class ReleasedSubtransaction final : public pqxx::subtransaction {
+  public:
+    explicit ReleasedSubtransaction(Connection& connection)
+        : subtransaction(connection.innermost(), "tapline") {
+        set_rollback_cmd(nullptr);
+    }
+
+    [[nodiscard]] std::string rollback_sql() const {
+        return fmt::format(
+            "ROLLBACK TO SAVEPOINT {0}; RELEASE SAVEPOINT {0}", transaction_focus::name()
+        );
+    }
+};
+
+/// Runs a connection's statements in a libpqxx transaction until that is committed or rolled back.
+template <typename PqxxTransaction>
+class Scope {
+  public:
+    explicit Scope(Session& session)
+        : connection_(session.connection()), transaction_(*connection_) {
+        connection_->enter(transaction_);
+    }
+
+    ~Scope() {
+        try {
+            rollback();
+        } catch (const Error&) {
+            // The connection is gone, so PostgreSQL rolls back by itself.
         }
-        throw;
     }
+
+    Scope(const Scope&) = delete;
+    Scope& operator=(const Scope&) = delete;
+
+    [[nodiscard]] Connection& connection() const noexcept { return *connection_; }
+
+    /// If this throws, the scope still has to be rolled back.
+    void commit() {
+        const bool was_entered = connection_->leave(transaction_);
+        TAPLINE_CHECK(was_entered);
+        connection_->checked([&] { transaction_.commit(); });
+        open_ = false;
+    }
+
+    /// libpqxx's abort() would hide a failure, and would do nothing after a failed commit().
+    void rollback() {
+        connection_->leave(transaction_);
+        if (std::exchange(open_, false) && connection_->handle().in_transaction()) {
+            connection_->run(transaction_.rollback_sql());
+        }
+    }
+
+  private:
+    std::shared_ptr<Connection> connection_;
+    PqxxTransaction transaction_;
+    bool open_ = true;
+};
+
+}  // namespace scopes
+
+class Transaction::Impl : public scopes::Scope<scopes::TimedTransaction> {
+    using Scope::Scope;
+};
+
+Transaction::Transaction(Session& session) : Transaction(session, "") {}
+
+Transaction::Transaction(Session& session, std::string_view first)
+    : impl_(std::make_unique<Impl>(session)) {
+    TAPLINE_CHECK(!session.in_transaction());
+    begun_ = session.run(first.empty() ? "BEGIN" : fmt::format("BEGIN; {}", first));
 }
 
-Transaction::~Transaction() {
-    if (!open_) {
-        return;
-    }
-    try {
-        rollback();
-    } catch (const Error&) {
-        // The connection is gone and PostgreSQL rolls back by itself; the caller is already
-        // unwinding from the reason.
-    }
-}
+Transaction::~Transaction() = default;
 
 void Transaction::commit() {
-    TAPLINE_CHECK(open_);
-    session_.commit();
-    open_ = false;
+    Connection& connection = impl_->connection();
+    if (connection.handle().in_failed_transaction()) {
+        throw Error(
+            ErrorKind::pg,
+            "statement_failed",
+            "an earlier statement of the transaction failed, so it can't be committed",
+            "",
+            "25P02"
+        );
+    }
+    try {
+        impl_->commit();
+    } catch (const Error& error) {
+        // The server's refusal counts only from a session that lives on and is idle: a shutdown can
+        // end a session after its commit record was written, with an error of class 57P.
+        if (connection.client().is_open() && !connection.handle().in_transaction()) {
+            throw;
+        }
+        throw Error(
+            ErrorKind::unreachable,
+            "in_doubt",
+            fmt::format("it is unknown whether the COMMIT happened: {}", error.what()),
+            "check the data when the server is back; only work that is safe to repeat is retried"
+        );
+    }
 }
 
 void Transaction::rollback() {
-    open_ = false;
-    if (session_.is_open() && session_.in_transaction()) {
-        session_.run("ROLLBACK");
-    }
+    impl_->rollback();
 }
 
-// PostgreSQL lets names repeat: the newest one of a name is meant, which is how these nest.
-Savepoint::Savepoint(Session& session) : session_(session) {
-    session_.run("SAVEPOINT tapline");
+class Savepoint::Impl : public scopes::Scope<scopes::ReleasedSubtransaction> {
+    using Scope::Scope;
+};
+
+Savepoint::Savepoint(Session& session) {
+    session.connection()->checked([&] { impl_ = std::make_unique<Impl>(session); });
 }
 
-Savepoint::~Savepoint() {
-    if (!open_) {
-        return;
-    }
-    try {
-        rollback();
-    } catch (const Error&) {
-        // As above: without a connection there is nothing left to roll back.
-    }
-}
+Savepoint::~Savepoint() = default;
 
 void Savepoint::release() {
-    TAPLINE_CHECK(open_);
-    session_.run("RELEASE SAVEPOINT tapline");
-    open_ = false;
+    impl_->commit();
 }
 
 void Savepoint::rollback() {
-    open_ = false;
-    if (session_.is_open() && session_.in_transaction()) {
-        session_.run("ROLLBACK TO SAVEPOINT tapline; RELEASE SAVEPOINT tapline");
-    }
+    impl_->rollback();
 }
 
 }  // namespace tapline::pg

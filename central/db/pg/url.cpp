@@ -6,8 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include <libpq-fe.h>
-
+#include "central/db/pg/libpq.hpp"
 #include "common/error.hpp"
 #include "common/format.hpp"
 #include "common/strings.hpp"
@@ -20,12 +19,6 @@ constexpr std::string_view default_port = "5432";
 constexpr std::string_view default_host = "postgres";
 constexpr std::string_view default_user = "postgres";
 constexpr std::string_view mask = "***";
-
-struct FreeParsedOptions {
-    void operator()(PQconninfoOption* options) const noexcept { PQconninfoFree(options); }
-};
-
-using Options = std::unique_ptr<PQconninfoOption, FreeParsedOptions>;
 
 std::string unwrapped(std::string_view text) {
     text = trimmed(text, " \t\r\n");
@@ -98,18 +91,13 @@ std::string render(const DatabaseUrl& url, const std::string& password, const st
 
 /// The first name behind the ? that libpq doesn't know; empty: it knows them all.
 std::string unknown_parameter(std::string_view query) {
-    const Options known(PQconndefaults());
     for (const std::string& pair : split_at(query, '&')) {
         const std::string name = pair.substr(0, pair.find('='));
         const bool is_name =
             !name.empty() && name.size() <= 40 && std::all_of(name.begin(), name.end(), [](char c) {
                 return (c >= 'a' && c <= 'z') || c == '_';
             });
-        const PQconninfoOption* option = known.get();
-        while (option != nullptr && option->keyword != nullptr && name != option->keyword) {
-            ++option;
-        }
-        if (is_name && option != nullptr && option->keyword == nullptr) {
+        if (is_name && !libpq::is_keyword(name)) {
             return name;
         }
     }
@@ -153,21 +141,12 @@ std::string unknown_parameter(std::string_view query) {
 }
 
 /// The keywords that the URL sets, with their values.
-std::vector<std::pair<std::string, std::string>> given_in(
-    const std::string& url, const std::string& source = "the database's URL"
-) {
-    const Options options(PQconninfoParse(url.c_str(), nullptr));
-    if (!options) {
-        // libpq's own message quotes what it couldn't read, which may be the password.
+libpq::Settings given_in(const std::string& url, const std::string& source = "the database's URL") {
+    std::optional<libpq::Settings> given = libpq::parse_url(url);
+    if (!given) {
         unreadable(url, source);
     }
-    std::vector<std::pair<std::string, std::string>> given;
-    for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
-        if (option->val != nullptr) {
-            given.emplace_back(option->keyword, option->val);
-        }
-    }
-    return given;
+    return std::move(*given);
 }
 
 bool is_secret(std::string_view keyword) noexcept {
