@@ -8,7 +8,9 @@ add_test(NAME tidy.version COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/
 set_tests_properties(tidy.version PROPERTIES LABELS tidy TIMEOUT 120)
 add_test(NAME tidy.lint COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint.py)
 add_test(NAME tidy.lint_test COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
-set_tests_properties(tidy.lint tidy.lint_test PROPERTIES LABELS tidy TIMEOUT 600 RESOURCE_GROUPS halves:2)
+add_test(NAME tidy.clang_tidy_test COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/clang_tidy_test.py)
+set_tests_properties(tidy.lint tidy.lint_test tidy.clang_tidy_test
+    PROPERTIES LABELS tidy TIMEOUT 600 RESOURCE_GROUPS halves:2)
 # What it tests runs only on an idle core.
 add_test(NAME tidy.idle_builder COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/idle_builder_test.py)
 set_tests_properties(tidy.idle_builder PROPERTIES LABELS tidy TIMEOUT 600 RUN_SERIAL ON)

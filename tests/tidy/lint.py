@@ -2,7 +2,7 @@
 """Lints every file that isn't listed in before_lint.txt: shell scripts, Python and the format of C++.
 
 lint.py [TREE]. Exit 1 with one line per finding, 2 when a tool is missing or fails.
-clang-tidy isn't run: it takes about 10 s a file and a build that compiles each file on its own (preset tidy).
+clang-tidy takes minutes, so it has a script of its own: clang_tidy.py.
 """
 import os
 import pathlib
@@ -72,6 +72,12 @@ def walked(tree: pathlib.Path) -> Iterator[str]:
         yield from (str(place / name) for name in names)
 
 
+def new_files(tree: pathlib.Path) -> list[str]:
+    exempt = set((tree / EXEMPT).read_text(encoding="utf-8").splitlines())
+    listed = tracked(tree)
+    return sorted(set(walked(tree) if listed is None else listed) - exempt)
+
+
 def kind(file: pathlib.Path) -> str | None:
     """"shell", "python" or "c++", by the file's ending or its first line; None for everything else."""
     if file.is_symlink() or not file.is_file():
@@ -84,8 +90,8 @@ def kind(file: pathlib.Path) -> str | None:
 
 
 def needs_types(path: str) -> bool:
-    """Tests needn't have types. This program isn't a test, although it lives among them."""
-    return not path.startswith("tests/") or path == "tests/tidy/lint.py"
+    """Tests needn't have types. The linters aren't tests, although they live among them."""
+    return not path.startswith("tests/") or path in ("tests/tidy/lint.py", "tests/tidy/clang_tidy.py")
 
 
 def run(tree: pathlib.Path, command: tuple[str, ...], paths: Iterable[str]) -> list[Finding]:
@@ -130,10 +136,8 @@ def lint(tree: pathlib.Path, files: dict[str, list[str]]) -> list[Finding]:
 
 def main() -> int:
     tree = pathlib.Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else HERE.parents[1]
-    exempt = set((tree / EXEMPT).read_text(encoding="utf-8").splitlines())
-    listed = tracked(tree)
     files: dict[str, list[str]] = defaultdict(list)
-    for path in sorted(set(walked(tree) if listed is None else listed) - exempt):
+    for path in new_files(tree):
         files[kind(tree / path) or "other"].append(path)
     files["typed"] = [path for path in files["python"] if needs_types(path)]
 

@@ -1,0 +1,151 @@
+#!/usr/bin/python3
+"""Runs clang-tidy on every C++ file that isn't listed in before_lint.txt.
+
+clang_tidy.py BUILD [FOLDER...], from the top of the tree. BUILD is a configured build directory.
+Exit 1 with one line per finding, 2 when a tool is missing or fails.
+
+Most of clang-tidy's time goes into the libraries' headers, so the files of a target are checked as one unit. A unit's
+result is cached under the contents of all that it includes.
+"""
+import concurrent.futures
+import functools
+import hashlib
+import json
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+from collections import defaultdict
+from typing import NamedTuple
+
+from lint import ToolFailed, kind, new_files
+
+CLANG_TIDY = "clang-tidy-14"
+# By default the analyzer explores 225,000 states of each function, which CI has no time for.
+OPTIONS = ("-w", "-Xclang", "-analyzer-config", "-Xclang", "max-nodes=10000")
+# This header needs Catch2 3, and Debian 12 has version 2.
+UNCOMPILABLE = "tests/support/catch2_3/catch2/catch.hpp"
+UNIT_TIMEOUT_S = 1200
+CACHE_DAYS = 30
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "tapline-tidy"
+DIAGNOSTIC = re.compile(r"^(?P<path>[^:\n]+):(?P<line>\d+):\d+: (?P<level>warning|error): (?P<text>.*\])$", re.M)
+
+
+class Unit(NamedTuple):
+    name: str
+    flags: tuple[str, ...]
+
+
+def compiled_files(build: pathlib.Path) -> dict[str, Unit]:
+    """Maps each source file to its unit: its target if the build joins it with others, or else the file itself."""
+    units = {}
+    for entry in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
+        command = shlex.split(entry["command"])
+        output = command.index("-o")
+        flags, source = tuple(command[1:output]), pathlib.Path(entry["file"]).resolve()
+        if not source.is_relative_to(build):
+            units[os.path.relpath(source)] = Unit(os.path.relpath(source), flags)
+        elif source.exists():
+            for path in re.findall(r'^#include "(.*\.cpp)"$', source.read_text(encoding="utf-8"), re.M):
+                units[path] = Unit(os.path.dirname(command[output + 1]), flags)
+    return units
+
+
+def group_files(paths: list[str], compiled: dict[str, Unit]) -> dict[Unit, list[str]]:
+    """Headers, and sources that this build leaves out, get the flags of the nearest source."""
+    groups = defaultdict(list)
+    for path in paths:
+        nearest = max(compiled, key=lambda other: len(os.path.commonprefix([path, other])))
+        unit = compiled[nearest]
+        if path.endswith(".cpp") and path not in compiled:
+            unit = Unit(path, unit.flags)
+        groups[unit].append(path)
+    return groups
+
+
+def run(*command: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", timeout=UNIT_TIMEOUT_S)
+
+
+@functools.cache
+def file_digest(path: str) -> str:
+    return hashlib.sha256(pathlib.Path(path).read_bytes()).hexdigest()
+
+
+def cache_key(source: str, flags: tuple[str, ...], tool_version: str) -> str:
+    listed = run("g++", *flags, "-M", source)
+    if listed.returncode:
+        raise ToolFailed(listed.stderr)
+    inputs = [__file__, ".clang-tidy", *shlex.split(listed.stdout.replace("\\\n", ""))[1:]]
+    # Without the path of the tree, another clone hits the same cache.
+    parts = [tool_version, *(flag.replace(os.getcwd(), "") for flag in flags), *map(file_digest, inputs)]
+    return hashlib.sha256("\n".join(parts).encode()).hexdigest()
+
+
+def check(unit: Unit, paths: list[str], tool_version: str) -> list[str]:
+    """Returns the unit's findings, also those in exempt headers and libraries."""
+    with tempfile.TemporaryDirectory(dir=CACHE) as directory:
+        # The analyzer looks into included sources only if the main file has this name.
+        source = pathlib.Path(directory, "UnifiedSource.cpp")
+        source.write_text("".join(f'#include "{path}"  // NOLINT\n' for path in paths), encoding="utf-8")
+        cached = CACHE / cache_key(str(source), unit.flags, tool_version)
+        if not cached.exists():
+            print(f"checking {unit.name}", file=sys.stderr, flush=True)
+            result = run(CLANG_TIDY, "--quiet", "--config-file=.clang-tidy", str(source), "--", *unit.flags, *OPTIONS)
+            if result.returncode:
+                errors = [match[0] for match in DIAGNOSTIC.finditer(result.stdout) if match["level"] == "error"]
+                raise ToolFailed("\n".join([f"{CLANG_TIDY} failed on {unit.name}:", *(errors or [result.stderr])]))
+            written = pathlib.Path(directory, "findings")
+            written.write_text("".join(f"{os.path.relpath(match['path'])}:{match['line']}: {match['text']}\n"
+                                       for match in DIAGNOSTIC.finditer(result.stdout)), encoding="utf-8")
+            written.rename(cached)
+    os.utime(cached)
+    return cached.read_text(encoding="utf-8").splitlines()
+
+
+def prune_cache() -> None:
+    for entry in CACHE.iterdir():
+        if entry.is_file() and entry.stat().st_mtime < time.time() - CACHE_DAYS * 86400:
+            entry.unlink(missing_ok=True)
+
+
+def main(build: str, *folders: str) -> int:
+    tool_version = run(CLANG_TIDY, "--version").stdout.splitlines()[0]
+    paths = [path for path in new_files(pathlib.Path.cwd()) if kind(pathlib.Path(path)) == "c++" and path != UNCOMPILABLE]
+    groups = group_files(paths, compiled_files(pathlib.Path(build).resolve()))
+    groups = {unit: files for unit, files in groups.items() if any(path.startswith(folders or "") for path in files)}
+    CACHE.mkdir(parents=True, exist_ok=True)
+    prune_cache()
+    findings: set[str] = set()
+    failed = False
+    with concurrent.futures.ThreadPoolExecutor(int(os.environ.get("TAPLINE_JOBS", "2"))) as pool:
+        # The largest units start first, so that no core idles at the end.
+        largest_first = sorted(groups.items(), key=lambda group: -len(group[1]))
+        for job in [pool.submit(check, unit, files, tool_version) for unit, files in largest_first]:
+            try:
+                for finding in job.result():
+                    if finding.split(":")[0] in paths and finding not in findings:
+                        findings.add(finding)
+                        print(finding, flush=True)
+            except (ToolFailed, subprocess.TimeoutExpired) as failure:
+                print(failure, flush=True)
+                failed = True
+    if findings:
+        print("Where clang-tidy is wrong, say so in that place: // NOLINTNEXTLINE(check): why")
+    print(f"{sum(map(len, groups.values()))} new C++ files checked, findings: {len(findings)}")
+    return 2 if failed else 1 if findings else 0
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-"):
+        print(__doc__)
+        sys.exit(2)
+    try:
+        sys.exit(main(*sys.argv[1:]))
+    except FileNotFoundError as missing:
+        print(f"{missing.filename} is missing; .ci/tidy installs the tool and configures the build")
+        sys.exit(2)

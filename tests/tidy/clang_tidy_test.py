@@ -1,0 +1,70 @@
+#!/usr/bin/python3
+"""clang_tidy.py finds planted faults in a small project that is built with our CMake functions."""
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROJECT = f"""cmake_minimum_required(VERSION 3.25)
+set(CMAKE_CXX_COMPILER_FORCED ON)
+project(sample CXX)
+add_library(tapline_warnings INTERFACE)
+include("{ROOT}/cmake/tapline_library.cmake")
+tapline_library(sample SOURCES common/old.cpp common/new.cpp tests/new.cpp)
+"""
+FREED = "int* %s() {\n    int* value = new int;\n    delete value;\n    return value;\n}\n"
+CALLER = '#include "common/old.hpp"\nint* fresh() {\n    int* value = new int;\n    use(value);\n    return value;\n}\n'
+
+
+@unittest.skipUnless(shutil.which("clang-tidy-14"), "only Debian 12 has clang-tidy 14")
+class ClangTidy(unittest.TestCase):
+    def setUp(self):
+        self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="tapline tidy ")))
+        shutil.copy(ROOT / ".clang-tidy", self.tree)
+        self.write(".gitignore", "/build/\n")
+        self.write("CMakeLists.txt", PROJECT)
+        self.write("tests/tidy/before_lint.txt", "common/old.cpp\ncommon/old.hpp\n")
+        self.write("common/old.cpp", FREED % "old")
+        self.write("common/old.hpp", "inline void use(int*) {}\nvoid BadName();\n")
+        self.write("common/new.cpp", CALLER)
+        self.write("tests/new.cpp", "")
+        subprocess.run(["cmake", "-GNinja", "-Bbuild", "-DTAPLINE_JOINED=128", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON"],
+                       cwd=self.tree, check=True, capture_output=True)
+
+    def write(self, path, text):
+        (self.tree / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.tree / path).write_text(text)
+
+    def tidy(self):
+        """Returns the exit code, the findings' locations and how many units weren't cached."""
+        result = subprocess.run(["/usr/bin/python3", "-B", ROOT / "tests/tidy/clang_tidy.py", "build"], cwd=self.tree,
+                                env={**os.environ, "XDG_CACHE_HOME": f"{self.tree}/build"}, capture_output=True,
+                                text=True, timeout=100)
+        locations = sorted(line.split(": ")[0] for line in result.stdout.splitlines() if line.endswith("]"))
+        return result.returncode, locations, result.stderr.count("checking ")
+
+    def test_faults_are_found_in_sources_tests_headers_and_unbuilt_files(self):
+        for number, path in enumerate(("common/new.cpp", "common/unbuilt.cpp", "tests/new.cpp")):
+            self.write(path, FREED % f"freed{number}")
+        self.write("common/unused.hpp", "void BadName();\n")
+        expected = ["common/new.cpp:4", "common/unbuilt.cpp:4", "common/unused.hpp:1", "tests/new.cpp:4"]
+        self.assertEqual(self.tidy(), (1, expected, 2))
+        self.assertEqual(self.tidy(), (1, expected, 0))
+
+    def test_a_result_is_cached_until_an_included_file_changes(self):
+        self.assertEqual(self.tidy(), (0, [], 1))
+        self.write("common/new.cpp", CALLER)
+        self.assertEqual(self.tidy(), (0, [], 0))
+        self.write("common/old.hpp", "inline void use(int* value) { delete value; }\n")
+        self.assertEqual(self.tidy(), (1, ["common/new.cpp:5"], 1))
+
+    def test_code_that_cannot_be_parsed_fails_every_time(self):
+        self.write("common/old.hpp", "no such type;\n")
+        self.assertEqual([self.tidy()[0], self.tidy()[0]], [2, 2])
+
+
+if __name__ == "__main__":
+    unittest.main()
