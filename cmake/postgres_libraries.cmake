@@ -33,6 +33,7 @@ block()
     tapline_header_matches(has_pg_query pg_query.h "define PG_MAJORVERSION \"17\"")
     set(prefix "")
     if(NOT has_pqxx OR NOT has_pg_query)
+        message(STATUS "Preparing libpqxx and libpg_query, which takes minutes the first time")
         execute_process(
             COMMAND ${CMAKE_CURRENT_LIST_DIR}/backports ${TAPLINE_TRIPLE} ${TAPLINE_SYSROOT}
             OUTPUT_VARIABLE prefix OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
