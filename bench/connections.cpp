@@ -19,6 +19,7 @@
 #include "bench/lab/statistics.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "common/error.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::bench {
 
@@ -97,23 +98,18 @@ class Device {
         address.sin_port = htons(static_cast<std::uint16_t>(port));
         address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
         const auto* to = reinterpret_cast<const sockaddr*>(&address);
-        if (fd_ < 0 || ::connect(fd_, to, sizeof address) != 0) {
+        if (!fd_ || ::connect(fd_.get(), to, sizeof address) != 0) {
             failed("no connection to central came about");
         }
         // As agents do; else each handshake waits for a delayed acknowledgement.
         const int yes = 1;
-        ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+        ::setsockopt(fd_.get(), IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
         tls_.reset(SSL_new(context));
-        SSL_set_fd(tls_.get(), fd_);
+        SSL_set_fd(tls_.get(), fd_.get());
         if (SSL_connect(tls_.get()) != 1) {
             failed("central ended a handshake");
         }
     }
-
-    ~Device() { ::close(fd_); }
-
-    Device(const Device&) = delete;
-    Device& operator=(const Device&) = delete;
 
     /// The status of the answer.
     std::string ask(const std::string& request) {
@@ -133,7 +129,7 @@ class Device {
         void operator()(SSL* tls) const noexcept { SSL_free(tls); }
     };
 
-    int fd_;
+    FileDescriptor fd_;
     std::unique_ptr<SSL, Free> tls_;
 };
 

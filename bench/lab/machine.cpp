@@ -2,7 +2,6 @@
 
 #include <chrono>
 #include <cstdlib>
-#include <fstream>
 #include <thread>
 #include <vector>
 
@@ -19,6 +18,7 @@
 #include "bench/lab/statistics.hpp"
 #include "central/db/pg/process.hpp"
 #include "common/error.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::bench {
 
@@ -90,10 +90,7 @@ std::string postgres_version() {
 /// A program that is linked with a sanitizer names its library in the dynamic section.
 bool is_sanitized(const fs::path& program) {
     constexpr std::size_t most = 4U * 1024 * 1024;
-    std::ifstream in(program, std::ios::binary);
-    std::string start(most, '\0');
-    in.read(start.data(), static_cast<std::streamsize>(most));
-    start.resize(static_cast<std::size_t>(in.gcount()));
+    const std::string start = read_file_head(program, most).value_or("");
     return start.find("libasan.so") != std::string::npos ||
            start.find("libtsan.so") != std::string::npos;
 }

@@ -2,7 +2,6 @@
 
 #include <charconv>
 #include <filesystem>
-#include <fstream>
 #include <sstream>
 
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::bench {
 
@@ -24,8 +24,7 @@ struct Times {
 };
 
 std::string read_text(const fs::path& file) {
-    std::ifstream in(file, std::ios::binary);
-    return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+    return try_read_file(file).value_or("");
 }
 
 /// False when the process is gone. Field numbers are proc(5)'s, counted from the state (3).

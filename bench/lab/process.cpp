@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
-#include <fstream>
 #include <random>
 #include <thread>
 
@@ -27,6 +26,7 @@
 #include <netinet/in.h>
 
 #include "common/error.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::bench {
 
@@ -36,6 +36,7 @@ namespace fs = std::filesystem;
 using Clock = std::chrono::steady_clock;
 
 constexpr std::chrono::seconds patience_before_kill{20};
+constexpr std::size_t log_tail_bytes = 2'000;
 constexpr int exec_failed = 127;
 
 // Signal handlers can reach nothing but a global.
@@ -133,17 +134,6 @@ bool refuse_inotify() noexcept {
     }
     execve(arguments[0], arguments, environment);
     _exit(exec_failed);
-}
-
-std::string tail_of(const fs::path& file) {
-    constexpr std::streamoff most = 2'000;
-    std::ifstream in(file, std::ios::binary | std::ios::ate);
-    if (!in) {
-        return {};
-    }
-    const std::streamoff size = in.tellg();
-    in.seekg(size > most ? size - most : 0);
-    return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
 }
 
 }  // namespace
@@ -304,7 +294,7 @@ void Child::stop(int number) noexcept {
 }
 
 std::string Child::log_tail() const {
-    return tail_of(command_.log);
+    return read_file_tail(command_.log, log_tail_bytes).value_or("");
 }
 
 std::string output_of(Command command, std::chrono::milliseconds limit) {

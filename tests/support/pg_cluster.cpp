@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <libpq-fe.h>
 
 #include "central/db/pg/process.hpp"
 #include "central/schema/revision/execute.hpp"
@@ -197,7 +196,7 @@ void PgCluster::start() {
         pg::postgres_account()
     );
     const auto begin = std::chrono::steady_clock::now();
-    while (PQping(url("postgres").c_str()) != PQPING_OK) {
+    while (!pg::accepts_connections({.url = url("postgres")})) {
         if (waitpid(server_, nullptr, WNOHANG) == server_ ||
             std::chrono::steady_clock::now() - begin > start_limit) {
             throw std::runtime_error("PostgreSQL doesn't start: " + pg::tail(directory_ / "log"));

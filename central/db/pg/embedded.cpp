@@ -18,6 +18,7 @@
 #include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::pg {
 
@@ -41,14 +42,8 @@ constexpr std::string_view has_database_sql = "SELECT 1 FROM pg_database WHERE d
 constexpr std::string_view create_database_sql = "CREATE DATABASE tapline";
 
 std::string first_line(const fs::path& file) {
-    std::ifstream in(file);
-    std::string line;
-    std::getline(in, line);
-    return line;
-}
-
-bool answers(const std::string& url) {
-    return accepts_connections({.url = url});
+    const std::string text = try_read_file(file).value_or("");
+    return text.substr(0, text.find('\n'));
 }
 
 }  // namespace
@@ -60,33 +55,22 @@ EmbeddedServer::EmbeddedServer(const fs::path& directory, EmbeddedOptions option
     if (!directory_.has_filename()) {
         directory_ = directory_.parent_path();
     }
-    try {
-        prepare_directory();
-        take_lock();
-        socket_ = socket_directory_for(directory_, port_, account_);
-        make_private_directory(socket_, account_);
-        url_ = url_for(database);
-        if (!fs::exists(data_ / "PG_VERSION")) {
-            make_cluster();
-        }
-        is_new_ = fs::exists(directory_ / "setup_pending");
-        programs_ = postgres_programs(first_line(data_ / "PG_VERSION"));
-        start();
-        make_database();
-        write_private_file(directory_ / "database_url", url_ + "\n");
-    } catch (...) {
-        if (lock_fd_ >= 0) {
-            close(lock_fd_);
-        }
-        throw;
+    prepare_directory();
+    take_lock();
+    socket_ = socket_directory_for(directory_, port_, account_);
+    make_private_directory(socket_, account_);
+    url_ = url_for(database);
+    if (!fs::exists(data_ / "PG_VERSION")) {
+        make_cluster();
     }
+    is_new_ = fs::exists(directory_ / "setup_pending");
+    programs_ = postgres_programs(first_line(data_ / "PG_VERSION"));
+    start();
+    make_database();
+    write_private_file(directory_ / "database_url", url_ + "\n");
 }
 
-EmbeddedServer::~EmbeddedServer() {
-    if (lock_fd_ >= 0) {
-        close(lock_fd_);
-    }
-}
+EmbeddedServer::~EmbeddedServer() = default;
 
 void EmbeddedServer::prepare_directory() {
     std::error_code failure;
@@ -119,14 +103,14 @@ void EmbeddedServer::prepare_directory() {
 
 void EmbeddedServer::take_lock() {
     const fs::path file = directory_ / "lock";
-    lock_fd_ = open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    if (lock_fd_ < 0) {
+    lock_ = FileDescriptor(open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+    if (!lock_) {
         refuse_directory(
             fmt::format("can't write {}: {}", file.string(), std::strerror(errno)),
             "run as the user that owns the directory"
         );
     }
-    if (flock(lock_fd_, LOCK_EX | LOCK_NB) != 0) {
+    if (flock(lock_.get(), LOCK_EX | LOCK_NB) != 0) {
         throw Error(
             ErrorKind::refused,
             "embedded_in_use",
@@ -269,7 +253,7 @@ bool EmbeddedServer::start_once(std::string& why) {
             why = tail(log_);
             return false;
         }
-        if (answers(url_for("postgres"))) {
+        if (accepts_connections({.url = url_for("postgres")})) {
             return true;
         }
         std::this_thread::sleep_for(poll_pause);
@@ -286,7 +270,7 @@ void EmbeddedServer::start() {
         );
         const auto begin = steady_clock::now();
         while (running() && steady_clock::now() - begin < start_limit) {
-            if (answers(url_for("postgres"))) {
+            if (accepts_connections({.url = url_for("postgres")})) {
                 return;
             }
             std::this_thread::sleep_for(poll_pause);

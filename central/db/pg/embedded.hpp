@@ -19,6 +19,7 @@
 #include <sys/types.h>
 
 #include "central/db/pg/process.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::pg {
 
@@ -90,7 +91,7 @@ class EmbeddedServer {
     Account account_;
     std::string url_;
     int port_ = 0;
-    int lock_fd_ = -1;
+    FileDescriptor lock_;
     pid_t child_ = 0;  ///< the postmaster, when this process started it
     bool is_new_ = false;
     int failed_starts_ = 0;

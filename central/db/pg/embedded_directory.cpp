@@ -6,7 +6,6 @@
 #include <cstdlib>
 #include <cstring>
 
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 
 #include "common/error.hpp"
 #include "common/row_hash.hpp"
+#include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::pg {
@@ -102,19 +102,10 @@ fs::path socket_directory_for(const fs::path& directory, int port, const Account
 }
 
 void write_private_file(const fs::path& file, const std::string& text) {
-    const fs::path fresh = file.string() + ".new";
-    unlink(fresh.c_str());
-    const int fd = open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    const bool written =
-        fd >= 0 && write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-    if (fd >= 0) {
-        close(fd);
-    }
-    if (!written || rename(fresh.c_str(), file.c_str()) != 0) {
-        refuse_directory(
-            fmt::format("can't write {}: {}", file.string(), std::strerror(errno)),
-            "check the disk and the directory's owner"
-        );
+    try {
+        write_secret_file(file, text);
+    } catch (const Error& error) {
+        refuse_directory(error.what(), "check the disk and the directory's owner");
     }
 }
 

@@ -5,7 +5,6 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
-#include <fstream>
 #include <functional>
 
 #include <fcntl.h>
@@ -18,6 +17,8 @@
 #include "common/error.hpp"
 #include "common/strings.hpp"
 #include "common/system/child.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::pg {
 
@@ -144,8 +145,9 @@ fs::path postgres_programs(const std::string& major) {
 
 pid_t spawn(const Spawn& what, const Account& account) {
     const char* log = what.log.empty() ? "/dev/null" : what.log.c_str();
+    const FileDescriptor output(open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
     ChildSetup setup;
-    setup.out = setup.err = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    setup.out = setup.err = output.get();
     setup.death_signal = what.death_signal;
     setup.prepare = [&account] {
         setsid();
@@ -158,11 +160,7 @@ pid_t spawn(const Spawn& what, const Account& account) {
         sigprocmask(SIG_SETMASK, &none, nullptr);
         return become(account) && chdir("/") == 0;
     };
-    const pid_t child = start_child(what.arguments, setup);
-    if (setup.out >= 0) {
-        close(setup.out);
-    }
-    return child;
+    return start_child(what.arguments, setup);
 }
 
 int run(const Spawn& what, const Account& account) {
@@ -193,17 +191,7 @@ std::vector<pid_t> processes_in(const fs::path& directory) {
 }
 
 std::string tail(const fs::path& file, std::size_t bytes) {
-    std::ifstream in(file, std::ios::binary | std::ios::ate);
-    if (!in) {
-        return {};
-    }
-    const std::streamoff size = in.tellg();
-    const std::streamoff start =
-        std::max<std::streamoff>(0, size - static_cast<std::streamoff>(bytes));
-    std::string text(static_cast<std::size_t>(size - start), '\0');
-    in.seekg(start);
-    in.read(text.data(), static_cast<std::streamsize>(text.size()));
-    return text;
+    return read_file_tail(file, bytes).value_or("");
 }
 
 }  // namespace tapline::pg
