@@ -3,6 +3,9 @@
 #include <array>
 #include <charconv>
 #include <chrono>
+#include <cstring>
+
+#include <strings.h>
 
 #include <pqxx/strconv>
 
@@ -11,11 +14,64 @@
 
 namespace tapline::pg {
 
+/// An element that libpqxx may copy as it is. It quotes a string byte by byte, which would slow
+/// settling: each pour makes dozens of elements, and hardly any needs quotes.
+struct UnquotedElement {
+    std::string_view text;
+};
+
+}  // namespace tapline::pg
+
+namespace pqxx {
+
+template <>
+inline constexpr bool is_unquoted_safe<tapline::pg::UnquotedElement> = true;
+
+template <>
+struct nullness<tapline::pg::UnquotedElement> : no_null<tapline::pg::UnquotedElement> {};
+
+template <>
+struct string_traits<tapline::pg::UnquotedElement> {
+    static std::size_t size_buffer(tapline::pg::UnquotedElement element) noexcept {
+        return element.text.size() + 1;
+    }
+
+    static char* into_buf(char* begin, char* end, tapline::pg::UnquotedElement element) {
+        return string_traits<std::string_view>::into_buf(begin, end, element.text);
+    }
+};
+
+}  // namespace pqxx
+
+namespace tapline::pg {
+
 namespace {
 
 constexpr std::int64_t us_per_day = 86'400'000'000;
 constexpr std::int64_t first_timestamp_us = -62'135'596'800'000'000;  // 0001-01-01 00:00 UTC
 constexpr std::int64_t last_timestamp_us = 253'402'300'799'999'999;   // 9999-12-31 23:59:59.999999
+
+/// See https://www.postgresql.org/docs/15/arrays.html#ARRAYS-IO.
+bool needs_quotes(pqxx::zview text) noexcept {
+    return text.empty() || text.front() == ' ' || text.back() == ' ' ||
+           std::strcspn(text.c_str(), "\"\\{},;\t\n\r\v\f") != text.size() ||
+           (text.size() == 4 && ::strcasecmp(text.c_str(), "null") == 0);
+}
+
+/// Splits an ArrayBuilder's buffer. `convert` makes an Element of each text.
+template <typename Element, typename Convert>
+std::vector<Element> split_elements(
+    const char* values, const std::vector<std::size_t>& lengths, Element null, Convert convert
+) {
+    std::vector<Element> elements(lengths.size(), null);
+    for (std::size_t i = 0; i < lengths.size(); ++i) {
+        if (lengths[i] != std::string::npos) {
+            elements[i] = convert(pqxx::zview(values, lengths[i]));
+            values += lengths[i] + 1;
+        }
+    }
+    return elements;
+}
 
 }  // namespace
 
@@ -105,16 +161,24 @@ void ArrayBuilder::timestamp_us(const std::optional<std::int64_t>& value) {
 }
 
 const std::string& ArrayBuilder::literal() {
-    if (literal_.empty()) {
-        std::vector<const char*> elements(lengths_.size(), nullptr);
-        const char* next = values_.c_str();
-        for (std::size_t i = 0; i < elements.size(); ++i) {
-            if (lengths_[i] != std::string::npos) {
-                elements[i] = next;
-                next += lengths_[i] + 1;
-            }
-        }
-        pqxx::into_string(elements, literal_);
+    if (!literal_.empty()) {
+        return literal_;
+    }
+    bool quote = false;
+    const auto inspect = [&](pqxx::zview text) {
+        quote = quote || needs_quotes(text);
+        return UnquotedElement{text};
+    };
+    // NULL is spelled out, because libpqxx 7.10.0 reserves a byte too few for an unquoted null.
+    const auto unquoted =
+        split_elements(values_.c_str(), lengths_, UnquotedElement{"NULL"}, inspect);
+    if (quote) {
+        const auto c_str = [](pqxx::zview text) { return text.c_str(); };
+        pqxx::into_string(
+            split_elements<const char*>(values_.c_str(), lengths_, nullptr, c_str), literal_
+        );
+    } else {
+        pqxx::into_string(unquoted, literal_);
     }
     return literal_;
 }

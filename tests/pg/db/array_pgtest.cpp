@@ -171,7 +171,7 @@ TEST_CASE("Array.ZeroBytesAreRefusedBeforeTheServerCutsThem") {
     CHECK(array.literal() == "{}");
     array.clear();
     array.text(std::string_view("again"));
-    CHECK(array.literal() == "{\"again\"}");
+    CHECK(array.literal() == "{again}");
 }
 
 }  // namespace tapline::test

@@ -163,6 +163,24 @@ TEST_CASE_METHOD(ClientFixture, "A script may set any client encoding", "[pg]") 
     CHECK(session().run("SET client_encoding = LATIN1; SELECT chr(228)")[0].text(0) == "\xe4");
 }
 
+TEST_CASE_METHOD(ClientFixture, "An array is quoted if any one element needs it", "[pg]") {
+    std::vector<std::string> texts{"", "NULL", "nUlL", "nulls", " a", "a ", "a  b", "\u00a0"};
+    for (int code = 1; code < 128; ++code) {
+        texts.push_back({static_cast<char>(code), 'x', static_cast<char>(code)});
+    }
+    for (const std::string& text : texts) {
+        pg::ArrayBuilder array;
+        array.text(text);
+        std::vector<std::optional<std::string>> expected{text};
+        for (int i = 0; i < 20; ++i) {
+            array.null();
+            expected.emplace_back();
+        }
+        const pg::Result rows = session().query("SELECT unnest($1::text[])", array);
+        CHECK(pg::decode_all<std::optional<std::string>>(rows) == expected);
+    }
+}
+
 TEST_CASE_METHOD(ClientFixture, "A row is decoded into a struct in column order", "[pg]") {
     const pg::Result result = session().run(R"sql(
         VALUES ('left', 'Pils', 500, true, 0.25, '\x00ff'::bytea, '\x0102'::bytea, 7),
