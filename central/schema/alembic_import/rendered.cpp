@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "central/schema/lint/node.hpp"
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "common/log.hpp"
 #include "common/revision/split.hpp"
@@ -17,7 +17,7 @@ namespace tapline::alembic {
 
 namespace {
 
-using lint::Node;
+using sql::Node;
 using revision::Direction;
 using revision::Token;
 using revision::TokenKind;
@@ -85,7 +85,7 @@ bool is_version_table(Node range) {
 bool names_only(Node statement, const revision::IdSet& ids) {
     bool some = false;
     bool only = true;
-    lint::walk(statement, [&](std::string_view key, Node node) {
+    sql::walk(statement, [&](std::string_view key, Node node) {
         if (key == "A_Const") {
             some = true;
             only = only && ids.contains(node["sval"]["sval"].text());
@@ -151,7 +151,7 @@ bool refuses_transaction(Node statement) {
     }
     bool detaches = false;
     if (type == "AlterTableStmt") {
-        lint::walk(statement["cmds"], [&](std::string_view key, Node node) {
+        sql::walk(statement["cmds"], [&](std::string_view key, Node node) {
             detaches = detaches || (key == "PartitionCmd" && node["concurrent"].flag());
             return true;
         });
@@ -203,7 +203,7 @@ class Reader {
         for (std::size_t i = range.first; i <= range.last; ++i) {
             text += tokens[i].text;
         }
-        const lint::Tree tree = lint::Tree::parse(text);
+        const sql::Tree tree = sql::Tree::parse(text);
         const std::vector<Node> statements = tree.statements();
         if (tree.problem() || statements.size() != 1) {
             if (open.problem.empty()) {

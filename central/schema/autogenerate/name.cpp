@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/catalog/names.hpp"
-#include "central/schema/lint/node.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::draft {
@@ -89,7 +89,7 @@ bool is_free_word(const std::string& word) {
     const std::string sql = fmt::format(
         "CREATE TABLE {0} (); CREATE FUNCTION {0}() RETURNS int LANGUAGE sql AS ''", word
     );
-    return known[word] = !lint::Tree::parse(sql).problem();
+    return known[word] = !sql::Tree::parse(sql).problem();
 }
 
 bool has_control(std::string_view text) {

@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/lint/catalog.hpp"
-#include "central/schema/lint/node.hpp"
 
 namespace tapline::lint {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "central/schema/lint/node.hpp"
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/lint/type.hpp"
 
 namespace tapline::lint {

@@ -8,10 +8,10 @@
 #include <string_view>
 #include <vector>
 
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/lint/catalog.hpp"
 #include "central/schema/lint/hazard.hpp"
 #include "central/schema/lint/lock.hpp"
-#include "central/schema/lint/node.hpp"
 
 namespace tapline::lint {
 

@@ -5,9 +5,12 @@
 #include <string>
 #include <vector>
 
-#include "central/schema/lint/node.hpp"
+#include "central/db/sql/parse_tree.hpp"
 
 namespace tapline::lint {
+
+using sql::Node;
+using sql::Tree;
 
 struct Type {
     std::string name;                     ///< as in pg_type ("int4", "bpchar"), or "schema.mood"

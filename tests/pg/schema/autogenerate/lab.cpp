@@ -14,11 +14,11 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/context.hpp"
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/autogenerate/draft.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/read.hpp"
-#include "central/schema/lint/node.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/revision/file.hpp"
@@ -111,11 +111,11 @@ void collect_drops(const fs::path& file, std::vector<std::string>& drops) {
     const revision::Revision revision =
         revision::parse({file.filename().string(), text_of(file)}, revision::Dialect::postgres);
     for (const revision::Statement& each : revision.upgrade.statements) {
-        const lint::Tree tree = lint::Tree::parse(each.text);
-        for (const lint::Node statement : tree.statements()) {
+        const sql::Tree tree = sql::Tree::parse(each.text);
+        for (const sql::Node statement : tree.statements()) {
             bool takes = statement.is("DropStmt") || statement.is("TruncateStmt") ||
                          statement.is("DropOwnedStmt") || statement.is("RenameStmt");
-            lint::walk(statement, [&](std::string_view, lint::Node node) {
+            sql::walk(statement, [&](std::string_view, sql::Node node) {
                 const std::string kind = node["subtype"].text();
                 takes = takes || kind.starts_with("AT_Drop") || kind == "AT_AlterColumnType";
                 return true;

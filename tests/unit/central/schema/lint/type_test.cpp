@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "central/schema/lint/node.hpp"
+#include "central/db/sql/parse_tree.hpp"
 #include "tests/unit/central/schema/lint/sample.hpp"
 
 using namespace tapline::lint;

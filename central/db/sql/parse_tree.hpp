@@ -12,7 +12,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-namespace tapline::lint {
+namespace tapline::sql {
 
 /// A place in a parse tree, or nothing. Cheap to copy; valid as long as its Tree. A node of a known
 /// type stands bare, one of any type in a wrapper {"AlterTableStmt": {…}}: reading a field looks
@@ -85,4 +85,4 @@ inline constexpr std::size_t max_nesting = 1'000;
 /// Operators in a row without a comma between them.
 inline constexpr std::size_t max_chain = 20'000;
 
-}  // namespace tapline::lint
+}  // namespace tapline::sql

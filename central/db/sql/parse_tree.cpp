@@ -1,4 +1,4 @@
-#include "central/schema/lint/node.hpp"
+#include "central/db/sql/parse_tree.hpp"
 
 #include <algorithm>
 #include <array>
@@ -15,7 +15,7 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
-namespace tapline::lint {
+namespace tapline::sql {
 
 namespace {
 
@@ -219,4 +219,4 @@ std::vector<Node> Tree::statements() const {
     return result;
 }
 
-}  // namespace tapline::lint
+}  // namespace tapline::sql
