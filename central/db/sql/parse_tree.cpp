@@ -10,6 +10,7 @@
 
 #include "common/json_text.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/lsan_interface.h>
@@ -73,6 +74,50 @@ std::size_t byte_offset(const std::string& sql, int cursor) {
         } while (offset < sql.size() && (static_cast<unsigned char>(sql[offset]) & 0xC0U) == 0x80U);
     }
     return offset;
+}
+
+/// PostgreSQL 15 allows these as names everywhere; 16 and 17 reserve them in some places.
+constexpr std::array<std::string_view, 13> new_keywords{
+    "JSON",
+    "JSON_ARRAY",
+    "JSON_ARRAYAGG",
+    "JSON_EXISTS",
+    "JSON_OBJECT",
+    "JSON_OBJECTAGG",
+    "JSON_QUERY",
+    "JSON_SCALAR",
+    "JSON_SERIALIZE",
+    "JSON_TABLE",
+    "JSON_VALUE",
+    "MERGE_ACTION",
+    "SYSTEM_USER"};
+
+struct QuotedKeywords {
+    std::string sql;
+    std::vector<std::size_t> offsets;  ///< of each added pair of quotes, in `sql`
+};
+
+QuotedKeywords quote_new_keywords(const std::string& sql) {
+    QuotedKeywords result;
+    for (const revision::Token& token : revision::tokenize(sql, revision::Dialect::postgres)) {
+        const auto is = [&token](std::string_view word) { return revision::is_word(token, word); };
+        if (token.kind == revision::TokenKind::word && std::ranges::any_of(new_keywords, is)) {
+            result.offsets.push_back(result.sql.size());
+            // The spaces keep it apart from a quoted name next to it.
+            result.sql += " \"" + lower_case(token.text) + "\" ";
+        } else {
+            result.sql += token.text;
+        }
+    }
+    return result;
+}
+
+std::size_t original_offset(const QuotedKeywords& quoted, std::size_t offset) {
+    std::size_t added = 0;
+    for (const std::size_t start : quoted.offsets) {
+        added += start + 1 < offset ? 4U : start < offset ? 1U : 0U;
+    }
+    return offset - added;
 }
 
 }  // namespace
@@ -158,12 +203,38 @@ Tree& Tree::operator=(Tree&&) noexcept = default;
 Tree::~Tree() = default;
 
 Tree Tree::parse(const std::string& sql) {
-    Tree tree;
-    tree.problem_ = too_deep(sql);
-    if (tree.problem_) {
-        return tree;
+    return parse_any_version(sql, PG_QUERY_PARSE_DEFAULT);
+}
+
+Tree Tree::parse_embedded(Node expression) {
+    return parse_any_version(
+        expression["query"].text(), static_cast<int>(expression["parseMode"].number())
+    );
+}
+
+Tree Tree::parse_any_version(const std::string& sql, int mode) {
+    Tree older;
+    older.problem_ = too_deep(sql);
+    if (older.problem_) {
+        return older;
     }
-    const PgQueryParseResult result = pg_query_parse(sql.c_str());
+    const QuotedKeywords quoted = quote_new_keywords(sql);
+    older = run_parser(quoted.sql, mode);
+    if (!older.problem_ || quoted.offsets.empty()) {
+        return older;
+    }
+    older.problem_->offset = original_offset(quoted, older.problem_->offset);
+    Tree newer = run_parser(sql, mode);
+    // If both readings fail, the one that got further has found the real mistake.
+    if (newer.problem_ && newer.problem_->offset < older.problem_->offset) {
+        return older;
+    }
+    return newer;
+}
+
+Tree Tree::run_parser(const std::string& sql, int mode) {
+    Tree tree;
+    const PgQueryParseResult result = pg_query_parse_opts(sql.c_str(), mode);
     if (result.error != nullptr) {
         tree.problem_ =
             SyntaxProblem{result.error->message, byte_offset(sql, result.error->cursorpos)};
@@ -178,23 +249,29 @@ Tree Tree::parse(const std::string& sql) {
 }
 
 Tree Tree::parse_plpgsql(const std::string& body) {
+    Tree tree = parse_plpgsql_function("DO " + in_marks(body, '\''), body);
+    if (tree.problem_) {
+        const std::string quoted = quote_new_keywords(body).sql;
+        Tree older = parse_plpgsql_function("DO " + in_marks(quoted, '\''), quoted);
+        if (!older.problem_) {
+            return older;
+        }
+    }
+    return tree;
+}
+
+Tree Tree::parse_plpgsql_function(const std::string& definition, const std::string& body) {
     Tree tree;
     tree.problem_ = too_deep(body);
     if (tree.problem_) {
         return tree;
     }
-    std::string tag = "$lint";
-    while (body.find(tag) != std::string::npos) {
-        tag += 'x';
-    }
-    tag += '$';
-    const std::string whole = "DO " + tag + body + tag;
     const PgQueryPlpgsqlParseResult result = [&] {
 #ifdef __SANITIZE_ADDRESS__
-        // libpg_query 15-4.0.0 forgets a byte (stderr_buffer) when the body doesn't parse.
+        // libpg_query may leak a byte (stderr_buffer) when the body doesn't parse.
         const __lsan::ScopedDisabler not_ours;
 #endif
-        return pg_query_parse_plpgsql(whole.c_str());
+        return pg_query_parse_plpgsql(definition.c_str());
     }();
     if (result.error != nullptr) {
         tree.problem_ = SyntaxProblem{result.error->message, 0};
@@ -217,6 +294,15 @@ std::vector<Node> Tree::statements() const {
         result.push_back(each["stmt"]);
     }
     return result;
+}
+
+Node Tree::statement() const {
+    const auto all = statements();
+    return all.size() == 1 ? all.front() : Node();
+}
+
+json Tree::release() && {
+    return std::move(*json_);
 }
 
 }  // namespace tapline::sql

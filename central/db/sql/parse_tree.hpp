@@ -1,4 +1,4 @@
-// PostgreSQL's parse tree, as libpg_query gives it, without showing JSON to every rule.
+// PostgreSQL's parse tree, as libpg_query gives it, without showing JSON to its users.
 #pragma once
 
 #include <cstddef>
@@ -24,6 +24,8 @@ class Node {
     explicit Node(const nlohmann::json* value) noexcept : value_(value) {}
 
     explicit operator bool() const noexcept { return value_ != nullptr; }
+
+    bool operator==(const Node&) const = default;
 
     /// Nothing for a field that isn't there; PostgreSQL leaves out what is null, 0 or false.
     [[nodiscard]] Node operator[](const char* field) const;
@@ -59,11 +61,16 @@ struct SyntaxProblem {
 /// The statements of one text. Movable; its nodes stay valid.
 class Tree {
   public:
-    /// sql as PostgreSQL 15 reads it. A statement nested deeper than max_nesting is a problem too:
-    /// the parser's stack isn't ours to lose.
+    /// Accepts the SQL of PostgreSQL 15 to 17. A word that became a keyword after 15 is read as a
+    /// name where possible, which shifts the `location` of later nodes. A statement nested deeper
+    /// than max_nesting is a problem too, because it could overflow the parser's stack.
     static Tree parse(const std::string& sql);
     /// The body of a DO block, from DECLARE or BEGIN to END. Its nodes are PL/pgSQL's own.
     static Tree parse_plpgsql(const std::string& body);
+    /// The same for one CREATE FUNCTION statement in PL/pgSQL, whose AS clause is `body`.
+    static Tree parse_plpgsql_function(const std::string& definition, const std::string& body);
+    /// Parses the statement, expression or assignment in a PLpgSQL_expr node.
+    static Tree parse_embedded(Node expression);
 
     Tree(Tree&&) noexcept;
     Tree& operator=(Tree&&) noexcept;
@@ -73,9 +80,17 @@ class Tree {
 
     /// Each wrapped by its type; PL/pgSQL: the functions.
     [[nodiscard]] std::vector<Node> statements() const;
+    /// Returns the only statement, or nothing if there are none or several.
+    [[nodiscard]] Node statement() const;
+
+    /// Gives up the whole tree, for a caller that transforms it.
+    [[nodiscard]] nlohmann::json release() &&;
 
   private:
     Tree();
+    static Tree parse_any_version(const std::string& sql, int mode);
+    static Tree run_parser(const std::string& sql, int mode);
+
     std::unique_ptr<nlohmann::json> json_;
     std::optional<SyntaxProblem> problem_;
 };

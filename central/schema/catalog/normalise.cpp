@@ -4,7 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "central/schema/revision/parse_tree.hpp"
+#include "central/db/sql/parse_tree.hpp"
 #include "common/json_text.hpp"
 
 namespace tapline::catalog {
@@ -31,7 +31,7 @@ constexpr Frame frames[] = {
 
 bool is_position(const std::string& key) {
     return key == "location" || key == "stmt_location" || key == "stmt_len" ||
-           key == "list_start" || key == "list_end";
+           key == "name_location" || key == "list_start" || key == "list_end";
 }
 
 void drop_positions(ParseTree& node) {
@@ -145,11 +145,12 @@ void apply_rules(ParseTree& node) {
 }
 
 std::optional<std::string> tree_of(const std::string& sql) {
-    ParseTree tree = try_parse_json(revision::parse_tree_json(sql));
+    sql::Tree parsed = sql::Tree::parse(sql);
     // "1) ; SELECT (2" is no expression: a frame must stay one statement.
-    if (tree.is_discarded() || !tree.contains("stmts") || tree.at("stmts").size() != 1) {
+    if (!parsed.statement()) {
         return std::nullopt;
     }
+    ParseTree tree = std::move(parsed).release();
     drop_positions(tree);
     apply_rules(tree);
     return json_text(tree);

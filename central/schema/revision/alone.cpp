@@ -3,11 +3,9 @@
 #include <optional>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
-#include "central/schema/revision/parse_tree.hpp"
+#include "central/db/sql/parse_tree.hpp"
 #include "common/error.hpp"
-#include "common/json_text.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
@@ -16,7 +14,6 @@ namespace tapline::revision {
 
 namespace {
 
-using nlohmann::json;
 using Found = std::optional<AloneStatement>;
 
 constexpr const char* closed_list =
@@ -28,104 +25,103 @@ std::string quoted(const std::string& name) {
     return in_marks(name, '"');
 }
 
-std::string relation_name(const json& range) {
-    const std::string schema = range.value("schemaname", "");
-    return (schema.empty() ? "" : quoted(schema) + ".") + quoted(range.at("relname"));
+std::string relation_name(sql::Node range) {
+    const std::string schema = range["schemaname"].text();
+    return (schema.empty() ? "" : quoted(schema) + ".") + quoted(range["relname"].text());
 }
 
-std::string dotted_name(const json& strings) {
+std::string dotted_name(sql::Node strings) {
     std::string name;
-    for (const json& part : strings) {
-        name += (name.empty() ? "" : ".") + quoted(part.at("String").at("sval"));
+    for (const std::string& part : strings.strings()) {
+        name += (name.empty() ? "" : ".") + quoted(part);
     }
     return name;
 }
 
-Found read_create_index(const json& node) {
-    const std::string name = node.value("idxname", "");
-    if (!node.value("concurrent", false) || name.empty()) {
+Found read_create_index(sql::Node node) {
+    const std::string name = node["idxname"].text();
+    if (!node["concurrent"].flag() || name.empty()) {
         return std::nullopt;
     }
     return AloneStatement{
-        AloneKind::create_index, relation_name(node.at("relation")), name, std::string{}};
+        AloneKind::create_index, relation_name(node["relation"]), name, std::string{}};
 }
 
-Found read_drop(const json& node) {
-    const bool one_index = node.value("removeType", "") == "OBJECT_INDEX" &&
-                           node.value("concurrent", false) && node.at("objects").size() == 1;
+Found read_drop(sql::Node node) {
+    const bool one_index = node["removeType"].text() == "OBJECT_INDEX" &&
+                           node["concurrent"].flag() && node["objects"].items().size() == 1;
     if (!one_index) {
         return std::nullopt;
     }
-    const json& items = node.at("objects").front().at("List").at("items");
+    const sql::Node items = node["objects"].items().front()["items"];
     return AloneStatement{AloneKind::drop_index, dotted_name(items), {}, {}};
 }
 
-Found read_reindex(const json& node) {
+Found read_reindex(sql::Node node) {
     bool concurrently = false;
-    for (const json& option : node.value("params", json::array())) {
-        concurrently = concurrently || option.at("DefElem").value("defname", "") == "concurrently";
+    for (sql::Node option : node["params"].items()) {
+        concurrently = concurrently || option["defname"].text() == "concurrently";
     }
-    const std::string kind = node.value("kind", "");
+    const std::string kind = node["kind"].text();
     if (!concurrently || (kind != "REINDEX_OBJECT_INDEX" && kind != "REINDEX_OBJECT_TABLE")) {
         return std::nullopt;
     }
     const AloneKind alone =
         kind == "REINDEX_OBJECT_INDEX" ? AloneKind::reindex_index : AloneKind::reindex_table;
-    return AloneStatement{alone, relation_name(node.at("relation")), {}, {}};
+    return AloneStatement{alone, relation_name(node["relation"]), {}, {}};
 }
 
-Found read_alter_table(const json& node) {
-    if (node.at("cmds").size() != 1 || !node.contains("relation")) {
+Found read_alter_table(sql::Node node) {
+    if (node["cmds"].items().size() != 1 || !node["relation"]) {
         return std::nullopt;
     }
-    const json& command = node.at("cmds").front().at("AlterTableCmd");
-    const std::string subtype = command.value("subtype", "");
-    const std::string table = relation_name(node.at("relation"));
+    const sql::Node command = node["cmds"].items().front();
+    const std::string subtype = command["subtype"].text();
+    const std::string table = relation_name(node["relation"]);
     if (subtype == "AT_ValidateConstraint") {
         return AloneStatement{
-            AloneKind::validate_constraint, table, command.value("name", ""), std::string{}};
+            AloneKind::validate_constraint, table, command["name"].text(), std::string{}};
     }
     if (subtype != "AT_DetachPartition") {
         return std::nullopt;
     }
-    const json& partition = command.at("def").at("PartitionCmd");
-    if (!partition.value("concurrent", false)) {
+    const sql::Node partition = command["def"];
+    if (!partition["concurrent"].flag()) {
         return std::nullopt;
     }
     return AloneStatement{
         AloneKind::detach_partition,
         table,
-        partition.at("name").at("relname"),
-        relation_name(partition.at("name"))};
+        partition["name"]["relname"].text(),
+        relation_name(partition["name"])};
 }
 
-Found read_enum(const json& node) {
-    if (!node.value("skipIfNewValExists", false) || !node.contains("newVal")) {
+Found read_enum(sql::Node node) {
+    if (!node["skipIfNewValExists"].flag() || !node["newVal"]) {
         return std::nullopt;
     }
     return AloneStatement{
-        AloneKind::add_enum_value, dotted_name(node.at("typeName")), node.at("newVal"), {}};
+        AloneKind::add_enum_value, dotted_name(node["typeName"]), node["newVal"].text(), {}};
 }
 
-Found read_node(const json& statement) {
-    const auto kind = statement.begin();
-    if (kind.key() == "IndexStmt") {
-        return read_create_index(*kind);
+Found read_node(sql::Node statement) {
+    if (statement.is("IndexStmt")) {
+        return read_create_index(statement);
     }
-    if (kind.key() == "DropStmt") {
-        return read_drop(*kind);
+    if (statement.is("DropStmt")) {
+        return read_drop(statement);
     }
-    if (kind.key() == "ReindexStmt") {
-        return read_reindex(*kind);
+    if (statement.is("ReindexStmt")) {
+        return read_reindex(statement);
     }
-    if (kind.key() == "AlterTableStmt") {
-        return read_alter_table(*kind);
+    if (statement.is("AlterTableStmt")) {
+        return read_alter_table(statement);
     }
-    if (kind.key() == "AlterEnumStmt") {
-        return read_enum(*kind);
+    if (statement.is("AlterEnumStmt")) {
+        return read_enum(statement);
     }
-    if (kind.key() == "VacuumStmt") {
-        const bool vacuum = kind->value("is_vacuumcmd", false);
+    if (statement.is("VacuumStmt")) {
+        const bool vacuum = statement["is_vacuumcmd"].flag();
         return AloneStatement{vacuum ? AloneKind::vacuum : AloneKind::analyze, {}, {}, {}};
     }
     return std::nullopt;
@@ -134,13 +130,8 @@ Found read_node(const json& statement) {
 }  // namespace
 
 std::optional<AloneStatement> find_alone(const std::string& sql) {
-    const std::string parsed = parse_tree_json(sql);
-    if (parsed.empty()) {
-        return std::nullopt;  // PostgreSQL's own words come when it runs, or the list below
-    }
-    const json tree = parse_json(parsed);
-    const json& statements = tree.at("stmts");
-    return statements.size() == 1 ? read_node(statements.front().at("stmt")) : std::nullopt;
+    const sql::Tree tree = sql::Tree::parse(sql);
+    return read_node(tree.statement());
 }
 
 AloneStatement read_alone(const Revision& revision, const Statement& statement) {

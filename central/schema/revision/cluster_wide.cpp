@@ -4,18 +4,14 @@
 #include <array>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
-#include "central/schema/revision/parse_tree.hpp"
+#include "central/db/sql/parse_tree.hpp"
 #include "common/error.hpp"
-#include "common/json_text.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
 
 namespace {
-
-using nlohmann::json;
 
 constexpr std::array<std::string_view, 16> always{
     "CreateRoleStmt",
@@ -41,35 +37,27 @@ constexpr std::array<std::string_view, 4> shared_objects{
 constexpr std::string_view in_scratch_sql =
     "SELECT current_database() ~ '^tapline_(scratch|restored)_[0-9]+_[0-9a-f]{12}$'";
 
-bool names_shared_object(const json& node) {
-    return std::any_of(shared_objects.begin(), shared_objects.end(), [&](std::string_view type) {
-        return node.value("objtype", "") == type || node.value("objectType", "") == type ||
-               node.value("renameType", "") == type;
+bool names_shared_object(sql::Node node) {
+    return std::ranges::any_of(
+        std::array{"objtype", "objectType", "renameType"},
+        [node](const char* field) { return has_item(shared_objects, node[field].text()); }
+    );
+}
+
+/// SQL that doesn't parse passes, and PostgreSQL says what is wrong with it.
+bool is_cluster_wide(const std::string& text) {
+    const sql::Tree tree = sql::Tree::parse(text);
+    return std::ranges::any_of(tree.statements(), [](sql::Node statement) {
+        return has_item(always, statement.type()) || names_shared_object(statement);
     });
 }
 
 }  // namespace
 
-std::string cluster_wide_statement(const std::string& sql) {
-    const std::string parsed = parse_tree_json(sql);
-    if (parsed.empty()) {
-        return {};  // PostgreSQL says what is wrong with it
-    }
-    const json tree = parse_json(parsed);
-    for (const json& one : tree.at("stmts")) {
-        for (const auto& [kind, node] : one.at("stmt").items()) {
-            if (has_item(always, kind) || names_shared_object(node)) {
-                return kind;
-            }
-        }
-    }
-    return {};
-}
-
 void refuse_cluster_wide(pg::Session& session, const Revision& revision, Direction direction) {
     const Section& section = revision.section(direction);
     for (const Statement& statement : section.statements) {
-        if (cluster_wide_statement(statement.text).empty()) {
+        if (!is_cluster_wide(statement.text)) {
             continue;
         }
         if (!session.run(in_scratch_sql)[0].boolean(0)) {

@@ -1,16 +1,10 @@
 // Statements that reach beyond their database: roles, databases, the server's settings.
 #pragma once
 
-#include <string>
-
 #include "central/db/pg/session.hpp"
 #include "common/revision/revision.hpp"
 
 namespace tapline::revision {
-
-/// "GrantStmt" and so on of the first one; empty: none. What a DO block builds at run time isn't
-/// seen. Throws what parsing throws.
-[[nodiscard]] std::string cluster_wide_statement(const std::string& sql);
 
 /// A revision is tried in scratch databases beside the live one, where such a statement would be no
 /// trial. Throws Error{refused, "cluster_wide"} when the session is in one and the section has one.

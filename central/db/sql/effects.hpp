@@ -1,0 +1,42 @@
+// Follows a statement into the functions and views that it uses. Triggers, foreign key actions and
+// user-defined operators aren't followed.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/sql/analyze.hpp"
+
+namespace tapline::sql {
+
+/// A statement that goes through more levels of functions and views may write anything.
+inline constexpr int max_call_depth = 32;
+
+/// Reads each definition from the catalog once. All overloads of a name count, and so do all
+/// schemas if the name has none. The session must outlive the resolver.
+class EffectResolver {
+  public:
+    explicit EffectResolver(pg::Session& session) : session_(session) {}
+
+    /// Adds a function that the database doesn't have yet, or has with another body.
+    void define(FunctionInfo function) { planned_.push_back(std::move(function)); }
+
+    /// Returns `info` with all indirect effects. A call of an unknown function and a write to a
+    /// view may write anything.
+    [[nodiscard]] StatementInfo resolve(StatementInfo info);
+
+  private:
+    void add_function(const Name& name, StatementInfo& info);
+    /// These return nullopt if the database has no such object.
+    const std::optional<StatementInfo>& stored_function(const Name& name);
+    const std::optional<StatementInfo>& stored_view(const Name& name);
+
+    pg::Session& session_;
+    std::vector<FunctionInfo> planned_;
+    std::map<Name, std::optional<StatementInfo>> functions_;
+    std::map<Name, std::optional<StatementInfo>> views_;
+};
+
+}  // namespace tapline::sql
