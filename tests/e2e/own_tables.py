@@ -232,6 +232,31 @@ class OwnTables(unittest.TestCase):
         self.assertEqual(self.cluster.one("SELECT count(*) FROM sales"), 0)
         self.assertEqual(self.cluster.one("SELECT body FROM tapline.settling_rules"), right)
 
+    def test_rules_work_in_any_spelling(self):
+        self.connect_by_the_page()
+        right = self.cluster.one("SELECT body FROM tapline.settling_rules")
+
+        def check(part, instead):
+            with self.subTest(instead):
+                self.assertIn(part, right)
+                with open(os.path.join(self.directory, "card_bar.sql"), "w", encoding="utf-8") as file:
+                    file.write(right.replace(part, instead))
+                self.shell("tapline-central rules check card_bar.sql --card 8c5efc0c --tap 1")
+
+        check("INSERT INTO", "insert into")
+        check("INTO sales", "INTO\nsales")
+        check("INTO sales", "INTO sales AS s")
+        check("INTO sales (pour_id,", "INTO sales (pour_id, -- the tap's id (unique)\n")
+        check("INTO sales (pour_id, card_no", 'INTO sales ("pour_id", CARD_NO')
+        check("ORDER BY", "-- $14 isn't used\nORDER BY")
+        check("ON CONFLICT (pour_id)", "on  conflict(pour_id)")
+        check("= d.barrel_no\n", "= d.barrel_no; -- the end\n")
+        check("-- tapline: pours", "-- tapline: tell\nSELECT $1::text[] -- without $2\n-- tapline: pours")
+        self.cluster.rows("""ALTER TABLE sales ADD till text NOT NULL;
+            CREATE FUNCTION till() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.till := 1; RETURN NEW; END';
+            CREATE TRIGGER till BEFORE INSERT ON sales FOR EACH ROW EXECUTE FUNCTION till()""")
+        check("INTO sales", 'INTO "sales"')
+
     def test_tables_outside_the_schema_public_are_granted_and_settled_into(self):
         self.connect_by_the_page()
         tables = "sales|prepaid_cards|dispensers|barrels"

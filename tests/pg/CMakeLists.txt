@@ -1,4 +1,4 @@
-file(GLOB pg_test_sources CONFIGURE_DEPENDS db/*.cpp schema/lint/*.cpp schema/revision/*.cpp service/*.cpp)
+file(GLOB pg_test_sources CONFIGURE_DEPENDS db/*.cpp ops/*.cpp schema/lint/*.cpp schema/revision/*.cpp service/*.cpp)
 tapline_library(tapline_test_pg SOURCES ../support/pg_cluster.cpp LINK tapline_central_revision)
 tapline_pg_tests(pg_tests
     FILES ${pg_test_sources}

@@ -154,9 +154,7 @@ std::vector<std::string> disabled_sections(const bar::Rules& adapted) {
     if (complete == built_in.end()) {
         return {};
     }
-    const auto section_of = [](const bar::Text* text) {
-        return text->name.substr(0, text->name.rfind(' '));
-    };
+    const auto section_of = [](const bar::Text* text) { return std::string(text->section); };
     std::vector<std::string> sections;
     std::ranges::transform(bar::texts_of(*complete), std::back_inserter(sections), section_of);
     for (const bar::Text* text : bar::texts_of(adapted)) {

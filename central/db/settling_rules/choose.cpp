@@ -9,7 +9,9 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
+#include "central/db/sql/text.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
@@ -47,6 +49,17 @@ SELECT coalesce(c.relkind NOT IN ('r', 'p'), true) OR EXISTS (
     WHERE i.indrelid = c.oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indnkeyatts = 1
     AND a.attname = $2)
 FROM (SELECT to_regclass($1) AS oid) t LEFT JOIN pg_class c ON c.oid = t.oid
+)sql";
+
+// $1 schema or '', $2 table -> each NOT NULL column with the source of each BEFORE INSERT row
+// trigger
+constexpr std::string_view insert_triggers_sql = R"sql(
+SELECT a.attname, p.prosrc
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+JOIN pg_trigger g ON g.tgrelid = c.oid AND g.tgtype & 7 = 7 AND g.tgenabled IN ('O', 'A')
+JOIN pg_proc p ON p.oid = g.tgfoid
+JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND a.attnotnull
+WHERE c.relname = $2 AND (n.nspname = $1 OR $1 = '' AND pg_table_is_visible(c.oid))
 )sql";
 
 constexpr std::string_view ours_sql =
@@ -145,6 +158,22 @@ Schema read_schema(pg::Session& session, const std::vector<const Rules*>& rules)
     return schema;
 }
 
+/// A bar's own rules may leave a NOT NULL column of the pours to a trigger.
+void exempt_trigger_columns(pg::Session& session, const Rules& rules, Schema& schema) {
+    if (!built_in_text(rules.name).empty()) {
+        return;
+    }
+    for (const sql::Write& write : analysis_of(rules.book).writes) {
+        const sql::Name& table = write.table;
+        for (const pg::Row row : session.query(insert_triggers_sql, table.schema, table.name)) {
+            const std::string column(row.text(0));
+            if (sql::mentions(row.text(1), {"new", column})) {
+                schema.columns[table.text() + "." + column] = false;
+            }
+        }
+    }
+}
+
 /// After the bar's own Alembic has made a table, nobody has given `serve` a right on it yet.
 void refuse_missing_rights(pg::Session& session, const Rules& rules) {
     pg::ArrayBuilder tables, privileges, columns;
@@ -178,9 +207,10 @@ void refuse_missing_rights(pg::Session& session, const Rules& rules) {
 
 /// Somebody may have dropped it, or restored the tables without it: each pour would fail then.
 void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
-    const std::string column = id_column(rules);
-    const Target target = target_of(rules);
-    if (column.empty() || session.query(unique_sql, target.table, column)[0].boolean(0)) {
+    const sql::Write insert = pour_insert(rules);
+    const std::string& column = insert.conflict_column;
+    const std::string table = sql::quote(insert.table);
+    if (column.empty() || session.query(unique_sql, table, column)[0].boolean(0)) {
         return;
     }
     throw Error(
@@ -188,14 +218,14 @@ void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
         "unknown_schema",
         fmt::format(
             "{}.{} has no unique index, which is needed to detect duplicate pours",
-            target.table,
+            insert.table.text(),
             column
         ),
         fmt::format(
             "create it: CREATE UNIQUE INDEX CONCURRENTLY ON {} ({}). If two rows share an id, "
             "PostgreSQL reports that id; correct those rows first",
-            target.table,
-            column
+            table,
+            sql::quote(column)
         )
     );
 }
@@ -249,6 +279,7 @@ Situation look(pg::Session& session) {
     auto rules = candidates(session);
     auto schema = read_schema(session, rules);
     if (const Rules* general = readable(rules, schema)) {
+        exempt_trigger_columns(session, *general, schema);
         std::replace(
             rules.begin(), rules.end(), general, adapt_to_database(session, *general, schema)
         );

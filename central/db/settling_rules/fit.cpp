@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::bar {
@@ -34,8 +35,8 @@ std::string elsewhere(const std::vector<std::string>& missing, const Schema& sch
 
 /// Columns that refuse a row without a value, and get none.
 std::vector<std::string> unfilled(const Rules& rules, const Schema& schema) {
-    const Target target = target_of(rules);
-    const std::string prefix = target.table + ".";
+    const sql::Write target = pour_insert(rules);
+    const std::string prefix = target.table.text() + ".";
     std::vector<std::string> columns;
     for (auto column = schema.columns.lower_bound(prefix);
          column != schema.columns.end() && column->first.starts_with(prefix);
@@ -98,7 +99,7 @@ Rules adapted(Rules rules, const Schema& schema) {
             continue;
         }
         if (state == Availability::denied) {
-            rules.denied_sections.push_back(section->name.substr(0, section->name.rfind(' ')));
+            rules.denied_sections.emplace_back(section->section);
         }
         *section = {};
     }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -11,7 +10,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/schema_mark.hpp"
-#include "central/db/settling_rules/words.hpp"
+#include "central/db/sql/text.hpp"
 #include "common/error.hpp"
 #include "common/revision/embedded.hpp"
 #include "common/strings.hpp"
@@ -67,13 +66,17 @@ constexpr std::array<Section, 32> sections{{
     {"shifts", &Rules::shifts, 0, 0, true},
 }};
 
-[[noreturn]] void bad_rules(std::string_view file, const std::string& what) {
-    throw Error(
-        ErrorKind::data,
-        "bad_rules",
-        fmt::format("the settling rules in {}: {}", file, what),
-        "`tapline-central rules show bar_0001` has an example of each section"
-    );
+/// Splits "(a, b)" or "a, b". An empty text gives one empty name.
+std::vector<std::string> split_list(std::string_view text) {
+    text = trimmed(text);
+    if (text.starts_with('(') && text.ends_with(')')) {
+        text = text.substr(1, text.size() - 2);
+    }
+    std::vector<std::string> names;
+    for (const std::string& part : split_at(text, ',')) {
+        names.emplace_back(trimmed(part));
+    }
+    return names;
 }
 
 /// What follows `key` in a line that begins with it, or an empty text.
@@ -81,14 +84,21 @@ std::string_view value_of(std::string_view line, std::string_view key) {
     return take_prefix(line, key) ? trimmed(line) : std::string_view();
 }
 
+std::string header_value(std::string_view body, std::string_view key) {
+    for (const std::string& line : split_at(body.substr(0, body.find(section_mark)), '\n')) {
+        if (const auto value = value_of(trimmed(line), key); !value.empty()) {
+            return std::string(value);
+        }
+    }
+    return {};
+}
+
 const Rules& based_on(
     const std::vector<Rules>& known, std::string_view name, std::string_view file
 ) {
-    const auto found = std::find_if(known.begin(), known.end(), [name](const Rules& rules) {
-        return rules.name == name;
-    });
+    const auto found = std::ranges::find(known, name, &Rules::name);
     if (found == known.end()) {
-        bad_rules(file, fmt::format("no earlier file has the rules {}", name));
+        throw_invalid_rules(file, fmt::format("no earlier file has the rules {}", name));
     }
     return *found;
 }
@@ -118,12 +128,12 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
             // Names are compared with the catalog's, which have no quotes.
             std::string unquoted(needs);
             std::erase(unquoted, '"');
-            const auto names = listed(unquoted);
+            const auto names = split_list(unquoted);
             rules.needs.insert(rules.needs.end(), names.begin(), names.end());
         } else if (const auto right = value_of(line, "-- Right:"); !right.empty()) {
             rules.rights.push_back(read_right(right));
         } else if (const auto gone = value_of(line, "-- No Longer Needs:"); !gone.empty()) {
-            const auto names = listed(gone);
+            const auto names = split_list(gone);
             obsolete.insert(obsolete.end(), names.begin(), names.end());
         } else if (title.empty()) {
             title = value_of(line, "--");
@@ -135,34 +145,32 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
         rules.no_longer_needs.push_back(column);
     }
     if (rules.name.empty()) {
-        bad_rules(file, "the line `-- Rules: NAME` is missing");
+        throw_invalid_rules(file, "the line `-- Rules: NAME` is missing");
     }
     return rules;
 }
 
-/// Sessions prepare a text once by its name, and rules may be mended under theirs.
-Text named(std::string_view section, std::string sql) {
+/// Sessions prepare a statement once per name, so the name changes with the SQL. `section` must
+/// be a literal.
+Text make_statement(std::string_view section, std::string sql) {
     auto name = fmt::format("{} {:016x}", section, std::hash<std::string>{}(sql));
-    return {std::move(name), std::move(sql)};
+    return {std::move(name), std::move(sql), {}, section};
 }
 
 /// Returns the section that it has set.
 const Text* read_section(Rules& rules, std::string_view text, std::string_view file) {
     const auto end = std::min(text.find('\n'), text.size());
     const auto name = trimmed(text.substr(0, end));
-    const auto known = std::find_if(sections.begin(), sections.end(), [name](const Section& one) {
-        return one.name == name;
-    });
+    const auto known = std::ranges::find(sections, name, &Section::name);
     if (known == sections.end()) {
-        bad_rules(file, fmt::format("`{}` is not a known section", name));
-    }
-    std::string_view sql = trimmed(text.substr(end));
-    while (sql.ends_with(';')) {
-        sql = trimmed(sql.substr(0, sql.size() - 1));
+        throw_invalid_rules(file, fmt::format("`{}` is not a known section", name));
     }
     Text& section = rules.*(known->text);
-    section = named(name, std::string(sql));
-    for (const std::string& line : split_at(sql, '\n')) {
+    section = make_statement(known->name, sql::strip_terminator(text.substr(end)));
+    if (&section == &rules.facts) {
+        rules.facts_has_mark = false;
+    }
+    for (const std::string& line : split_at(section.sql, '\n')) {
         const auto use = value_of(trimmed(line), "-- Uses:");
         if (known->optional && !use.empty()) {
             section.uses.push_back(read_right(use));
@@ -184,8 +192,8 @@ void drop_outdated_sections(Rules& rules, const std::vector<const Text*>& own) {
 
 /// `facts` tells which schema it has read.
 void add_mark(Rules& rules) {
-    if (rules.facts.sql.find(rules.mark.sql) == std::string::npos) {
-        rules.facts = named(
+    if (!std::exchange(rules.facts_has_mark, true)) {
+        rules.facts = make_statement(
             "facts",
             fmt::format("SELECT f.*, ({}) FROM ({}\n) AS f", rules.mark.sql, rules.facts.sql)
         );
@@ -205,16 +213,13 @@ std::vector<std::string> tables_of(const std::vector<std::string>& columns) {
 }
 
 Text without_prices(const Text& text) {
-    constexpr std::string_view history = "tapline.price_history";
     constexpr std::string_view nothing =
         "(SELECT NULL::uuid AS beverage_id, now() AS changed_at, 0 AS change_id, 0 AS "
         "old_price_per_liter"
         " WHERE false)";
-    std::string sql = text.sql;
-    for (auto at = sql.find(history); at != std::string::npos; at = sql.find(history, at)) {
-        sql.replace(at, history.size(), nothing);
-    }
-    return named("today", std::move(sql));
+    return make_statement(
+        text.section, sql::replace_name(text.sql, {"tapline", "price_history"}, nothing)
+    );
 }
 
 Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
@@ -234,11 +239,11 @@ Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
           {"charge", &rules.charge},
           {"draw", &rules.draw}}) {
         if (text->empty()) {
-            bad_rules(file.name, fmt::format("the section `{}` is missing", name));
+            throw_invalid_rules(file.name, fmt::format("the section `{}` is missing", name));
         }
     }
     if (rules.mark.empty()) {
-        rules.mark = named("mark", schema_mark_sql(tables_of(rules.needs)));
+        rules.mark = make_statement("mark", schema_mark_sql(tables_of(rules.needs)));
     }
     return rules;
 }
@@ -255,7 +260,7 @@ std::vector<Rules> read_rules(std::span<const RulesFile> files, const std::vecto
 }
 
 const Text& bar_mark() {
-    static const Text mark = named("mark", schema_mark_sql(bar_tables));
+    static const Text mark = make_statement("mark", schema_mark_sql(bar_tables));
     return mark;
 }
 
@@ -277,24 +282,32 @@ const std::vector<Rules>& built_in_rules() {
 }
 
 std::string_view built_in_text(std::string_view name) {
-    const std::string line = fmt::format("-- Rules: {}\n", name);
     for (const auto& file : embedded_rules()) {
-        if (file.body.find(line) != std::string_view::npos) {
+        if (header_value(file.body, "-- Rules:") == name) {
             return file.body;
         }
     }
     return {};
 }
 
+void throw_invalid_rules(std::string_view file, const std::string& what) {
+    throw Error(
+        ErrorKind::data,
+        "bad_rules",
+        fmt::format("the settling rules in {}: {}", file, what),
+        "`tapline-central rules show bar_0001` has an example of each section"
+    );
+}
+
+std::string base_name(std::string_view body) {
+    return header_value(body, "-- Based On:");
+}
+
 void refuse_text(const Text& text, const std::string& what) {
     throw Error(
         ErrorKind::data,
         "bad_rules",
-        fmt::format(
-            "section `{}` of the settling rules: {}",
-            text.name.substr(0, text.name.rfind(' ')),
-            what
-        ),
+        fmt::format("section `{}` of the settling rules: {}", text.section, what),
         "`tapline-central rules check` tests the rules; docs/settling.md describes each column"
     );
 }
@@ -322,13 +335,11 @@ std::vector<Text*> optional_sections(Rules& rules) {
 ParsedRight parse_right(const Right& right) {
     const std::string_view text = right.right;
     const auto open = std::min(text.find('('), text.size());
-    return {std::string(trimmed(text.substr(0, open))), listed(text.substr(open))};
+    return {upper_case(trimmed(text.substr(0, open))), split_list(text.substr(open))};
 }
 
 std::string wrong_parameters(const Text& text, int found) {
-    const auto section = std::find_if(sections.begin(), sections.end(), [&text](const auto& one) {
-        return one.name == std::string_view(text.name).substr(0, text.name.rfind(' '));
-    });
+    const auto section = std::ranges::find(sections, text.section, &Section::name);
     if (section == sections.end() || (found >= section->parameters && found <= section->at_most)) {
         return {};
     }
@@ -374,42 +385,6 @@ const std::vector<Rules>& stored_rules(
         add_mark(rules);
     }
     return read.emplace(std::move(key), std::move(made)).first->second;
-}
-
-std::string id_column(const Rules& rules) {
-    constexpr std::string_view conflict = "ON CONFLICT (";
-    constexpr std::string_view then = ") DO ";
-    const std::string& sql = rules.book.sql;
-    const auto begin = sql.find(conflict);
-    const auto end = sql.find(')', std::min(begin, sql.size()));
-    if (end == std::string::npos || sql.compare(end, then.size(), then) != 0) {
-        return {};
-    }
-    const std::string name = sql.substr(begin + conflict.size(), end - begin - conflict.size());
-    if (name.size() > 2 && name.front() == '"' && name.back() == '"') {
-        return name.substr(1, name.size() - 2);
-    }
-    const bool plain = std::all_of(name.begin(), name.end(), [](char c) {
-        return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_';
-    });
-    return plain ? lower_case(name) : std::string();
-}
-
-Target target_of(const Rules& rules) {
-    constexpr std::string_view insert = "INSERT INTO ";
-    const std::string_view sql = rules.book.sql;
-    const auto begin = sql.find(insert);
-    const auto open = sql.find('(', std::min(begin, sql.size()));
-    const auto close = sql.find(')', std::min(open, sql.size()));
-    // Without a list of columns, the first parenthesis belongs to the query.
-    if (close == std::string_view::npos ||
-        std::min(sql.find("SELECT ", begin), sql.find("select ", begin)) < open) {
-        bad_rules(rules.name, "`book` isn't an INSERT that names its columns");
-    }
-    const auto from = begin + insert.size();
-    std::string_view table = trimmed(sql.substr(from, open - from));
-    take_prefix(table, "public.");
-    return {std::string(table), listed(sql.substr(open + 1, close - open - 1))};
 }
 
 }  // namespace tapline::bar

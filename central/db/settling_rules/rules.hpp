@@ -24,10 +24,10 @@ struct Text {
     std::string sql;   ///< empty: these rules have no use for it
     /// The `Uses` lines of an optional section. Without one of them the section is switched off.
     std::vector<Right> uses{};
+    std::string_view section{};  ///< "lock kegs"
 
-    operator pg::Statement() const noexcept {
-        return {name, sql};
-    }  // NOLINT(google-explicit-constructor)
+    // NOLINTNEXTLINE(google-explicit-constructor): a session takes it wherever it takes a statement
+    operator pg::Statement() const noexcept { return {name, sql}; }
 
     [[nodiscard]] bool empty() const noexcept { return sql.empty(); }
 };
@@ -43,6 +43,7 @@ struct Rules {
     std::vector<std::string> no_longer_needs;  ///< columns of the base rules that may be gone
     Text fits;  ///< a question whose answer is true where these rules fit; beside `needs`
     Text mark;  ///< another text after each ALTER of the tables; `facts` ends with it
+    bool facts_has_mark = false;
 
     Text facts;        ///< of a pour: its card, payer, tap, keg, price and visit
     Text spellings;    ///< cards that are written otherwise than the tap reads them
@@ -131,6 +132,12 @@ struct StoredRules {
     const std::vector<StoredRules>& stored, const std::vector<Rules>& built_in
 );
 
+/// Returns the name in the file's `Based On` line, or "".
+[[nodiscard]] std::string base_name(std::string_view body);
+
+/// Throws Error{data, "bad_rules"} about a whole file of rules.
+[[noreturn]] void throw_invalid_rules(std::string_view file, const std::string& what);
+
 /// Throws Error{data, "bad_rules"}, which stops settling and blames no pour.
 [[noreturn]] void refuse_text(const Text& text, const std::string& what);
 
@@ -146,23 +153,10 @@ template <typename... Values>
     return result;
 }
 
-/// Those that aren't empty; each name begins with that of its section.
+/// Returns the sections that aren't empty.
 [[nodiscard]] std::vector<const Text*> texts_of(const Rules& rules);
 
 /// found: parameters that the SQL has. -> what is wrong with that; empty: nothing
 [[nodiscard]] std::string wrong_parameters(const Text& text, int found);
-
-/// The columns that `book` fills of the table that pours go into. Throws Error{data, "bad_rules"}
-/// when it isn't an INSERT with named columns.
-struct Target {
-    std::string table;
-    std::vector<std::string> columns;
-};
-
-[[nodiscard]] Target target_of(const Rules& rules);
-
-/// The column of the pour's id, where ON CONFLICT of `book` names one column alone, without a
-/// WHERE.
-[[nodiscard]] std::string id_column(const Rules& rules);
 
 }  // namespace tapline::bar

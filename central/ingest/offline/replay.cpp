@@ -98,9 +98,7 @@ std::string first_invalid_statement(pg::Session& copy) {
                 throw;
             }
             return fmt::format(
-                "section `{}` of the settling rules: {}",
-                text->name.substr(0, text->name.rfind(' ')),
-                error.what()
+                "section `{}` of the settling rules: {}", text->section, error.what()
             );
         }
     }

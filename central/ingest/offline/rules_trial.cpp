@@ -7,7 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/sql/text.hpp"
 #include "central/ingest/reconcile/books.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -88,7 +90,7 @@ std::vector<SettleRow> rows_of(const settle::Prepared& prepared) {
 /// Each alone, so that a mistake is told with its section.
 void check_texts(pg::Session& session, const bar::Rules& rules, Trial& trial) {
     for (const bar::Text* text : bar::texts_of(rules)) {
-        const auto section = text->name.substr(0, text->name.rfind(' '));
+        const auto section = text->section;
         pg::Savepoint savepoint(session);
         try {
             session.run("PREPARE tapline_trial AS " + text->sql);
@@ -107,7 +109,7 @@ void check_texts(pg::Session& session, const bar::Rules& rules, Trial& trial) {
 }
 
 std::int64_t inserted(pg::Session& session, const bar::Rules& rules) {
-    return session.query(inserted_sql, bar::target_of(rules).table)[0].integer(0);
+    return session.query(inserted_sql, sql::quote(bar::pour_insert(rules).table))[0].integer(0);
 }
 
 /// Measured flow adds up to more than a keg should hold, so its last pours take it below zero.
@@ -300,27 +302,27 @@ void check_unknown_ones(
 
 /// The role of `serve` may settle pours, but may not read whole rows or run `pours`.
 bool reads_whole_rows(pg::Session& session, const bar::Rules& rules) {
-    return session.query(reads_rows_sql, bar::target_of(rules).table)[0].boolean(0);
+    return session.query(reads_rows_sql, sql::quote(bar::pour_insert(rules).table))[0].boolean(0);
 }
 
 /// What nobody but its owner can judge. The column of the id is the one that ON CONFLICT names.
 void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& pour, Trial& trial) {
-    if (rules.book.sql.find("ON CONFLICT") == std::string::npos) {
+    const sql::Write insert = bar::pour_insert(rules);
+    if (!insert.has_on_conflict) {
         trial.faults.emplace_back(
             "`book` has no ON CONFLICT (column of the pour's id) DO NOTHING: a pour that arrives "
             "twice at the same time would fail"
         );
         return;
     }
-    const std::string column = bar::id_column(rules);
-    if (column.empty()) {
+    if (insert.conflict_column.empty()) {
         return;
     }
     const pg::Result found = session.query(
         fmt::format(
-            "SELECT to_json(t)::text FROM {} t WHERE t.\"{}\" = $1",
-            bar::target_of(rules).table,
-            column
+            "SELECT to_json(t)::text FROM {} t WHERE t.{} = $1",
+            sql::quote(insert.table),
+            sql::quote(insert.conflict_column)
         ),
         pour.client_tx_id
     );
@@ -427,7 +429,7 @@ void settle_twice(
         trial.faults.push_back(fmt::format(
             "`book` wrote {} for two pours into {}",
             counted(written, "row"),
-            bar::target_of(rules_used).table
+            bar::pour_insert(rules_used).table.text()
         ));
     }
     compare(rows, before, settle::find_facts(session, all).facts, trial);
@@ -456,6 +458,7 @@ Trial try_rules(pg::Session& session, const TrialPour& pour) {
         if (!trial.faults.empty()) {
             return trial;
         }
+        bar::require_pour_insert(rules);
         const auto prepared =
             settle::prepare(trial_controller, batch_of(session, pour), now_ms() * 1'000);
         if (const auto* problem = std::get_if<wire::Problem>(&prepared)) {

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/ingest/settle/bookings.hpp"
 #include "central/ingest/settle/claims.hpp"
 #include "central/ingest/settle/facts.hpp"
@@ -72,7 +73,7 @@ pg::Result write_pours(
     pg::ArrayBuilder pour_ids, ids, guests, cards, taps, kegs, volumes, amounts, prices, times;
     pg::ArrayBuilder visits, short_ids, durations, added;
     // PostgreSQL takes no parameter that a text doesn't name.
-    const bool names_added = text.sql.find("$14") != std::string::npos;
+    const bool names_added = bar::analysis_of(text).parameter_count >= 14;
     for (const auto* row : charged) {
         const auto& pour = pour_of(*row);
         const auto& charge = charge_of(*row);
@@ -285,7 +286,7 @@ void tell_bar(pg::Session& session, const bar::Text& tell, const Charged& charge
         tails.integer(pour_of(*row).tail_volume_ml);
     }
     // PostgreSQL takes no parameter that a text doesn't name.
-    if (tell.sql.find("$2") == std::string::npos) {
+    if (bar::analysis_of(tell).parameter_count < 2) {
         session.exec(tell, paid);
     } else {
         session.exec(tell, paid, tails);

@@ -7,7 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/sql/effects.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -30,7 +32,7 @@ constexpr std::string_view has_receipts_sql =
     "AND attname = 'pour_id' AND atttypid = 'uuid'::regtype)";
 constexpr std::string_view named_tables_sql = R"sql(
 SELECT format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND regexp_split_to_array(lower(c.relname), '\W+') <@ regexp_split_to_array(lower($1), '\W+')
+WHERE c.relkind IN ('r', 'p') AND $1::name IN ('', n.nspname) AND c.relname = $2::name
 )sql";
 constexpr std::string_view has_cursors_sql =
     "SELECT to_regclass('tapline.cursor') IS NOT NULL AND to_regclass('tapline.backup') IS NOT "
@@ -422,11 +424,16 @@ std::set<std::string> own_settled_tables(pg::Session& session) {
     std::set<std::string> tables;
     if (has_own_tables(session)) {
         const bar::Rules& rules = *bar::choose_rules(session).rules;
-        const std::string writing = fmt::format(
-            "{} {} {} {}", rules.book.sql, rules.fill.sql, rules.charge.sql, rules.draw.sql
-        );
-        for (const pg::Row row : session.query(named_tables_sql, writing)) {
-            tables.emplace(row.text(0));
+        sql::StatementInfo writing;
+        for (const bar::Text* section : {&rules.book, &rules.fill, &rules.charge, &rules.draw}) {
+            writing.add(bar::analysis_of(*section));
+        }
+        // What a called function writes is written again too when a pour is sent again.
+        writing.writes = sql::EffectResolver(session).resolve(writing).writes;
+        for (const sql::Name& table : writing.tables()) {
+            for (const pg::Row row : session.query(named_tables_sql, table.schema, table.name)) {
+                tables.emplace(row.text(0));
+            }
         }
     }
     return tables;

@@ -3,5 +3,5 @@ tapline_library(tapline_lint
         do_block.cpp drops.cpp expression.cpp files.cpp hazard.cpp indexes.cpp lint.cpp
         partitions.cpp remake.cpp renames.cpp rules.cpp settings.cpp settling_rules.cpp statement.cpp tables.cpp
         transaction.cpp type.cpp types.cpp
-    LINK tapline_bar tapline_revision pg_query::pg_query)
+    LINK tapline_bar tapline_revision)
 target_link_libraries(tapline_lint PRIVATE nlohmann_json::nlohmann_json)

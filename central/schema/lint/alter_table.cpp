@@ -124,6 +124,7 @@ constexpr std::array subcommands = {
     Subcommand{"AT_DropCluster", share_update_exclusive, nothing},
     Subcommand{"AT_SetLogged", access_exclusive, set_logged},
     Subcommand{"AT_SetUnLogged", access_exclusive, set_logged},
+    Subcommand{"AT_SetExpression", access_exclusive, rewrite},
     Subcommand{"AT_SetAccessMethod", access_exclusive, rewrite},
     Subcommand{"AT_SetTableSpace", access_exclusive, rewrite},
     Subcommand{"AT_EnableTrig", share_row_exclusive, nothing},

@@ -153,7 +153,7 @@ void Block::judge_tree(const Tree& tree, const std::string& sql, bool looped) {
     }
 }
 
-/// libpg_query 15-4.0.0 doesn't know refcursor, and refuses the statements that move one: OPEN,
+/// libpg_query knows a cursor only if its type is spelled `refcursor`, and otherwise refuses OPEN,
 /// FETCH, MOVE and CLOSE. Their queries only read, so they become NULL.
 std::string without_cursors(const std::string& body) {
     constexpr std::array<std::string_view, 4> moves = {"OPEN", "FETCH", "MOVE", "CLOSE"};
@@ -203,7 +203,7 @@ void judge_do(Statement& s, Node node) {
         return;
     }
     Tree tree = Tree::parse_plpgsql(body);
-    if (tree.problem() && tree.problem()->message.find("cursor") != std::string::npos) {
+    if (tree.problem()) {
         tree = Tree::parse_plpgsql(without_cursors(body));
     }
     if (tree.problem()) {

@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
+#include "central/db/sql/text.hpp"
 #include "central/schema/lint/remake.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "central/schema/lint/transaction.hpp"
 #include "common/error.hpp"
-#include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::lint {
@@ -19,23 +19,6 @@ namespace {
 
 using revision::Direction;
 using revision::Section;
-
-/// `:keys` of a batch step becomes a parameter, which PostgreSQL's grammar knows.
-std::string without_keys(const std::string& sql) {
-    std::string result;
-    const auto tokens = revision::tokenize(sql, revision::Dialect::postgres);
-    for (std::size_t i = 0; i < tokens.size(); ++i) {
-        if (tokens[i].text == ":keys") {
-            result += "$1";
-        } else if (tokens[i].text == ":" && i + 1 < tokens.size() && tokens[i + 1].text == "keys") {
-            result += "$1";
-            ++i;
-        } else {
-            result += tokens[i].text;
-        }
-    }
-    return result;
-}
 
 int line_of(const std::string& text, std::size_t offset) {
     const auto end = text.begin() + static_cast<std::ptrdiff_t>(std::min(offset, text.size()));
@@ -116,7 +99,7 @@ void SectionLint::read_allowances() {
 
 void SectionLint::check_syntax() {
     for (const revision::Statement& each : section_.statements) {
-        const Tree tree = Tree::parse(without_keys(each.text));
+        const Tree tree = Tree::parse(sql::bind_keys(each.text));
         const auto& problem = tree.problem();
         if (problem) {
             throw Error(
@@ -205,7 +188,7 @@ void SectionLint::note_locks(std::size_t index, const Statement& statement) {
 
 /// A tree is many times as large as its text, so each is made again and only one is held.
 void SectionLint::judge_one(std::size_t index) {
-    const Tree tree = Tree::parse(without_keys(section_.statements[index].text));
+    const Tree tree = Tree::parse(sql::bind_keys(section_.statements[index].text));
     for (const Node node : tree.statements()) {
         const bool alone = !state_.open;
         if (alone) {
@@ -239,10 +222,10 @@ void SectionLint::judge_rules() {
         report(statements.size() - 1, last);
     }
     for (std::size_t i = 0; i < statements.size(); ++i) {
-        if (statements[i].text.find("settling_rules") == std::string::npos) {
+        if (!sql::mentions(statements[i].text, {"", "settling_rules"})) {
             continue;
         }
-        const Tree tree = Tree::parse(without_keys(statements[i].text));
+        const Tree tree = Tree::parse(sql::bind_keys(statements[i].text));
         for (const Node node : tree.statements()) {
             Statement statement(catalog_, state_);
             judge_settling_rules(statement, node);

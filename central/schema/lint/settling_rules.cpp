@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "central/db/settling_rules/rules.hpp"
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "common/error.hpp"
@@ -17,6 +17,8 @@ namespace {
 
 constexpr std::string_view table_name = "tapline.settling_rules";
 constexpr std::string_view brought = "settling rules ";
+/// The `book` of base rules that lint can't see.
+constexpr std::string_view unknown_book = "-- inherited";
 
 /// Column -> text, as far as it is written out.
 using Written = std::map<std::string, std::string>;
@@ -64,30 +66,17 @@ bool means(Node where, const std::string& name) {
     return constants_in(where).contains(name) == (operators[0] == "=");
 }
 
-struct Bases {
-    std::vector<bar::Rules> known;
-    bool guessed = false;
-};
-
 /// The rules that `body` is based on may have come by another revision, or by `rules add`: the
 /// newest of the program's own stand in for them.
-Bases bases_of(const std::string& body) {
-    constexpr std::string_view line = "-- Based On: ";
-    Bases bases{bar::built_in_rules()};
-    auto& known = bases.known;
-    if (const auto at = body.find(line); at != std::string::npos) {
-        const auto begin = at + line.size();
-        const std::string name = body.substr(begin, body.find_first_of(" \r\n", begin) - begin);
-        const bool there = std::any_of(known.begin(), known.end(), [&name](const auto& each) {
-            return each.name == name;
-        });
-        if (!there) {
-            bar::Rules base = known.front();
-            base.name = name;
-            base.needs.clear();
-            known.push_back(std::move(base));
-            bases.guessed = true;
-        }
+std::vector<bar::Rules> bases_of(const std::string& body) {
+    std::vector<bar::Rules> bases = bar::built_in_rules();
+    const std::string name = bar::base_name(body);
+    if (!name.empty() && bar::built_in_text(name).empty()) {
+        bar::Rules substitute = bases.front();
+        substitute.name = name;
+        substitute.needs.clear();
+        substitute.book.sql = unknown_book;
+        bases.push_back(std::move(substitute));
     }
     return bases;
 }
@@ -115,8 +104,9 @@ void check_needs(
 void check_book(
     const Catalog& catalog, const bar::Rules& rules, std::vector<std::string>& problems
 ) {
-    const bar::Target target = bar::target_of(rules);
-    const Relation* table = known_table(catalog, target.table);
+    bar::require_pour_insert(rules);
+    const sql::Write target = bar::pour_insert(rules);
+    const Relation* table = known_table(catalog, target.table.text());
     if (table == nullptr) {
         return;
     }
@@ -124,7 +114,7 @@ void check_book(
         if (table->column(name) == nullptr) {
             problems.push_back(fmt::format(
                 "`book` writes to {}.{}, which doesn't exist after this revision",
-                target.table,
+                target.table.text(),
                 name
             ));
         }
@@ -134,7 +124,7 @@ void check_book(
         if (column.not_null && !column.has_default && !filled) {
             problems.push_back(fmt::format(
                 "`book` leaves out {}.{}, which is NOT NULL without a default",
-                target.table,
+                target.table.text(),
                 column.name
             ));
         }
@@ -145,20 +135,17 @@ std::vector<std::string> problems_of(const Catalog& catalog, const std::string& 
     std::vector<std::string> problems;
     try {
         const bar::RulesFile file{"this text", body};
-        const Bases bases = bases_of(body);
-        const bar::Rules rules = bar::read_rules({&file, 1}, bases.known).front();
+        const bar::Rules rules = bar::read_rules({&file, 1}, bases_of(body)).front();
         for (const bar::Text* text : bar::texts_of(rules)) {
             const Tree tree = Tree::parse(text->sql);
             if (tree.problem()) {
-                problems.push_back(fmt::format(
-                    "section `{}`: {}",
-                    text->name.substr(0, text->name.rfind(' ')),
-                    tree.problem()->message
-                ));
+                problems.push_back(
+                    fmt::format("section `{}`: {}", text->section, tree.problem()->message)
+                );
             }
         }
         check_needs(catalog, rules, problems);
-        if (!bases.guessed || body.find("-- tapline: book") != std::string::npos) {
+        if (rules.book.sql != unknown_book && !Tree::parse(rules.book.sql).problem()) {
             check_book(catalog, rules, problems);
         }
     } catch (const Error& error) {

@@ -4,9 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/schema/preflight/hazards.hpp"
+#include "central/schema/revision/rules_table.hpp"
 #include "common/error.hpp"
 
 namespace tapline::preflight {
@@ -57,7 +59,7 @@ void refuse_without_rules(
     const auto before = columns_of(catalog);
     for (const revision::PartStep& step : steps) {
         const revision::Revision& revision = set[step.part].lineage.at(step.step.id);
-        if (revision.upgrade.raw.find("tapline.settling_rules") != std::string::npos &&
+        if (!revision::rules_table_sql(revision.upgrade).empty() &&
             set[step.part].name == revision::LineageName::app) {
             return;
         }
@@ -88,9 +90,9 @@ void refuse_without_rules(
                           : bar::usable(there.rules, there.schema);
     if (const auto* rules = std::get_if<const bar::Rules*>(&fit)) {
         // `Needs` names only the columns that tell one schema from another.
-        const bar::Target target = bar::target_of(**rules);
+        const sql::Write target = bar::pour_insert(**rules);
         for (const std::string& column : target.columns) {
-            const std::string name = target.table + "." + column;
+            const std::string name = target.table.text() + "." + column;
             if (before.contains(name) && !after.contains(name)) {
                 fit = fmt::format(
                     "the settling rules write to {}, which would no longer exist", name

@@ -63,9 +63,6 @@ constexpr std::string_view positional_sql = R"sql(
         FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
         WHERE p.pronamespace::regnamespace::text !~ '^tapline($|_rekey)' AND p.oid::regproc::text <> ALL ({ignored})
             AND p.prosrc ~* {positional})sql";
-constexpr std::string_view positional_rules_sql =
-    "SELECT format('the settling rules insert into %s without a column list', m.name) "
-    "FROM {}.member m WHERE $1 ~* {} ORDER BY 1";
 
 // The old column takes its sequence along. PostgreSQL records no use of it in a function's text.
 constexpr std::string_view sequences_sql = R"sql(
@@ -281,11 +278,9 @@ Names contract_blockers(
         blockers_sql(conversion, terms),
         max_old_uses
     )));
-    const auto in_rules =
-        fmt::format(positional_rules_sql, conversion.schema(), positional_pattern);
-    std::ranges::move(
-        texts_of(session.query(in_rules, sql_of_rules(session))), std::back_inserter(blockers)
-    );
+    for (const std::string& table : positional_inserts_in_rules(session, conversion)) {
+        blockers.push_back("the settling rules insert into " + table + " without a column list");
+    }
     if (std::string rules = old_columns_in_rules(session, conversion); !rules.empty()) {
         blockers.insert(blockers.begin(), std::move(rules));
     }

@@ -147,9 +147,8 @@ class Planner {
     }
 
     [[nodiscard]] bool is_on_the_wire(const Place& place) const {
-        return std::ranges::any_of(schema_.on_the_wire, [&](const WireColumn& wire) {
-            return wire.column == bare(place.second) &&
-                   (wire.table.empty() || wire.table == bare(place.first));
+        return std::ranges::any_of(schema_.on_the_wire, [&](const sql::ColumnPattern& wire) {
+            return wire.matches(bare(place.first), bare(place.second));
         });
     }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "central/db/sql/comparisons.hpp"
 #include "central/schema/rekey/conversion.hpp"
 
 namespace tapline::rekey {
@@ -66,7 +67,7 @@ struct Table {
 struct Schema {
     std::map<std::string, Table> tables;
     std::string ossp_schema;  ///< of the extension uuid-ossp; empty: it isn't installed
-    std::vector<WireColumn> on_the_wire;
+    std::vector<sql::ColumnPattern> on_the_wire;
 };
 
 /// Reads in one snapshot. Throws as pg::Session.

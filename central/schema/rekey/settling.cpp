@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/schema/rekey/schema.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -9,6 +10,9 @@
 namespace tapline::rekey {
 
 namespace {
+
+/// `facts` gets the numbers of the taps as $3.
+constexpr int tap_parameter = 3;
 
 constexpr std::string_view parameters_sql =
     "SELECT array_to_string(parameter_types, ', ') FROM pg_prepared_statements WHERE name = "
@@ -64,19 +68,31 @@ std::string map_with(pg::Session& session, const Conversion& conversion, const s
 
 }  // namespace
 
-std::vector<WireColumn> columns_on_the_wire(pg::Session& session) {
+std::vector<sql::ColumnPattern> columns_on_the_wire(pg::Session& session) {
     const bar::Rules* rules = present_rules(session);
-    return rules == nullptr ? std::vector<WireColumn>{} : wire_columns(rules->facts.sql);
+    return rules == nullptr ? std::vector<sql::ColumnPattern>{}
+                            : sql::columns_compared_with(rules->facts.sql, tap_parameter);
 }
 
-std::string sql_of_rules(pg::Session& session) {
-    std::string all;
+Names positional_inserts_in_rules(pg::Session& session, const Conversion& conversion) {
+    sql::StatementInfo sections;
     if (const bar::Rules* rules = present_rules(session)) {
-        for (const bar::Text* text : bar::texts_of(*rules)) {
-            all += text->sql + "\n;\n";
+        for (const bar::Text* section : bar::texts_of(*rules)) {
+            sections.add(bar::analysis_of(*section));
         }
     }
-    return all;
+    Names tables;
+    for (const Member& member : conversion.members) {
+        const sql::Name table{bare(names_in(member.name).at(0)), bare(member.name)};
+        const auto is_positional = [&table](const sql::Write& write) {
+            return write.positional && write.table.may_be(table);
+        };
+        if (sections.may_write_anything || std::ranges::any_of(sections.writes, is_positional)) {
+            tables.push_back(member.name);
+        }
+    }
+    std::ranges::sort(tables);
+    return tables;
 }
 
 std::string old_columns_in_rules(pg::Session& session, const Conversion& conversion) {

@@ -5,15 +5,16 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "central/db/sql/comparisons.hpp"
 #include "central/schema/rekey/conversion.hpp"
 
 namespace tapline::rekey {
 
 /// The columns that hold the number of a tap. Journals and row hashes carry it, so it must stay.
-[[nodiscard]] std::vector<WireColumn> columns_on_the_wire(pg::Session& session);
+[[nodiscard]] std::vector<sql::ColumnPattern> columns_on_the_wire(pg::Session& session);
 
-/// All statements of the present rules in one text.
-[[nodiscard]] std::string sql_of_rules(pg::Session& session);
+/// Returns the converted tables that the present rules insert into without a column list.
+[[nodiscard]] Names positional_inserts_in_rules(pg::Session& session, const Conversion& conversion);
 
 /// A sentence that names the old columns that the present rules use; empty: they use none.
 /// Call it outside a transaction.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "common/error.hpp"
 #include "common/revision/tokens.hpp"
@@ -12,65 +13,19 @@ namespace tapline::rekey {
 
 namespace {
 
-using revision::is_word;
 using revision::Token;
 using revision::TokenKind;
 
-/// The tokens without white space. Reading past either end gives an empty token.
-class Words {
-  public:
-    explicit Words(std::string_view sql)
-        : all_(revision::tokenize(sql, revision::Dialect::postgres)) {
-        std::erase_if(all_, [](const Token& token) { return token.is_trivia(); });
-    }
-
-    [[nodiscard]] std::size_t size() const { return all_.size(); }
-
-    Token operator[](std::size_t at) const { return at < all_.size() ? all_[at] : Token{}; }
-
-    /// size() if the key word or sign isn't there.
-    [[nodiscard]] std::size_t find(std::string_view text, std::size_t at = 0) const {
-        while (at < size() && all_[at].text != text) {
-            ++at;
-        }
-        return at;
-    }
-
-  private:
-    std::vector<Token> all_;
-};
+/// Returns the offset of a keyword, or npos. PostgreSQL prints keywords in upper case and quotes
+/// names that look like one. The parse tree has no positions for keywords.
+std::size_t keyword_offset(std::string_view definition, std::string_view keyword) {
+    const auto tokens = revision::tokenize(definition, revision::Dialect::postgres);
+    const auto token = std::ranges::find(tokens, keyword, &Token::text);
+    return token == tokens.end() ? std::string_view::npos : token->offset;
+}
 
 bool is_name(const Token& token) {
     return token.kind == TokenKind::word || token.kind == TokenKind::quoted_identifier;
-}
-
-/// The column whose name is at `at`, with the table that its alias stands for.
-WireColumn column_at(const Words& words, std::size_t at) {
-    WireColumn found{"", bare(words[at].text)};
-    if (words[at - 1].text != ".") {
-        return found;
-    }
-    const std::string alias = bare(words[at - 2].text);
-    for (std::size_t i = 0; i < words.size(); ++i) {
-        if (is_word(words[i], "FROM") || is_word(words[i], "JOIN")) {
-            const std::size_t table = i + (words[i + 2].text == "." ? 3 : 1);
-            const std::size_t named = table + (is_word(words[table + 1], "AS") ? 2 : 1);
-            if (bare(words[table].text) == alias || bare(words[named].text) == alias) {
-                found.table = bare(words[table].text);
-            }
-        }
-    }
-    return found;
-}
-
-/// Of `unnest($1, $2, $3) AS i(a, b, c)`: c.
-std::string name_of_third_parameter(const Words& words) {
-    const std::size_t parameter = words.find("$3");
-    std::size_t place = 0;
-    for (std::size_t i = parameter; i > 0 && !is_word(words[i], "UNNEST"); --i) {
-        place += words[i].text == "," ? 1U : 0U;
-    }
-    return bare(words[words.find("(", words.find(")", parameter)) + 1 + 2 * place].text);
 }
 
 }  // namespace
@@ -138,70 +93,46 @@ std::string renamed(std::string_view sql, const Renames& renames) {
 }
 
 std::string index_body(std::string_view definition) {
-    const Words words(definition);
-    return std::string(definition.substr(words[words.find("USING")].offset));
+    const std::size_t start = keyword_offset(definition, "USING");
+    return std::string(start == std::string_view::npos ? definition : definition.substr(start));
 }
 
 std::string in_tablespace(std::string body, const std::string& tablespace) {
     if (tablespace.empty()) {
         return body;
     }
-    const Words words(body);
-    const std::size_t where = words.find("WHERE");
-    const std::size_t at = where < words.size() ? words[where].offset - 1 : body.size();
-    return body.insert(at, " TABLESPACE " + tablespace);
+    const std::size_t where = keyword_offset(body, "WHERE");
+    return body.insert(std::min(where - 1, body.size()), " TABLESPACE " + tablespace);
 }
 
 bool suits_any_type(std::string_view body, const Renames& columns) {
-    const Words words(body);
-    const std::size_t where = words.find("WHERE");
-    int depth = 0;
-    for (std::size_t i = 0; i < words.size(); ++i) {
-        depth += words[i].text == "(" ? 1 : words[i].text == ")" ? -1 : 0;
-        const bool tests_null = words[i + 1].text == "IS" &&
-                                (words[i + 2].text == "NULL" || words[i + 3].text == "NULL");
-        if (columns.contains(words[i].text) && !tests_null && (depth != 1 || i > where)) {
-            return false;
+    const sql::Tree tree = sql::Tree::parse("CREATE INDEX ON t " + std::string(body));
+    const std::string method = tree.statement()["accessMethod"].text();
+    bool suits = method == "btree" || method == "hash";
+    // A plain key is no ColumnRef, so this finds only the columns inside expressions.
+    walk(tree.statement(), [&](std::string_view key, sql::Node node) {
+        if (key == "ColumnRef") {
+            suits = suits && std::ranges::none_of(columns, [node](const auto& rename) {
+                        return has_item(node["fields"].strings(), bare(rename.first));
+                    });
         }
-    }
-    return words[1].text == "btree" || words[1].text == "hash";
+        return key != "NullTest" || !node["arg"].is("ColumnRef");
+    });
+    return suits;
 }
 
 std::string replaced_trigger(std::string_view definition, std::string_view condition) {
-    const Words words(definition);
-    const std::size_t when = words.find("WHEN");
-    const std::size_t execute = words.find("EXECUTE");
-    TAPLINE_CHECK(execute < words.size());
+    const std::size_t when = keyword_offset(definition, "WHEN");
+    const std::size_t execute = keyword_offset(definition, "EXECUTE");
+    TAPLINE_CHECK(execute != std::string_view::npos);
     std::string text(definition);
     if (!condition.empty() && when < execute) {
-        text.insert(words[execute].offset - 1, " AND " + std::string(condition) + ")");
-        text.insert(words[when + 1].offset, "(");
+        text.insert(execute - 1, " AND " + std::string(condition) + ")");
+        text.insert(when + std::string_view("WHEN ").size(), "(");
     } else if (!condition.empty()) {
-        text.insert(words[execute].offset, "WHEN (" + std::string(condition) + ") ");
+        text.insert(execute, "WHEN (" + std::string(condition) + ") ");
     }
-    return text.insert(words[1].offset, "OR REPLACE ");
-}
-
-std::vector<WireColumn> wire_columns(std::string_view facts) {
-    const Words words(facts);
-    const std::string tap = name_of_third_parameter(words);
-    std::vector<WireColumn> found;
-    for (std::size_t i = 1; !tap.empty() && i < words.size(); ++i) {
-        if (is_word(words[i], "USING") && bare(words[i + 2].text) == tap) {
-            found.push_back({"", tap});
-        }
-        if (words[i].text != "=") {
-            continue;
-        }
-        const std::size_t right = i + (words[i + 2].text == "." ? 3 : 1);
-        if (bare(words[right].text) == tap) {
-            found.push_back(column_at(words, i - 1));
-        }
-        if (bare(words[i - 1].text) == tap) {
-            found.push_back(column_at(words, right));
-        }
-    }
-    return found;
+    return text.insert(std::string_view("CREATE ").size(), "OR REPLACE ");
 }
 
 }  // namespace tapline::rekey

@@ -43,13 +43,4 @@ inline constexpr std::size_t max_name_bytes = 63;
 /// pg_get_triggerdef as CREATE OR REPLACE, firing only if the condition holds too, if there is one.
 [[nodiscard]] std::string replaced_trigger(std::string_view definition, std::string_view condition);
 
-struct WireColumn {
-    std::string table;  ///< bare; empty: the statement doesn't say
-    std::string column;
-    bool operator==(const WireColumn&) const = default;
-};
-
-/// The columns that the `facts` of settling rules compare with the tap's number, their $3.
-[[nodiscard]] std::vector<WireColumn> wire_columns(std::string_view facts);
-
 }  // namespace tapline::rekey

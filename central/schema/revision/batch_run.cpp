@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/array.hpp"
+#include "central/db/sql/text.hpp"
 #include "common/error.hpp"
-#include "common/revision/tokens.hpp"
 
 namespace tapline::revision {
 
@@ -19,23 +19,6 @@ JOIN pg_attribute a ON a.attrelid = t.relation AND a.attname IN (lower($2), $2, 
 WHERE a.attnum > 0 AND NOT a.attisdropped
 ORDER BY a.attname = lower($2) DESC LIMIT 1
 )sql";
-
-/// `:keys`, wherever it stands as a token, becomes the parameter.
-std::string with_parameter(const std::string& sql, const std::string& type) {
-    std::string out;
-    const std::vector<Token> tokens = tokenize(sql, Dialect::postgres);
-    for (std::size_t i = 0; i < tokens.size(); ++i) {
-        const bool keys = tokens[i].text == ":" && i + 1 < tokens.size() &&
-                          tokens[i + 1].kind == TokenKind::word && tokens[i + 1].text == "keys";
-        if (keys) {
-            out += fmt::format("$1::{}[]", type);
-            ++i;
-        } else {
-            out += tokens[i].text;
-        }
-    }
-    return out;
-}
 
 }  // namespace
 
@@ -81,7 +64,7 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
         "SELECT count(*) FROM {} WHERE {} = ANY($1::{}[]) AND {}", table, key, type, where_
     );
     count_sql_ = fmt::format("SELECT count(*) FROM {} WHERE {}", table, where_);
-    statement_sql_ = with_parameter(statement.text, type);
+    statement_sql_ = sql::bind_keys(statement.text, "$1::" + type + "[]");
 }
 
 BatchPages::Page BatchPages::run(const std::string& after) {

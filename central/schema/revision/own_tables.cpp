@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "central/db/sql/text.hpp"
 #include "central/schema/revision/embedded_files.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/known_heads.hpp"
@@ -34,10 +35,9 @@ constexpr std::string_view has_bar_tables_sql =
 /// Triggers on the bar's tables, and openings read from them. The files are frozen, so this is
 /// always the same choice.
 bool names_bar_tables(const std::string& sql) {
-    constexpr std::array<std::string_view, 5> tables{
-        "public.taps", "public.cards", "public.kegs", "public.guests", "public.beverages"};
-    return std::any_of(tables.begin(), tables.end(), [&sql](std::string_view table) {
-        return sql.find(table) != std::string::npos;
+    constexpr std::array tables{"taps", "cards", "kegs", "guests", "beverages"};
+    return std::ranges::any_of(tables, [&sql](const char* table) {
+        return sql::mentions(sql, {"public", table});
     });
 }
 

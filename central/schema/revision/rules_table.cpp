@@ -1,8 +1,10 @@
 #include "central/schema/revision/rules_table.hpp"
 
+#include "central/db/sql/text.hpp"
+
 namespace tapline::revision {
 
-std::string_view rules_table_sql(const Section& section) noexcept {
+std::string_view rules_table_sql(const Section& section) {
     // As migrations/postgres/tapline/t0008_rules.sql has it.
     constexpr std::string_view create = R"sql(
 CREATE TABLE IF NOT EXISTS tapline.settling_rules (
@@ -12,7 +14,7 @@ CREATE TABLE IF NOT EXISTS tapline.settling_rules (
     added_at timestamptz NOT NULL DEFAULT now()
 )
 )sql";
-    const bool brings = section.raw.find("tapline.settling_rules") != std::string::npos;
+    const bool brings = sql::mentions(section.raw, {"tapline", "settling_rules"});
     return brings ? create : std::string_view();
 }
 

@@ -10,6 +10,6 @@
 namespace tapline::revision {
 
 /// What has to run before this section; empty: it brings no rules.
-[[nodiscard]] std::string_view rules_table_sql(const Section& section) noexcept;
+[[nodiscard]] std::string_view rules_table_sql(const Section& section);
 
 }  // namespace tapline::revision

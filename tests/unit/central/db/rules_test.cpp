@@ -1,5 +1,6 @@
 #include <catch2/catch.hpp>
 
+#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "common/error.hpp"
 
@@ -62,7 +63,7 @@ TEST_CASE("rules take over the texts, needs and rights of those they are based o
     CHECK(larger.facts.name == newest_first().back().facts.name);
     CHECK(larger.needs == std::vector<std::string>{"pours.id", "cards.id", "visits.id"});
     CHECK(larger.rights.size() == 1);
-    CHECK(target_of(larger).columns == std::vector<std::string>{"id", "amount"});
+    CHECK(pour_insert(larger).columns == std::vector<std::string>{"id", "amount"});
 }
 
 TEST_CASE("the newest rules that fit are taken, and a column that nobody fills is named") {
@@ -102,8 +103,8 @@ TEST_CASE("a file of rules that can't be meant is refused by what is wrong with 
 TEST_CASE("the built-in rules name each column of pours that they fill") {
     for (const auto& rules : built_in_rules()) {
         INFO(rules.name);
-        CHECK(target_of(rules).table == "pours");
-        CHECK(target_of(rules).columns.size() >= 10);
+        CHECK(pour_insert(rules).table.text() == "pours");
+        CHECK(pour_insert(rules).columns.size() >= 10);
     }
 }
 

@@ -61,17 +61,6 @@ TEST_CASE("Rekey.OnlyIndexesThatNeedNoIntegerAreCopiedToAUuid") {
     CHECK_FALSE(suits_any_type("USING btree (x) WHERE (a > 0)", columns));
 }
 
-TEST_CASE("Rekey.TheTapsNumberIsFoundOnEitherSideOfAComparison") {
-    const std::string facts =
-        "SELECT 1 FROM unnest($1::text[], $3::int[], $2::text[]) AS i(p, n, c) ";
-    CHECK(
-        wire_columns(facts + "join till.Spouts AS s ON i.n = s.no") ==
-        std::vector<WireColumn>{{"spouts", "no"}}
-    );
-    CHECK(wire_columns(facts + "JOIN spouts USING (n)") == std::vector<WireColumn>{{"", "n"}});
-    CHECK(wire_columns("").empty());
-}
-
 TEST_CASE("Rekey.ABatchStepTakesQuotedNamesAndAWithThatDeletesNothing") {
     const auto parse = [](const std::string& key, const std::string& verb) {
         return revision::parse_section(

@@ -1,0 +1,112 @@
+#include "central/ops/change/settling_impact.hpp"
+
+#include <algorithm>
+
+#include "central/db/settling_rules/analysis.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/db/sql/effects.hpp"
+#include "central/db/sql/text.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+struct SettlingFootprint {
+    bool has_rules = false;
+    sql::Write pours;
+    sql::StatementInfo effects{};  ///< of all sections
+};
+
+SettlingFootprint read_footprint(pg::Session& session, sql::EffectResolver& resolver) {
+    const bar::Rules* rules = nullptr;
+    try {
+        rules = bar::choose_rules(session).rules;
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        return {false, bar::pour_insert(bar::built_in_rules().front())};
+    }
+    sql::StatementInfo sections;
+    for (const bar::Text* section : bar::texts_of(*rules)) {
+        sections.add(bar::analysis_of(*section));
+    }
+    return {true, bar::pour_insert(*rules), resolver.resolve(sections)};
+}
+
+bool rewrites_pours(const sql::StatementInfo& statement, const sql::Write& pours) {
+    const auto is_settled = [&pours](const auto& column) {
+        return has_item(pours.columns, column);
+    };
+    return std::ranges::any_of(statement.writes, [&](const sql::Write& write) {
+        if (write.kind == sql::Write::Kind::insert) {
+            return false;
+        }
+        // If the rules don't show where pours go, they may be in any table.
+        return pours.columns.empty() || (write.table.may_be(pours.table) &&
+                                         (write.kind == sql::Write::Kind::remove ||
+                                          std::ranges::any_of(write.columns, is_settled)));
+    });
+}
+
+std::string reason_to_hold(const sql::StatementInfo& statement, const SettlingFootprint& settling) {
+    // These statements are in a revision only for their side effects, which may include DDL.
+    if (statement.may_write_anything || statement.kind == "DoStmt" ||
+        statement.kind == "CallStmt" || statement.kind == "SelectStmt") {
+        return "the change runs code that may write to any table";
+    }
+    if (!settling.has_rules) {
+        return "no settling rules fit the database yet";
+    }
+    for (const sql::Write& write : statement.writes) {
+        // Settling only adds to the pours, and a new type alone leaves the values as they are.
+        if (write.table.may_be(settling.pours.table) ||
+            write.kind == sql::Write::Kind::alter_type) {
+            continue;
+        }
+        const auto is_written = [&write](const sql::Name& table) {
+            return table.may_be(write.table);
+        };
+        if (settling.effects.may_write_anything ||
+            std::ranges::any_of(settling.effects.tables(), is_written)) {
+            return "the change writes to " + write.table.text() + ", which settling uses";
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+SettlingImpact assess_settling_impact(
+    pg::Session& session, const std::vector<std::string>& statements
+) {
+    sql::EffectResolver resolver(session);
+    const SettlingFootprint settling = read_footprint(session, resolver);
+    SettlingImpact impact;
+    for (const std::string& text : statements) {
+        const sql::StatementInfo statement = resolver.resolve(sql::analyze(sql::bind_keys(text)));
+        bool rewrites = rewrites_pours(statement, settling.pours);
+        bool may_rewrite = statement.may_write_anything;
+        if (statement.kind == "CreateFunctionStmt") {
+            // A trigger may call the new function without any statement naming it.
+            sql::FunctionInfo function = sql::analyze_function(text);
+            rewrites = rewrites_pours(function.body, settling.pours);
+            may_rewrite = function.body.may_write_anything &&
+                          sql::mentions(text, {"", settling.pours.table.name});
+            resolver.define(std::move(function));
+        }
+        if (rewrites) {
+            impact.reason_to_hold_backup = "the change rewrites pours";
+        } else if (may_rewrite && impact.reason_to_hold_backup.empty()) {
+            impact.reason_to_hold_backup = "the change runs code that may rewrite pours";
+        }
+        if (impact.reason_to_hold_steps.empty()) {
+            impact.reason_to_hold_steps = reason_to_hold(statement, settling);
+        }
+    }
+    return impact;
+}
+
+}  // namespace tapline::change

@@ -1,0 +1,24 @@
+// Decides from the SQL of a change whether pours may be settled while it runs (docs/changes.md).
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+
+namespace tapline::change {
+
+/// Each member completes "taps are on hold, because …". It is empty if there is no such reason.
+struct SettlingImpact {
+    /// A restore copies pours as they are, so none may be settled between backup and rewrite.
+    std::string reason_to_hold_backup;
+    /// Half-converted prices or balances would charge guests wrongly.
+    std::string reason_to_hold_steps;
+};
+
+/// `statements` are in the order in which they will run on the session's database.
+[[nodiscard]] SettlingImpact assess_settling_impact(
+    pg::Session& session, const std::vector<std::string>& statements
+);
+
+}  // namespace tapline::change

@@ -1,0 +1,83 @@
+#include <catch2/catch.hpp>
+#include <fmt/format.h>
+
+#include "central/db/sql/effects.hpp"
+#include "central/ops/change/settling_impact.hpp"
+#include "tests/support/pg_cluster.hpp"
+
+namespace tapline::test {
+
+namespace {
+
+constexpr std::string_view impact_schema_sql = R"sql(
+CREATE TABLE guest (n int);
+CREATE VIEW prices AS TABLE beverages;
+CREATE FUNCTION reprice() RETURNS int LANGUAGE sql
+    AS 'UPDATE beverages SET sell_price_per_liter = 1 RETURNING 1';
+CREATE FUNCTION indirect() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN reprice() + indirect(); END';
+CREATE FUNCTION harmless() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN random(); END';
+CREATE PROCEDURE purge() LANGUAGE sql AS 'DELETE FROM pours';
+CREATE VIEW repricing AS SELECT reprice()
+)sql";
+
+std::string held_part(pg::Session& session, const std::vector<std::string>& statements) {
+    const auto impact = change::assess_settling_impact(session, statements);
+    if (!impact.reason_to_hold_backup.empty()) {
+        return "backup";
+    }
+    return impact.reason_to_hold_steps.empty() ? "nothing" : "steps";
+}
+
+}  // namespace
+
+TEST_CASE("A hold depends on what a statement does, not on how it is written", "[sql]") {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    session.run(impact_schema_sql);
+    const std::vector<std::pair<const char*, const char*>> cases{
+        {"SELECT reprice()", "steps"},
+        {"(SELECT reprice())", "steps"},
+        {"VALUES (reprice())", "steps"},
+        {"WITH r AS (SELECT reprice()) SELECT * FROM r", "steps"},
+        {"INSERT INTO guest TABLE repricing", "steps"},
+        {"UPDATE pours SET note = indirect() WHERE pour_id = ANY(:keys)", "steps"},
+        {"CREATE TABLE t AS SELECT reprice()", "steps"},
+        {"ALTER TABLE guest ADD m int DEFAULT reprice()", "steps"},
+        {"UPDATE Public.\"guests\" SET balance = 0", "steps"},
+        {"UPDATE guest SET n = harmless()", "nothing"},
+        {"UPDATE pours SET note = gen_random_uuid() WHERE pour_id = ANY(:keys)", "nothing"},
+        {"COMMENT ON TABLE pours IS 'never delete from it'", "nothing"},
+        {"DELETE FROM guest USING pours", "nothing"},
+        {"UPDATE pours SET /* cents */ amount_charged = 1", "backup"},
+        {"ALTER TABLE pours ALTER volume_ml TYPE bigint", "backup"},
+        {"MERGE INTO pours USING guest ON true WHEN MATCHED THEN DELETE", "backup"},
+        {"CALL purge()", "backup"},
+        {"CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN DELETE FROM pours; RETURN "
+         "NEW; END'",
+         "backup"},
+        {"UPDATE prices SET name = ''", "backup"},
+        {"UPDATE guest SET n = missing()", "backup"},
+        {"DO 'BEGIN EXECUTE current_query(); END'", "backup"},
+    };
+    for (const auto& [statement, expected] : cases) {
+        INFO(statement);
+        CHECK(held_part(session, {statement}) == expected);
+    }
+    const std::string replace =
+        "CREATE OR REPLACE FUNCTION harmless() RETURNS int RETURN reprice()";
+    CHECK(held_part(session, {replace}) == "nothing");
+    CHECK(held_part(session, {replace, "UPDATE guest SET n = harmless()"}) == "steps");
+
+    std::vector<std::string> chain{"CREATE FUNCTION f1() RETURNS int RETURN 1"};
+    for (int depth = 2; depth <= sql::max_call_depth + 1; ++depth) {
+        chain.push_back(
+            fmt::format("CREATE FUNCTION f{}() RETURNS int RETURN f{}()", depth, depth - 1)
+        );
+    }
+    chain.push_back(fmt::format("UPDATE guest SET n = f{}()", sql::max_call_depth));
+    CHECK(held_part(session, chain) == "nothing");
+    chain.push_back(fmt::format("UPDATE guest SET n = f{}()", sql::max_call_depth + 1));
+    CHECK(held_part(session, chain) == "backup");
+}
+
+}  // namespace tapline::test
