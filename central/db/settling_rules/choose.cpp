@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/db/sql/text.hpp"
@@ -32,6 +33,14 @@ CROSS JOIN LATERAL (
     SELECT n.nspname || '.' AS prefix UNION ALL SELECT '' WHERE pg_table_is_visible(c.oid)) AS schema
 WHERE c.relkind IN ('r', 'p', 'v', 'f')
 )sql";
+
+struct ColumnAccess {
+    std::string name;
+    bool needs_value = false;
+    bool may_select = false;
+    bool may_insert = false;
+    bool may_update = false;
+};
 
 // $1 table, $2 privilege, $3 column, '' for the whole table
 constexpr std::string_view missing_rights_sql = R"sql(
@@ -69,9 +78,9 @@ constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT 100";
 
 /// A few databases at a time; a program that goes through many starts again.
-constexpr std::size_t max_known = 64;
-/// Rules may be mended without an ALTER of the bar's tables.
-constexpr std::chrono::seconds looked_up_again{10};
+constexpr std::size_t max_cached_databases = 64;
+/// Rules may be corrected without an ALTER of the bar's tables.
+constexpr std::chrono::seconds cache_lifetime{10};
 
 struct Entry {
     const Rules* rules = nullptr;
@@ -79,20 +88,20 @@ struct Entry {
     MonoTime since;
 };
 
-class Known {
+class ChoiceCache {
   public:
     std::optional<Entry> find(const std::string& database) {
         const std::lock_guard lock(mutex_);
         const auto found = entries_.find(database);
         const bool young =
-            found != entries_.end() && clock_.now_mono() - found->second.since < looked_up_again;
+            found != entries_.end() && clock_.now_mono() - found->second.since < cache_lifetime;
         return young ? std::optional(found->second) : std::nullopt;
     }
 
     /// Returns whether these rules are new for the database.
-    bool keep(const std::string& database, const Rules& rules, const std::string& mark) {
+    bool store(const std::string& database, const Rules& rules, const std::string& mark) {
         const std::lock_guard lock(mutex_);
-        if (entries_.size() >= max_known) {
+        if (entries_.size() >= max_cached_databases) {
             entries_.clear();
         }
         return std::exchange(entries_[database], {&rules, mark, clock_.now_mono()}).rules != &rules;
@@ -109,9 +118,9 @@ class Known {
     std::map<std::string, Entry> entries_;  ///< by bar_mark's answer
 };
 
-Known& known() {
-    static Known one;
-    return one;
+ChoiceCache& choice_cache() {
+    static ChoiceCache cache;
+    return cache;
 }
 
 /// bar_mark says all of the bar's own tables, and of somebody else's only whose they are.
@@ -125,10 +134,7 @@ std::vector<const Rules*> candidates(pg::Session& session) {
     const auto& built_in = ours[0].boolean(0) ? built_in_rules() : built_in_rules_without_prices();
     std::vector<const Rules*> newest_first;
     if (ours[0].boolean(1)) {
-        std::vector<StoredRules> stored;
-        for (const pg::Row row : session.run(stored_sql)) {
-            stored.push_back({std::string(row.text(0)), std::string(row.text(1))});
-        }
+        const auto stored = pg::decode_all<StoredRules>(session.run(stored_sql));
         for (const Rules& rules : stored_rules(stored, built_in)) {
             newest_first.insert(newest_first.begin(), &rules);
         }
@@ -141,12 +147,14 @@ std::vector<const Rules*> candidates(pg::Session& session) {
 
 Schema read_schema(pg::Session& session, const std::vector<const Rules*>& rules) {
     Schema schema;
-    for (const pg::Row row : session.run(columns_sql)) {
-        schema.columns.emplace(row.text(0), row.boolean(1));
-        int column = 2;
-        for (const char* privilege : {"SELECT", "INSERT", "UPDATE"}) {
-            if (!row.boolean(column++)) {
-                schema.denied.insert(fmt::format("{} {}", privilege, row.text(0)));
+    for (const auto& column : pg::decode_all<ColumnAccess>(session.run(columns_sql))) {
+        schema.columns.emplace(column.name, column.needs_value);
+        for (const auto& [privilege, granted] :
+             {std::pair{"SELECT ", column.may_select},
+              {"INSERT ", column.may_insert},
+              {"UPDATE ", column.may_update}}) {
+            if (!granted) {
+                schema.denied.insert(privilege + column.name);
             }
         }
     }
@@ -289,14 +297,14 @@ Situation look(pg::Session& session) {
 
 Chosen choose_rules(pg::Session& session) {
     const std::string bars(session.exec(bar_mark())[0].text(0));
-    if (const auto entry = known().find(bars)) {
+    if (const auto entry = choice_cache().find(bars)) {
         std::string mark = mark_for(session, *entry->rules, bars);
         if (mark == entry->mark) {
             return {entry->rules, std::move(mark)};
         }
     }
-    const Situation there = look(session);
-    auto fit = usable(there.rules, there.schema);
+    const Situation situation = look(session);
+    auto fit = usable(situation.rules, situation.schema);
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         throw Error(
             ErrorKind::refused,
@@ -309,14 +317,14 @@ Chosen choose_rules(pg::Session& session) {
     refuse_missing_rights(session, *rules);
     refuse_without_unique_id(session, *rules);
     std::string mark = mark_for(session, *rules, bars);
-    if (known().keep(bars, *rules, mark)) {
+    if (choice_cache().store(bars, *rules, mark)) {
         warn_of_limits(*rules);
     }
     return {rules, std::move(mark)};
 }
 
 void forget_rules() noexcept {
-    known().forget();
+    choice_cache().forget();
 }
 
 }  // namespace tapline::bar

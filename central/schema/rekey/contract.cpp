@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
+#include "central/db/pg/texts.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/rekey/phases.hpp"
 #include "central/schema/rekey/settling.hpp"
@@ -99,6 +101,16 @@ LEFT JOIN pg_sequence s ON s.seqrelid = pg_get_serial_sequence($1, $2)::regclass
 WHERE a.attrelid = $1::text::regclass AND a.attname = $2::text
 )sql";
 
+/// Each member is SQL, and is empty if the column has no such thing.
+struct OldColumn {
+    std::string comment;
+    std::string default_value;
+    std::string owned_sequence;
+    std::string identity;
+    std::string sequence_options;
+    std::string default_sequence;
+};
+
 // An identity's sequence can't move to another column.
 constexpr std::string_view move_identity_sql =
     R"sql(    PERFORM set_config('tapline.rekey_last', coalesce(pg_sequence_last_value({4}), nextval({4}))::text, true);
@@ -144,31 +156,39 @@ std::string guard(const std::string& blockers) {
     return "DO " + draft::body_literal(fmt::format(guard_sql, blockers)) + ";\n";
 }
 
-/// A bigint goes on counting where the integer stopped. old: of old_column_sql
-std::string move_default(const Member& member, const Pair& pair, const pg::Row& old) {
-    if (!old.is_null(3)) {
+/// A bigint goes on counting where the integer stopped.
+std::string move_default(const Member& member, const Pair& pair, const OldColumn& old) {
+    if (!old.identity.empty()) {
         return fmt::format(
             move_identity_sql,
             member.name,
             pair.old_column,
             pair.new_column,
             fmt::format(
-                "{} AS IDENTITY (SEQUENCE NAME {} {})", old.text(3), old.text(2), old.text(4)
+                "{} AS IDENTITY (SEQUENCE NAME {} {})",
+                old.identity,
+                old.owned_sequence,
+                old.sequence_options
             ),
-            draft::literal(old.text(2))
+            draft::literal(old.owned_sequence)
         );
     }
     std::string sql;
-    if (!old.is_null(1)) {
-        sql += alter(member, fmt::format("ALTER {} SET DEFAULT {}", pair.new_column, old.text(1)));
-    }
-    if (!old.is_null(2)) {
-        sql += fmt::format(
-            "    ALTER SEQUENCE {} OWNED BY {}.{};\n", old.text(2), member.name, pair.new_column
+    if (!old.default_value.empty()) {
+        sql += alter(
+            member, fmt::format("ALTER {} SET DEFAULT {}", pair.new_column, old.default_value)
         );
     }
-    if (!old.is_null(5)) {
-        sql += fmt::format("    ALTER SEQUENCE {} AS bigint;\n", old.text(5));
+    if (!old.owned_sequence.empty()) {
+        sql += fmt::format(
+            "    ALTER SEQUENCE {} OWNED BY {}.{};\n",
+            old.owned_sequence,
+            member.name,
+            pair.new_column
+        );
+    }
+    if (!old.default_sequence.empty()) {
+        sql += fmt::format("    ALTER SEQUENCE {} AS bigint;\n", old.default_sequence);
     }
     return sql;
 }
@@ -176,23 +196,24 @@ std::string move_default(const Member& member, const Pair& pair, const pg::Row& 
 std::string replace_column(
     pg::Session& session, const Conversion& conversion, const Member& member, const Pair& pair
 ) {
-    const pg::Result old = session.query(old_column_sql, member.name, bare(pair.old_column));
+    const auto old =
+        pg::decode<OldColumn>(session.query(old_column_sql, member.name, bare(pair.old_column))[0]);
     const bool random = conversion.is_uuid() && member.is_key(pair);
     std::string sql = conversion.copy_grants(member, pair);
     sql += alter(
         member,
         "ALTER " + pair.new_column + (random ? " SET DEFAULT gen_random_uuid()" : " DROP DEFAULT")
     );
-    if (!old[0].is_null(0)) {
+    if (!old.comment.empty()) {
         sql += fmt::format(
-            "    COMMENT ON COLUMN {}.{} IS {};\n", member.name, pair.new_column, old[0].text(0)
+            "    COMMENT ON COLUMN {}.{} IS {};\n", member.name, pair.new_column, old.comment
         );
     }
     const std::string drop = alter(member, "DROP " + pair.old_column);
     if (conversion.is_uuid()) {
         return sql + drop;
     }
-    return sql + move_default(member, pair, old[0]) + drop +
+    return sql + move_default(member, pair, old) + drop +
            alter(member, "RENAME " + pair.new_column + " TO " + pair.old_column);
 }
 
@@ -273,7 +294,7 @@ void require_ready(pg::Session& session, const Position& position, const Contrac
 Names contract_blockers(
     pg::Session& session, const Conversion& conversion, const ContractTerms& terms
 ) {
-    Names blockers = texts_of(session.run(fmt::format(
+    Names blockers = pg::first_column(session.run(fmt::format(
         "SELECT DISTINCT why FROM ({}) b (why) ORDER BY 1 LIMIT {}",
         blockers_sql(conversion, terms),
         max_old_uses

@@ -297,7 +297,7 @@ std::string under_lock(const Names& tables, const std::string& statements) {
     }
     Names once;
     for (const std::string& table : tables) {
-        if (!has(once, table)) {
+        if (!has_item(once, table)) {
             once.push_back(table);
         }
     }

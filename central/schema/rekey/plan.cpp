@@ -12,7 +12,7 @@ namespace tapline::rekey {
 
 namespace {
 
-using Place = std::pair<std::string, std::string>;  ///< table and column
+using ColumnId = std::pair<std::string, std::string>;  ///< table and column
 
 std::string new_column_name(const Table& table, const std::string& column, bool uuid) {
     const std::string name = bare(column);
@@ -48,7 +48,7 @@ class Planner {
 
     Plan make(const Names& wanted) {
         for (const auto& [name, table] : schema_.tables) {
-            if (wanted.empty() || has(wanted, name)) {
+            if (wanted.empty() || has_item(wanted, name)) {
                 take_key(name, !wanted.empty());
             }
         }
@@ -79,8 +79,8 @@ class Planner {
 
   private:
     struct Link {
-        Place child;
-        Place parent;
+        ColumnId child;
+        ColumnId parent;
     };
 
     [[nodiscard]] bool is_uuid() const { return plan_.conversion.is_uuid(); }
@@ -101,7 +101,7 @@ class Planner {
         if (!table.obstacle.empty()) {
             return refuse("unsupported", "the table " + table.obstacle);
         }
-        const Place own{name, key->name};
+        const ColumnId own{name, key->name};
         if (columns.size() > 1 || std::ranges::count(links_, own, &Link::child) > 0) {
             return refuse(
                 "borrowed_key",
@@ -109,25 +109,25 @@ class Planner {
                 "key columns are converted, together with their parent table"
             );
         }
-        const std::vector<Place> places = holders_of(own);
-        for (const Place& place : places) {
+        const std::vector<ColumnId> places = holders_of(own);
+        for (const ColumnId& place : places) {
             const std::string column = place.first + "." + place.second;
             if (is_on_the_wire(place)) {
                 return refuse("on_the_wire", column + " is the number that the taps report");
             }
             if (const std::string why = obstacle_at(place, places); !why.empty()) {
-                return refuse("unsupported", column + " " + why);
+                return refuse("unsupported", fmt::format("{} {}", column, why));
             }
         }
-        for (const Place& place : places) {
+        for (const ColumnId& place : places) {
             keys_[place] = own;
             parents_[place.first].insert(name);
         }
     }
 
     /// The key first, then every column that refers to it, also through other columns.
-    [[nodiscard]] std::vector<Place> holders_of(const Place& key) const {
-        std::vector<Place> places{key};
+    [[nodiscard]] std::vector<ColumnId> holders_of(const ColumnId& key) const {
+        std::vector<ColumnId> places{key};
         for (std::size_t i = 0; i < places.size(); ++i) {
             for (const Link& link : links_) {
                 if (link.parent == places[i] && !has_item(places, link.child)) {
@@ -139,20 +139,21 @@ class Planner {
     }
 
     /// A bigint key still runs out while a column that refers to it is narrower.
-    [[nodiscard]] bool is_converted(const Place& key) const {
-        return std::ranges::all_of(holders_of(key), [this](const Place& place) {
+    [[nodiscard]] bool is_converted(const ColumnId& key) const {
+        return std::ranges::all_of(holders_of(key), [this](const ColumnId& place) {
             return schema_.tables.at(place.first).column(place.second)->type ==
                    plan_.conversion.type;
         });
     }
 
-    [[nodiscard]] bool is_on_the_wire(const Place& place) const {
+    [[nodiscard]] bool is_on_the_wire(const ColumnId& place) const {
         return std::ranges::any_of(schema_.on_the_wire, [&](const sql::ColumnPattern& wire) {
             return wire.matches(bare(place.first), bare(place.second));
         });
     }
 
-    [[nodiscard]] std::string obstacle_at(const Place& place, const std::vector<Place>& all) const {
+    [[nodiscard]] std::string obstacle_at(const ColumnId& place, const std::vector<ColumnId>& all)
+        const {
         const Table& table = schema_.tables.at(place.first);
         const Column& column = *table.column(place.second);
         if (!table.obstacle.empty()) {
@@ -179,19 +180,24 @@ class Planner {
         return column.obstacle;
     }
 
+    [[nodiscard]] Names with_ancestors(const std::string& table) const {
+        Names above{table};
+        for (std::size_t i = 0; i < above.size(); ++i) {
+            for (const std::string& parent : parents_.at(above[i])) {
+                if (!has_item(above, parent)) {
+                    above.push_back(parent);
+                }
+            }
+        }
+        std::ranges::sort(above);
+        return above;
+    }
+
     /// A table has more ancestors than its parents have, unless they are in one cycle.
     void put_in_order() {
         std::map<std::pair<std::size_t, Names>, Names> by_ancestors;
         for (const auto& [table, parents] : parents_) {
-            Names above{table};
-            for (std::size_t i = 0; i < above.size(); ++i) {
-                for (const std::string& parent : parents_.at(above[i])) {
-                    if (!has(above, parent)) {
-                        above.push_back(parent);
-                    }
-                }
-            }
-            std::ranges::sort(above);
+            const Names above = with_ancestors(table);
             by_ancestors[{above.size(), above}].push_back(table);
         }
         for (const auto& [above, tables] : by_ancestors) {
@@ -280,7 +286,7 @@ class Planner {
     }
 
     void note_changed_behaviour(const Member& member, const ForeignKey& key) {
-        if (key.actions.ends_with("DEFERRABLE")) {
+        if (key.deferred_on_request) {
             note(
                 "deferred_by_name",
                 member,
@@ -290,8 +296,7 @@ class Planner {
         }
         // The references are in the order in which they act, and a key that is added again is last.
         for (const ForeignKey& other : schema_.tables.at(member.name).references) {
-            if (&other > &key && other.parent == key.parent &&
-                key.actions.find(" ON ") != std::string::npos &&
+            if (&other > &key && other.parent == key.parent && key.has_action &&
                 renamed(joined(other.columns), member.renames()) == joined(other.columns)) {
                 note(
                     "key_order",
@@ -343,7 +348,7 @@ class Planner {
         Names before, after;
         for (const Column& column : schema_.tables.at(member.name).columns) {
             before.push_back(column.name);
-            if (!has(member.old_columns(), column.name)) {
+            if (!has_item(member.old_columns(), column.name)) {
                 after.push_back(column.name);
             }
         }
@@ -372,7 +377,7 @@ class Planner {
             const Table& table = schema_.tables.at(member.name);
             const auto pair = std::ranges::find_if(member.pairs, [&](const Pair& each) {
                 return table.primary() != nullptr &&
-                       has(names_in(table.primary()->body), each.old_column);
+                       has_item(names_in(table.primary()->body), each.old_column);
             });
             if (pair != member.pairs.end()) {
                 member.group = pair->key;
@@ -392,7 +397,7 @@ class Planner {
 
     const Schema& schema_;
     std::vector<Link> links_;
-    std::map<Place, Place> keys_;  ///< each converted column -> the key that it holds
+    std::map<ColumnId, ColumnId> keys_;  ///< each converted column -> the key that it holds
     std::map<std::string, std::set<std::string>> parents_;
     int twins_ = 0;
     Plan plan_;

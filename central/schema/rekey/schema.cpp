@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/rekey/settling.hpp"
@@ -90,7 +91,8 @@ SELECT k.conrelid::regclass, quote_ident(k.conname), l.own, k.confrelid::regclas
     substr(pg_get_constraintdef(k.oid),
         1 + length(format('FOREIGN KEY (%s) REFERENCES %s(%s)', l.own, k.confrelid::regclass, l.theirs))),
     format(' COMMENT ON CONSTRAINT %I ON %s IS ', k.conname, k.conrelid::regclass)
-        || quote_literal(obj_description(k.oid, 'pg_constraint')) || ';'
+        || quote_literal(obj_description(k.oid, 'pg_constraint')) || ';',
+    k.condeferrable AND NOT k.condeferred, k.confdeltype <> 'a' OR k.confupdtype <> 'a'
 FROM pg_constraint k, LATERAL (
     SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY place), string_agg(quote_ident(f.attname), ', ' ORDER BY place)
     FROM unnest(k.conkey, k.confkey) WITH ORDINALITY u (n, m, place)
@@ -125,38 +127,66 @@ WHERE c.oid = ANY ($1::regclass[]) AND p.prosrc !~* '(\mselect\s+|\mreturning\s+
 constexpr std::string_view ossp_sql =
     "SELECT extnamespace::regnamespace FROM pg_extension WHERE extname = 'uuid-ossp'";
 
+struct ColumnRow {
+    std::string table;
+    Column column;
+};
+
+struct IndexRow {
+    std::string table;
+    std::string name;
+    std::string constraint_type;
+    bool is_unique = false;
+    std::string columns;
+    std::string definition;
+    std::string extras;
+    std::string tablespace;
+};
+
+struct ForeignKeyRow {
+    std::string table;
+    std::string name;
+    std::string columns;
+    std::string parent;
+    std::string parent_columns;
+    std::string actions;
+    std::string extras;
+    bool deferred_on_request = false;
+    bool has_action = false;
+};
+
 void read_parts(pg::Session& session, pg::ArrayBuilder& names, Schema& schema) {
+    for (const auto& row : pg::decode_all<ColumnRow>(session.query(columns_sql, names))) {
+        schema.tables[row.table].columns.push_back(row.column);
+    }
+    for (const auto& row : pg::decode_all<IndexRow>(session.query(indexes_sql, names))) {
+        const auto kind = row.constraint_type == "p"   ? Twin::Kind::primary
+                          : row.constraint_type == "u" ? Twin::Kind::unique
+                                                       : Twin::Kind::index;
+        schema.tables[row.table].indexes.push_back(
+            {row.name,
+             kind,
+             row.is_unique,
+             names_in(row.columns),
+             index_body(row.definition),
+             row.extras,
+             row.tablespace}
+        );
+    }
+    for (const auto& row : pg::decode_all<ForeignKeyRow>(session.query(references_sql, names))) {
+        schema.tables[row.table].references.push_back(
+            {row.name,
+             names_in(row.columns),
+             row.parent,
+             names_in(row.parent_columns),
+             row.actions,
+             row.extras,
+             row.deferred_on_request,
+             row.has_action}
+        );
+    }
     const auto text = [](const pg::Row& row, int at) { return std::string(row.text(at)); };
     const auto table = [&](const pg::Row& row) -> Table& { return schema.tables[text(row, 0)]; };
-    for (const pg::Row row : session.query(columns_sql, names)) {
-        table(row).columns.push_back(
-            {text(row, 1), text(row, 2), row.boolean(3), row.boolean(4), text(row, 5)}
-        );
-    }
-    for (const pg::Row row : session.query(indexes_sql, names)) {
-        const auto kind = row.text(2) == "p"   ? Twin::Kind::primary
-                          : row.text(2) == "u" ? Twin::Kind::unique
-                                               : Twin::Kind::index;
-        table(row).indexes.push_back(
-            {text(row, 1),
-             kind,
-             row.boolean(3),
-             names_in(row.text(4)),
-             index_body(row.text(5)),
-             text(row, 6),
-             text(row, 7)}
-        );
-    }
-    for (const pg::Row row : session.query(references_sql, names)) {
-        table(row).references.push_back(
-            {text(row, 1),
-             names_in(row.text(2)),
-             text(row, 3),
-             names_in(row.text(4)),
-             text(row, 5),
-             text(row, 6)}
-        );
-    }
     for (const pg::Row row : session.query(update_triggers_sql, names)) {
         if (row.boolean(3)) {
             table(row).update_triggers.push_back(text(row, 2));
@@ -195,17 +225,23 @@ Schema read_schema(pg::Session& session) {
     );
     pg::ArrayBuilder names;
     for (const pg::Row row : session.run(tables_sql)) {
-        names.text(row.text(0));
-        Table& table = schema.tables[std::string(row.text(0))];
-        table.rows = row.integer(1);
-        table.bytes = row.integer(2);
-        table.obstacle = row.text(3);
-        table.page_key = row.text(4);
-        table.has_before_triggers = row.boolean(5);
-        table.is_published = row.boolean(6);
+        std::string name;
+        Table table;
+        pg::decode_into(
+            row,
+            name,
+            table.rows,
+            table.bytes,
+            table.obstacle,
+            table.page_key,
+            table.has_before_triggers,
+            table.is_published
+        );
+        names.text(name);
+        schema.tables[name] = std::move(table);
     }
     read_parts(session, names, schema);
-    schema.ossp_schema = joined(texts_of(session.run(ossp_sql)));
+    schema.ossp_schema = joined(pg::first_column(session.run(ossp_sql)));
     return schema;
 }
 
@@ -223,10 +259,6 @@ std::string find_table(const Schema& schema, const std::string& typed) {
         "`tapline-central rekey plan` lists the tables with integer keys; spell the name as in "
         "that list"
     );
-}
-
-Names texts_of(const pg::Result& rows) {
-    return pg::first_column(rows);
 }
 
 }  // namespace tapline::rekey

@@ -39,8 +39,10 @@ struct ForeignKey {
     Names columns;
     std::string parent;
     Names parent_columns;
-    std::string actions{};  ///< " ON DELETE CASCADE"
-    std::string extras{};   ///< as of an index
+    std::string actions{};             ///< " ON DELETE CASCADE"
+    std::string extras{};              ///< as of an index
+    bool deferred_on_request = false;  ///< DEFERRABLE INITIALLY IMMEDIATE
+    bool has_action = false;           ///< ON DELETE or ON UPDATE
 };
 
 struct Table {
@@ -75,8 +77,5 @@ struct Schema {
 
 /// A name as it was typed -> its key in Schema::tables. Throws Error{usage, "unknown_table"}.
 [[nodiscard]] std::string find_table(const Schema& schema, const std::string& typed);
-
-/// The first column of each row.
-[[nodiscard]] Names texts_of(const pg::Result& rows);
 
 }  // namespace tapline::rekey

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/schema/rekey/schema.hpp"
@@ -48,7 +49,7 @@ Names columns_used_by(pg::Session& session, const std::string& sql) {
     session.run(fmt::format(
         "CREATE FUNCTION pg_temp.probe({}) RETURNS void BEGIN ATOMIC {}\n; END", types, sql
     ));
-    return texts_of(session.run(probed_columns_sql));
+    return pg::first_column(session.run(probed_columns_sql));
 }
 
 /// The map that has this uuid; empty: none, or it is no uuid.
@@ -108,8 +109,8 @@ std::string old_columns_in_rules(pg::Session& session, const Conversion& convers
     Names old;
     for (const Member& member : conversion.members) {
         for (const std::string& column : member.old_columns()) {
-            if (has(used, member.name + "." + column) ||
-                has(used, bare(member.name) + "." + bare(column))) {
+            if (has_item(used, member.name + "." + column) ||
+                has_item(used, bare(member.name) + "." + bare(column))) {
                 old.push_back(member.name + "." + column);
             }
         }
@@ -123,7 +124,9 @@ std::vector<Translation> receipt_translations(pg::Session& session, const Conver
         !revision::has_own_tables(session)) {
         return {};
     }
-    const auto first = [&](const std::string& sql) { return joined(texts_of(session.run(sql))); };
+    const auto first = [&](const std::string& sql) {
+        return joined(pg::first_column(session.run(sql)));
+    };
     std::vector<Translation> all;
     // A uuid is in one map only, which tells us the table that a column of the receipts refers to.
     for (const char* column : {"pour_id", "guest_id", "keg_id"}) {

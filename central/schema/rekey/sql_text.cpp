@@ -30,10 +30,6 @@ bool is_name(const Token& token) {
 
 }  // namespace
 
-bool has(const Names& names, std::string_view name) {
-    return has_item(names, name);
-}
-
 Names names_in(std::string_view sql) {
     Names names;
     for (const Token& token : revision::tokenize(sql, revision::Dialect::postgres)) {

@@ -18,8 +18,6 @@ using Renames = std::map<std::string, std::string, std::less<>>;
 
 inline constexpr std::size_t max_name_bytes = 63;
 
-[[nodiscard]] bool has(const Names& names, std::string_view name);
-
 /// The names in `a, "B c"` or `public."B c"`, still quoted.
 [[nodiscard]] Names names_in(std::string_view sql);
 /// The last name of `public."B c"` as the catalog has it: B c.

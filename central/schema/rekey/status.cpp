@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/texts.hpp"
 #include "central/schema/rekey/schema.hpp"
 #include "central/schema/rekey/triggers.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -66,7 +67,8 @@ Conversion read_conversion(pg::Session& session, const std::string& name) {
         }
         return joined(parts, ".");
     };
-    conversion.type = has(texts_of(rows("type", "conversion")), "bigint") ? "bigint" : "uuid";
+    conversion.type =
+        has_item(pg::first_column(rows("type", "conversion")), "bigint") ? "bigint" : "uuid";
     for (const pg::Row row : rows("member, name, promotion, has_key", "member ORDER BY member")) {
         conversion.members.push_back(
             {number(row, 0), sql_name(row, 1), number(row, 2), {}, {}, row.boolean(3)}
@@ -114,21 +116,21 @@ std::optional<Position> find_position(pg::Session& session) {
     pg::Transaction one_moment(
         session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"
     );
-    const std::string name = joined(texts_of(session.run(newest_sql)));
+    const std::string name = joined(pg::first_column(session.run(newest_sql)));
     std::optional<Position> found;
     if (!name.empty()) {
         Position& position = found.emplace();
         position.conversion = read_conversion(session, name);
         const Names steps = position.conversion.steps();
-        Names applied = texts_of(session.query(applied_sql, name));
+        Names applied = pg::first_column(session.query(applied_sql, name));
         for (const auto& half : revision::HalfDoneLedger(session).all(revision::LineageName::app)) {
-            if (has(steps, half.id)) {
+            if (has_item(steps, half.id)) {
                 position.half = half;
                 std::erase(applied, half.id);
             }
         }
         position.whole = 1;
-        while (position.whole < steps.size() && has(applied, steps[position.whole])) {
+        while (position.whole < steps.size() && has_item(applied, steps[position.whole])) {
             ++position.whole;
         }
         position.running = !session.query(running_sql, revision::runner_lock_key).empty();
@@ -150,9 +152,9 @@ Position position_of(pg::Session& session) {
 }
 
 Parts parts_of(pg::Session& session, const Conversion& conversion, const Member& member) {
-    const Names sound = texts_of(session.query(sound_parts_sql, member.name));
+    const Names sound = pg::first_column(session.query(sound_parts_sql, member.name));
     const auto expect = [&](const char* kind, const std::string& name, Names& missing) {
-        if (!has(sound, kind + name)) {
+        if (!has_item(sound, kind + name)) {
             missing.push_back(name);
         }
     };
@@ -162,7 +164,7 @@ Parts parts_of(pg::Session& session, const Conversion& conversion, const Member&
     for (const Pair& pair : member.pairs) {
         expect("column ", pair.old_column, missing_columns);
         expect("column ", pair.new_column, missing_columns);
-        if (has(sound, "required " + pair.old_column)) {
+        if (has_item(sound, "required " + pair.old_column)) {
             expect("required ", pair.new_column, parts.nullable);
         }
     }

@@ -35,7 +35,7 @@ bool is_declared(const Table& table, const Column& column) {
     return (table.primary() != nullptr && table.primary()->columns == Names{column.name} &&
             column.has_default) ||
            std::ranges::any_of(table.references, [&](const ForeignKey& key) {
-               return has(key.columns, column.name);
+               return has_item(key.columns, column.name);
            });
 }
 
@@ -144,7 +144,7 @@ std::vector<Remark> soft_references(
             if (column.is_integer() && named) {
                 found.push_back(*named);
             }
-            if (!conversion.is_uuid() || !has(text_types, column.type)) {
+            if (!conversion.is_uuid() || !has_item(text_types, column.type)) {
                 continue;
             }
             if (readable && ++sampled <= max_sampled_columns) {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/texts.hpp"
 #include "central/schema/rekey/phases.hpp"
 #include "central/schema/rekey/settling.hpp"
 #include "common/counted.hpp"
@@ -215,7 +216,7 @@ Verified verify(pg::Session& session, const Position& position) {
     std::ranges::move(
         untranslated_receipts(session, position), std::back_inserter(result.findings)
     );
-    for (const std::string& schema : texts_of(session.run(checker_sql))) {
+    for (const std::string& schema : pg::first_column(session.run(checker_sql))) {
         result.functions_checked = true;
         for (const pg::Row row : session.run(fmt::format(broken_functions_sql, schema))) {
             result.findings.push_back(
@@ -227,7 +228,7 @@ Verified verify(pg::Session& session, const Position& position) {
 }
 
 bool is_mendable(const Remark& finding) {
-    return has({"unfilled", "map_differs", "receipts"}, finding.code);
+    return has_item(Names{"unfilled", "map_differs", "receipts"}, finding.code);
 }
 
 void mend_maps(pg::Session& session, const Conversion& conversion) {
