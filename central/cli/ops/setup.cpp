@@ -7,8 +7,8 @@
 
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/ops/setup_questions.hpp"
-#include "central/cli/support/rules_text.hpp"
 #include "central/cli/support/typed_word.hpp"
+#include "central/db/settling_rules/fit.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controllers.hpp"
 #include "central/ops/change/apply.hpp"
@@ -108,7 +108,7 @@ class SetupCommand {
             database_.rules
         );
         if (!database_.unfilled_columns.empty()) {
-            std::cerr << "note: " << partial_fit_text(database_.unfilled_columns) << '\n';
+            std::cerr << "note: " << bar::partial_fit_text(database_.unfilled_columns) << '\n';
         }
         setup::write_files(files_, answers_, url_.url);
         context_.kept_settings = read_settings(files_.config, true);

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "central/cli/schema/version_trouble.hpp"
-#include "central/cli/support/rules_text.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/fit.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "common/command_line.hpp"
@@ -85,8 +85,9 @@ void run_recognise(Context& context, const RevisionOptions& options) {
         );
     }
     if (settling.contains("unfilled_columns")) {
-        text += partial_fit_text(settling.at("unfilled_columns").get<std::vector<std::string>>()) +
-                '\n';
+        text +=
+            bar::partial_fit_text(settling.at("unfilled_columns").get<std::vector<std::string>>()) +
+            '\n';
     }
     const std::string mend = mending_words(all, options, "");
     text += mend.empty() ? "" : mend + '\n';

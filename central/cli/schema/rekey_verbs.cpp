@@ -15,15 +15,12 @@
 #include "central/db/access/maintainers.hpp"
 #include "central/ops/plan/planned.hpp"
 #include "central/schema/rekey/contract.hpp"
-#include "central/schema/rekey/files.hpp"
-#include "central/schema/rekey/phases.hpp"
+#include "central/schema/rekey/generate.hpp"
 #include "central/schema/rekey/retreat.hpp"
 #include "central/schema/rekey/verify.hpp"
-#include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
-#include "common/system/clock.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::cli {
@@ -45,7 +42,7 @@ struct RekeyOptions {
     std::string confirm;
 };
 
-/// One run of one verb.
+/// One run of one command.
 class Rekey {
   public:
     Rekey(Context& context, const RekeyOptions& options)
@@ -53,7 +50,8 @@ class Rekey {
 
     void plan() {
         const rekey::Schema schema = rekey::read_schema(session_);
-        const rekey::Plan made = plan_of(schema);
+        const rekey::Plan made =
+            rekey::plan_conversion(session_, schema, {options_.tables, options_.to});
         out_.add_plan(session_, schema, made);
         rekey::Names keys;
         for (const rekey::Member& member : made.conversion.members) {
@@ -78,16 +76,14 @@ class Rekey {
 
     void write() {
         const revision::Lineage lineage = files().front().lineage;
-        const auto phases = options_.contract ? std::vector{contract()} : first_phases();
-        require_at_head(lineage);
+        const auto phases =
+            options_.contract
+                ? std::vector{contract()}
+                : rekey::first_phases(session_, {options_.tables, options_.to}, options_.paging);
+        rekey::require_at_head(session_, lineage);
         const auto directory =
             revision::lineage_directory(options_.directory, revision::LineageName::app);
-        const std::string today = format_utc(system_clock().now_utc()).substr(0, 10);
-        auto made = rekey::files_of(phases, lineage, today);
-        // The first file comes last: what a kill leaves lacks its parent, and so can't be applied.
-        for (auto file = made.rbegin(); file != made.rend(); ++file) {
-            revision::write_new_file(directory, file->name, file->bytes);
-        }
+        const auto made = rekey::write_phases(phases, lineage, directory);
         for (std::size_t i = 0; i < made.size(); ++i) {
             const std::string path = (directory / made[i].name).string();
             out_.json["revisions"].push_back({{"id", phases[i].id}, {"file", path}});
@@ -218,76 +214,12 @@ class Rekey {
         return upgrade_to(name + (position.has_done(rekey::Stage::dual) ? "_promote" : "_dual"));
     }
 
-    rekey::Plan plan_of(const rekey::Schema& schema) {
-        const auto last = rekey::find_position(session_);
-        if (last && !last->has_done(rekey::Stage::contract)) {
-            throw Error(
-                ErrorKind::refused,
-                "conversion_open",
-                fmt::format(
-                    "the conversion {} is under way in this database", last->conversion.name
-                ),
-                "finish it or roll it back first; `tapline-central rekey status` shows its progress"
-            );
-        }
-        rekey::Names wanted;
-        for (const std::string& typed : options_.tables) {
-            wanted.push_back(rekey::find_table(schema, typed));
-        }
-        const std::string word = "rekey";
-        const int number = last ? std::stoi(last->conversion.name.substr(word.size())) + 1 : 1;
-        return rekey::make_plan(schema, wanted, options_.to, word + std::to_string(number));
-    }
-
-    std::vector<revision::NewRevision> first_phases() {
-        if (options_.tables.empty()) {
-            throw Error(
-                ErrorKind::usage,
-                "no_tables",
-                "no table is named",
-                "name the tables whose keys to convert, as `rekey plan` lists them, or pass "
-                "--contract"
-            );
-        }
-        const rekey::Schema schema = rekey::read_schema(session_);
-        const rekey::Plan made = plan_of(schema);
-        if (!made.refused.empty()) {
-            const rekey::Remark& first = made.refused.front();
-            throw Error(
-                ErrorKind::refused,
-                "key_refused",
-                fmt::format("the key of {} can't be converted: {}", first.table, first.message),
-                "nothing was written; remove the cause or leave this table out"
-            );
-        }
-        return rekey::phases_of(made, schema, options_.paging);
-    }
-
     revision::NewRevision contract() {
         const auto quiet =
             read_duration(options_.quiet, std::chrono::minutes(1), std::chrono::hours(24 * 365));
         return rekey::contract_of(
             session_, rekey::position_of(session_), {quiet, options_.ignored}
         );
-    }
-
-    /// The SQL comes from the live schema, so that has to be the schema that the new files revise.
-    void require_at_head(const revision::Lineage& lineage) {
-        const auto heads = revision::Ledger(session_).heads(revision::LineageName::app);
-        if (heads.size() != 1 || heads != lineage.heads()) {
-            throw Error(
-                ErrorKind::refused,
-                "not_at_head",
-                fmt::format(
-                    "the database is at revision {}, but the newest revision in the files is {}",
-                    heads.empty() ? "base" : joined(heads),
-                    joined(lineage.heads())
-                ),
-                "nothing was written; the files must have a single head, and the database must be "
-                "at it. Run `upgrade` or `stamp`, or delete the unapplied files of an earlier "
-                "`rekey write`"
-            );
-        }
     }
 
     void listen(std::chrono::seconds length) {

@@ -166,4 +166,9 @@ std::variant<const Rules*, std::string> fitting(
     );
 }
 
+std::string partial_fit_text(const std::vector<std::string>& unfilled_columns) {
+    return "pours without a pending row wait in quarantine, because the rules don't fill " +
+           joined(unfilled_columns) + " (NOT NULL without a default)";
+}
+
 }  // namespace tapline::bar

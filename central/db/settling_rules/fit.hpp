@@ -51,4 +51,7 @@ struct Schema {
     const std::vector<const Rules*>& newest_first, const Schema& schema
 );
 
+/// Describes rules that fit only in part. `unfilled_columns` is not empty.
+[[nodiscard]] std::string partial_fit_text(const std::vector<std::string>& unfilled_columns);
+
 }  // namespace tapline::bar

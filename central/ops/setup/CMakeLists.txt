@@ -1,3 +1,3 @@
 tapline_library(tapline_setup SMALL
-    SOURCES config_edit.cpp database.cpp local_files.cpp sample_rows.cpp systemd.cpp trial_schema.cpp
-    LINK tapline_change tapline_trust)
+    SOURCES config_edit.cpp database.cpp local_files.cpp rules_check.cpp sample_rows.cpp systemd.cpp trial_schema.cpp
+    LINK tapline_change tapline_offline tapline_trust)

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::lint {
 
@@ -54,7 +54,7 @@ SourceFile read_file(const std::filesystem::path& path) {
             "split it"
         );
     }
-    return {path.filename().string(), file_text(path)};
+    return {path.filename().string(), tapline::read_file(path, revision::max_file_bytes)};
 }
 
 Report lint_file(

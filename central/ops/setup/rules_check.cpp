@@ -1,0 +1,173 @@
+#include "central/ops/setup/rules_check.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/access/environment.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ops/setup/sample_rows.hpp"
+#include "central/ops/setup/trial_schema.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "common/error.hpp"
+#include "common/revision/syntax.hpp"
+#include "common/strings.hpp"
+#include "common/system/files.hpp"
+
+namespace tapline::setup {
+
+namespace {
+
+constexpr std::size_t max_rules_bytes = 1'000'000;
+
+constexpr std::string_view stored_text_sql =
+    "SELECT body FROM tapline.settling_rules WHERE name = $1";
+constexpr std::string_view store_rules_sql =
+    "INSERT INTO tapline.settling_rules (name, body) VALUES ($1, $2)"
+    " ON CONFLICT (name) DO UPDATE SET body = excluded.body, added_at = now()";
+
+bar::StoredRules read_rules_file(const std::string& path) {
+    auto bytes = read_file_head(path, max_rules_bytes + 1);
+    if (!bytes) {
+        throw Error(
+            ErrorKind::usage,
+            "rules_file",
+            fmt::format("the file {} can't be read", path),
+            "check its path and permissions"
+        );
+    }
+    std::string& body = *bytes;
+    if (body.size() > max_rules_bytes) {
+        throw Error(
+            ErrorKind::usage,
+            "rules_file",
+            fmt::format(
+                "the file {} has {} bytes, but the limit for rules is one million",
+                path,
+                std::filesystem::is_regular_file(path) ? std::filesystem::file_size(path)
+                                                       : body.size()
+            ),
+            "check that this is the right file"
+        );
+    }
+    try {
+        static_cast<void>(revision::normalise({path}, body));
+    } catch (const Error& error) {
+        throw Error(
+            ErrorKind::usage,
+            "rules_file",
+            error.what(),
+            "save it as UTF-8 with LF or CRLF line ends"
+        );
+    }
+    const bar::RulesFile read{path, body};
+    const std::string name = bar::read_rules({&read, 1}, bar::built_in_rules()).front().name;
+    if (!bar::built_in_text(name).empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "rules_name",
+            fmt::format("{}: the name {} is already used by built-in settling rules", path, name),
+            "give your rules another name in the line `-- Rules: NAME`"
+        );
+    }
+    return {name, std::move(body)};
+}
+
+/// The sections of built-in rules that were switched off to fit this database.
+std::vector<std::string> disabled_sections(const bar::Rules& adapted) {
+    const auto& built_in = bar::built_in_rules();
+    const auto complete = std::ranges::find(built_in, adapted.name, &bar::Rules::name);
+    if (complete == built_in.end()) {
+        return {};
+    }
+    const auto section_of = [](const bar::Text* text) { return std::string(text->section); };
+    std::vector<std::string> sections;
+    std::ranges::transform(bar::texts_of(*complete), std::back_inserter(sections), section_of);
+    for (const bar::Text* text : bar::texts_of(adapted)) {
+        std::erase(sections, section_of(text));
+    }
+    return sections;
+}
+
+offline::Trial run_trial(
+    pg::Session& session, const RulesCheck& options, const std::optional<bar::StoredRules>& fresh
+) {
+    try {
+        if (!options.store) {
+            create_trial_schema(session);
+        }
+    } catch (const Error& error) {
+        // SQLSTATE class 42 means that a table, column or type isn't what our revisions expect.
+        if (!error.sqlstate().starts_with("42") || error.code() == "insufficient_privilege") {
+            throw;
+        }
+        return {
+            "", {}, {fmt::format("tapline's schema doesn't fit these tables: {}", error.what())}};
+    }
+    if (fresh) {
+        session.query(store_rules_sql, fresh->name, fresh->body);
+    }
+    if (options.pour.tap_id != 0) {
+        return offline::try_rules(session, options.pour);
+    }
+    const bar::Situation situation = bar::look(session);
+    const auto fit = bar::usable(situation.rules, situation.schema);
+    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+        return {"", {}, {*obstacle}};
+    }
+    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    if (!rules.unfilled_columns.empty()) {
+        return {rules.name, {}, {bar::partial_fit_text(rules.unfilled_columns)}};
+    }
+    offline::Trial trial =
+        offline::try_rules(session, insert_sample_rows(session, options.pour.volume_ml));
+    if (const auto sections = disabled_sections(rules); !sections.empty()) {
+        trial.seen.push_back(
+            "note: these optional sections lack their columns or privileges and are off: " +
+            joined(sections)
+        );
+    }
+    return trial;
+}
+
+}  // namespace
+
+offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
+    pg::Transaction transaction(session);
+    session.set_local_timeouts(std::chrono::seconds(5), std::chrono::seconds(30));
+    std::optional<bar::StoredRules> fresh;
+    if (!options.file.empty()) {
+        fresh = read_rules_file(options.file);
+    }
+    if (options.store && !revision::is_being_connected(session)) {
+        access::refuse_in_production(session, "rules add");
+    }
+    const std::string name = fresh ? fresh->name : "";
+    offline::Trial trial = run_trial(session, options, fresh);
+    if (trial.faults.empty() && !name.empty() && trial.rules != name) {
+        trial.faults.push_back(fmt::format(
+            "the rules {} fit these tables, but the rules {} don't: compare their `Needs` lines",
+            trial.rules,
+            name
+        ));
+    }
+    if (options.store && trial.faults.empty()) {
+        transaction.commit();
+    }
+    return trial;
+}
+
+std::string stored_rules_text(pg::Session& session, const std::string& name) {
+    const pg::Result found = session.query(stored_text_sql, name);
+    if (found.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_rules",
+            fmt::format("there are no settling rules '{:.100}'", name),
+            "`tapline-central rules list` lists the available rules"
+        );
+    }
+    return std::string(found[0].text(0));
+}
+
+}  // namespace tapline::setup

@@ -1,0 +1,23 @@
+// Tests settling rules on a database, and stores those that pass.
+#pragma once
+
+#include <string>
+
+#include "central/ingest/offline/rules_trial.hpp"
+
+namespace tapline::setup {
+
+struct RulesCheck {
+    std::string file;         ///< empty: the rules that the database has
+    offline::TrialPour pour;  ///< without a tap, sample rows are used
+    bool store = false;
+};
+
+/// Changes nothing unless `store` is set and the trial has no faults. Throws Error{usage,
+/// "rules_file" | "rules_name"} and Error{data, "bad_rules"}.
+[[nodiscard]] offline::Trial check_rules(pg::Session& session, const RulesCheck& options);
+
+/// Throws Error{usage, "unknown_rules"}.
+[[nodiscard]] std::string stored_rules_text(pg::Session& session, const std::string& name);
+
+}  // namespace tapline::setup
