@@ -76,6 +76,20 @@ std::size_t byte_offset(const std::string& sql, int cursor) {
     return offset;
 }
 
+/// Unlike the server, libpg_query refuses a comment inside WITH ORDINALITY, NOT IN, NULLS FIRST
+/// and similar pairs. Offsets and line numbers stay the same.
+std::string blank_comments(const std::string& sql) {
+    std::string result = sql;
+    for (const revision::Token& token : revision::tokenize(sql, revision::Dialect::postgres)) {
+        if (token.is_trivia() && token.kind != revision::TokenKind::whitespace &&
+            token.terminated) {
+            const auto blank = [](char c) { return c == '\n' ? c : ' '; };
+            std::ranges::transform(token.text, result.data() + token.offset, blank);
+        }
+    }
+    return result;
+}
+
 /// PostgreSQL 15 allows these as names everywhere; 16 and 17 reserve them in some places.
 constexpr std::array<std::string_view, 13> new_keywords{
     "JSON",
@@ -218,13 +232,14 @@ Tree Tree::parse_any_version(const std::string& sql, int mode) {
     if (older.problem_) {
         return older;
     }
-    const QuotedKeywords quoted = quote_new_keywords(sql);
+    const std::string code = blank_comments(sql);
+    const QuotedKeywords quoted = quote_new_keywords(code);
     older = run_parser(quoted.sql, mode);
     if (!older.problem_ || quoted.offsets.empty()) {
         return older;
     }
     older.problem_->offset = original_offset(quoted, older.problem_->offset);
-    Tree newer = run_parser(sql, mode);
+    Tree newer = run_parser(code, mode);
     // If both readings fail, the one that got further has found the real mistake.
     if (newer.problem_ && newer.problem_->offset < older.problem_->offset) {
         return older;
@@ -251,7 +266,7 @@ Tree Tree::run_parser(const std::string& sql, int mode) {
 Tree Tree::parse_plpgsql(const std::string& body) {
     Tree tree = parse_plpgsql_function("DO " + in_marks(body, '\''), body);
     if (tree.problem_) {
-        const std::string quoted = quote_new_keywords(body).sql;
+        const std::string quoted = quote_new_keywords(blank_comments(body)).sql;
         Tree older = parse_plpgsql_function("DO " + in_marks(quoted, '\''), quoted);
         if (!older.problem_) {
             return older;

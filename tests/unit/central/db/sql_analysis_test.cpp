@@ -53,6 +53,7 @@ TEST_CASE("Analysis finds every kind of write", "[sql]") {
         {"EXPLAIN ANALYZE WITH d AS (DELETE FROM t) SELECT", "remove t()"},
         {"DO $$ DECLARE n int := f(); BEGIN n := g(); IF h() THEN DELETE FROM t; END IF; END $$",
          "remove t(); call f; call g; call h"},
+        {"DELETE FROM t WHERE a NOT /* ever */ IN (1)", "remove t()"},
         {"CALL s.p(f())", "call f; call s.p"},
         {"SELECT 'DELETE FROM t' FROM s a FOR UPDATE OF a -- f()", "read s"},
         {"CREATE VIEW v AS SELECT f() FROM t; ALTER TABLE t ALTER a SET DEFAULT f()", ""},
