@@ -1,9 +1,7 @@
 // maintainers, grants: which role may do what to the schema.
-#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/cli/support/production_hints.hpp"
 #include "central/cli/support/revision_options.hpp"
@@ -13,8 +11,13 @@
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
+#include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+
+namespace tapline::access {
+TAPLINE_TO_JSON(Maintainer, role, added_by, added_person, added_at, can_log_in)
+}
 
 namespace tapline::cli {
 
@@ -32,18 +35,8 @@ struct AccessOptions {
 };
 
 Json list_json(const access::MaintainerList& list) {
-    Json listed = Json::array();
-    for (const access::Maintainer& one : list.listed) {
-        listed.push_back(
-            {{"role", one.role},
-             {"added_by", one.added_by},
-             {"added_person", one.added_person},
-             {"added_at", one.added_at},
-             {"can_log_in", one.can_log_in}}
-        );
-    }
     return {
-        {"maintainers", listed},
+        {"maintainers", list.listed},
         {"list_kept", list.kept},
         {"readable", list.readable || !list.kept},
         {"database_owner", list.owner},

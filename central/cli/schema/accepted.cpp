@@ -4,20 +4,22 @@
 #include <memory>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/maintainers.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/json_mapping.hpp"
 #include "common/log.hpp"
+
+namespace tapline::catalog {
+TAPLINE_TO_JSON(Kept, object, reason, who, accepted_at)
+}
 
 namespace tapline::cli {
 
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 struct WithdrawOptions {
     std::string object;
@@ -27,15 +29,9 @@ struct WithdrawOptions {
 void show_accepted(const Context& context) {
     pg::Session session(context.connect_options());
     access::require_maintainer(session, "see the accepted differences of");
-    Json list = Json::array();
+    const std::vector<catalog::Kept> list = catalog::list_accepted(session);
     std::string text;
-    for (const catalog::Kept& one : catalog::list_accepted(session)) {
-        list.push_back(
-            {{"object", one.object},
-             {"reason", one.reason},
-             {"who", one.who},
-             {"accepted_at", one.accepted_at}}
-        );
+    for (const catalog::Kept& one : list) {
         text += fmt::format(
             "{}  since {}, by {}: {}\n", one.object, one.accepted_at, one.who, one.reason
         );

@@ -60,7 +60,7 @@ void report_findings(
     bool only_tapline = false
 ) {
     if (context.json) {
-        auto json = parse_json<nlohmann::ordered_json>(catalog::findings_json(findings));
+        nlohmann::ordered_json json{{"findings", catalog::findings_json(findings)}};
         if (accepted) {
             json["accepted"] = *accepted;
         }

@@ -7,7 +7,6 @@
 #include <nlohmann/json.hpp>
 
 #include "central/schema/catalog/finding_json.hpp"
-#include "common/json_text.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -170,8 +169,7 @@ nlohmann::ordered_json proofs_json(const std::vector<StepProof>& proofs) {
         if (!each.reason.empty()) {
             json["reason"] = each.reason;
         }
-        json["findings"] = parse_json<nlohmann::ordered_json>(catalog::findings_json(each.findings))
-                               .at("findings");
+        json["findings"] = catalog::findings_json(each.findings);
         json["data"] = each.data;
         json["notes"] = each.notes;
         list.push_back(std::move(json));

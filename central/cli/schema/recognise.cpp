@@ -10,7 +10,6 @@
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "common/command_line.hpp"
-#include "common/json_text.hpp"
 
 namespace tapline::cli {
 
@@ -19,7 +18,6 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
-    const auto findings = parse_json<Json>(catalog::findings_json(one.nearest.findings));
     return {
         {"lineage", to_string(one.lineage)},
         {"state", to_string(one.state)},
@@ -31,7 +29,7 @@ Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
         {"differences", one.nearest.findings.size()},
         {"comments", one.nearest.comments},
         {"public_creates", one.nearest.public_creates},
-        {"findings", findings.at("findings")},
+        {"findings", catalog::findings_json(one.nearest.findings)},
         {"rename_first", one.renames},
         {"reconcile", preflight::repair_json(items)}};
 }

@@ -1,12 +1,12 @@
 #include "central/cli/schema/revision_text.hpp"
 
 #include <algorithm>
-#include <iterator>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/revision_entries.hpp"
+#include "central/schema/revision/known_heads.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -20,16 +20,6 @@ using revision::Revision;
 
 std::string lineage_of(const LineageSet& set, std::size_t index) {
     return std::string(revision::to_string(set[index].name));
-}
-
-ordered_json all_ids(const AppliedHeads& heads) {
-    ordered_json ids = ordered_json::array();
-    for (const std::vector<std::string>& part : heads) {
-        for (const std::string& id : part) {
-            ids.push_back(id);
-        }
-    }
-    return ids;
 }
 
 std::string heads_line(
@@ -50,18 +40,14 @@ std::string heads_line(
 std::vector<std::string> heads_by_dependency(
     const revision::Lineage& lineage, const std::vector<std::string>& rows
 ) {
-    std::vector<std::string> known;
-    std::copy_if(rows.begin(), rows.end(), std::back_inserter(known), [&](const std::string& id) {
-        return lineage.find(id) != nullptr;
-    });
-    const revision::IdSet applied = lineage.with_ancestors(known);
+    const revision::IdSet applied = revision::applied_with_files(lineage, rows);
     std::vector<std::string> found;
     for (const std::string& id : applied) {
         const std::vector<std::string>& above = lineage.children(id);
         const bool last = std::none_of(above.begin(), above.end(), [&](const std::string& each) {
             return applied.contains(each);
         });
-        if (last && !has_item(known, id)) {
+        if (last && !has_item(rows, id)) {
             found.push_back(id);
         }
     }
@@ -93,7 +79,7 @@ ordered_json report_json(const revision::RunReport& report) {
              {"duration_ms", step.duration.count()}}
         );
     }
-    return {{"steps", list}, {"current_after", all_ids(report.heads)}};
+    return {{"steps", list}, {"current_after", revision::all_ids(report.heads)}};
 }
 
 std::string report_text(const LineageSet& set, const revision::RunReport& report) {
@@ -116,7 +102,7 @@ ordered_json current_json(const LineageSet& set, const AppliedHeads& applied) {
              {"at_head", applied[i] == set[i].lineage.real_heads()}}
         );
     }
-    return {{"current", all_ids(applied)}, {"lineages", list}};
+    return {{"current", revision::all_ids(applied)}, {"lineages", list}};
 }
 
 std::string current_text(const LineageSet& set, const AppliedHeads& applied, bool verbose) {
@@ -153,7 +139,7 @@ ordered_json stamp_json(const LineageSet& set, const std::vector<revision::Stamp
         }
         after.push_back(parts[i].plan.heads_after);
     }
-    return {{"steps", list}, {"current_after", all_ids(after)}};
+    return {{"steps", list}, {"current_after", revision::all_ids(after)}};
 }
 
 std::string stamp_text(

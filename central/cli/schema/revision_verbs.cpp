@@ -21,7 +21,6 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
-#include "common/json_text.hpp"
 #include "common/revision/range.hpp"
 
 namespace tapline::cli {
@@ -272,14 +271,13 @@ void refuse_stamp(Context& context, const preflight::Parity& parity) {
         "nothing was stamped; fix the schema, stamp another revision, or accept the differences to "
         "keep: --accept 'OBJECT=REASON' for each";
     if (context.json) {
-        auto list = parse_json<nlohmann::ordered_json>(catalog::findings_json(findings));
         print(
             context,
             {{"error",
               {{"kind", "not_equal"},
                {"message", message},
                {"hint", hint},
-               {"findings", list.at("findings")},
+               {"findings", catalog::findings_json(findings)},
                {"reconcile", preflight::repair_json(parity.reconcile)}}}},
             ""
         );

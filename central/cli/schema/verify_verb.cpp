@@ -16,7 +16,6 @@
 #include "central/schema/revision/plan_set.hpp"
 #include "central/schema/revision/step.hpp"
 #include "common/command_line.hpp"
-#include "common/json_text.hpp"
 
 namespace tapline::cli {
 
@@ -96,10 +95,6 @@ class Verification {
     revision::RunState state_;
 };
 
-nlohmann::ordered_json findings_of(const Findings& findings) {
-    return parse_json<nlohmann::ordered_json>(catalog::findings_json(findings)).at("findings");
-}
-
 std::string verdict_text(const Verdict& verdict) {
     if (!verdict.reversible) {
         return fmt::format(
@@ -153,8 +148,8 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
             {{"id", verdict.id},
              {"lineage", verdict.lineage},
              {"reversible", verdict.reversible},
-             {"after_downgrade", findings_of(verdict.after_down)},
-             {"after_upgrade_again", findings_of(verdict.after_again)}}
+             {"after_downgrade", catalog::findings_json(verdict.after_down)},
+             {"after_upgrade_again", catalog::findings_json(verdict.after_again)}}
         );
         if (!context.json) {
             std::cout << verdict_text(verdict) << std::flush;
@@ -174,7 +169,7 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
                             "compare with\n")
                    : "the result doesn't match the snapshots:\n" + catalog::findings_text(drift);
     }
-    print(context, {{"revisions", list}, {"findings", findings_of(drift)}}, last);
+    print(context, {{"revisions", list}, {"findings", catalog::findings_json(drift)}}, last);
     context.exit_code = good && drift.empty() ? 0 : 1;
 }
 

@@ -1,6 +1,6 @@
 #include "central/cli/support/credentials.hpp"
 
-#include "common/system/secret_file.hpp"
+#include "common/system/files.hpp"
 
 namespace fs = std::filesystem;
 
@@ -10,7 +10,7 @@ namespace {
 
 /// nullopt: not given.
 std::optional<std::string> read_given(const fs::path& file) {
-    auto text = read_small_file(file);
+    auto text = read_file_if_exists(file);
     const bool blank = !text || text->find_first_not_of(" \t\r\n") == std::string::npos;
     return blank ? std::nullopt : std::move(text);
 }

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/json_mapping.hpp"
+
 namespace tapline::cli {
 
 using Json = nlohmann::ordered_json;
@@ -29,7 +31,7 @@ Json keepers_json(const std::vector<hold::Keeper>& keepers) {
             {{"controller", one.controller},
              {"journal", one.journal},
              {"depth", one.depth},
-             {"buffer_s", one.buffer_seconds ? Json(*one.buffer_seconds) : Json(nullptr)},
+             {"buffer_s", one.buffer_seconds},
              {"seen_s", one.is_away() ? Json(nullptr) : Json(one.seen_seconds)},
              {"told", one.told}}
         );

@@ -10,7 +10,7 @@
 #include "central/schema/alembic_import/traceback.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::alembic {
 
@@ -20,8 +20,7 @@ namespace fs = std::filesystem;
 using revision::Direction;
 
 std::string read_text(const fs::path& path) {
-    std::error_code ignored;
-    std::string text = fs::is_directory(path, ignored) ? std::string() : file_text(path);
+    std::string text = try_read_file(path).value_or("");
     if (text.empty()) {
         throw Error(
             ErrorKind::usage,

@@ -1,5 +1,7 @@
 #include "central/schema/catalog/accepted.hpp"
 
+#include "central/db/pg/decode.hpp"
+
 namespace tapline::catalog {
 
 namespace {
@@ -49,20 +51,10 @@ void write_accepted(
 }
 
 std::vector<Kept> list_accepted(pg::Session& session) {
-    std::vector<Kept> kept;
     if (!session.run(has_table_sql)[0].boolean(0)) {
-        return kept;
+        return {};
     }
-    const pg::Result rows = session.run(list_sql);
-    for (const pg::Row row : rows) {
-        kept.push_back(
-            {std::string(row.text(0)),
-             std::string(row.text(1)),
-             std::string(row.text(2)),
-             std::string(row.text(3))}
-        );
-    }
-    return kept;
+    return pg::decode_all<Kept>(session.run(list_sql));
 }
 
 std::size_t withdraw_accepted(

@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "common/json_text.hpp"
-
 namespace tapline::catalog {
 
 namespace {
@@ -39,7 +37,7 @@ std::string value_text(const Attributes& attributes, const std::string& name) {
 
 }  // namespace
 
-std::string findings_json(const std::vector<Finding>& findings) {
+Json findings_json(const std::vector<Finding>& findings) {
     Json list = Json::array();
     for (const Finding& finding : findings) {
         Json expected = side(finding.expected, finding.found);
@@ -57,7 +55,7 @@ std::string findings_json(const std::vector<Finding>& findings) {
              {"found", std::move(found)}}
         );
     }
-    return json_text(Json{{"findings", std::move(list)}});
+    return list;
 }
 
 std::string findings_text(const std::vector<Finding>& findings) {

@@ -1,8 +1,6 @@
 #include "central/schema/catalog/snapshot_file.hpp"
 
 #include <algorithm>
-#include <fstream>
-#include <sstream>
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -11,9 +9,12 @@
 #include <nlohmann/json.hpp>
 
 #include "central/schema/catalog/embedded_snapshots.hpp"
+#include "central/schema/revision/selection.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/strings.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::catalog {
 
@@ -35,10 +36,6 @@ constexpr const char* follows_key = "follows";
         fmt::format("{} can't be used as a snapshot: {}", source, why),
         "regenerate it with `tapline-central snapshot`"
     );
-}
-
-std::string line_of(const Json& json) {
-    return json_text(json);
 }
 
 Json object_json(const std::string& name, const Object& object) {
@@ -85,7 +82,7 @@ Object parse_object(const ReadJson& json, const std::string& source) {
     return object;
 }
 
-std::string read_file(const fs::path& file) {
+std::string read_snapshot_file(const fs::path& file) {
     std::error_code error;
     const auto size = fs::file_size(file, error);
     if (error || size > max_snapshot_bytes) {
@@ -93,13 +90,11 @@ std::string read_file(const fs::path& file) {
             file.string(), error ? error.message() : fmt::format("it is too large ({} bytes)", size)
         );
     }
-    std::ifstream in(file, std::ios::binary);
-    std::ostringstream text;
-    text << in.rdbuf();
-    if (!in || !text) {
+    auto text = try_read_file(file, max_snapshot_bytes);
+    if (!text || text->empty()) {
         bad_snapshot(file.string(), "it can't be read");
     }
-    return text.str();
+    return std::move(*text);
 }
 
 [[noreturn]] void cant_write(const fs::path& file) {
@@ -113,23 +108,11 @@ std::string read_file(const fs::path& file) {
     );
 }
 
-void write_synced(const fs::path& file, const std::string& text) {
-    const int fd = ::open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    if (fd < 0) {
-        cant_write(file);
-    }
-    std::size_t done = 0;
-    while (done < text.size()) {
-        const ssize_t written = ::write(fd, text.data() + done, text.size() - done);
-        if (written < 0) {
-            ::close(fd);
-            cant_write(file);
-        }
-        done += static_cast<std::size_t>(written);
-    }
-    const bool synced = ::fsync(fd) == 0;
-    if (::close(fd) != 0 || !synced) {
-        cant_write(file);
+void write_synced(const fs::path& path, const std::string& text) {
+    FileDescriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+    if (!file || !write_all(file.get(), text) || ::fsync(file.get()) != 0 ||
+        ::close(file.release()) != 0) {
+        cant_write(path);
     }
 }
 
@@ -140,13 +123,15 @@ std::string snapshot_text(const Snapshot& snapshot) {
         "{{\n\"format\": {},\n\"lineage\": {},\n\"heads\": {},\n\"server_major\": {},\n"
         "\"objects\": {{\n",
         snapshot_format,
-        line_of(snapshot.lineage),
-        line_of(snapshot.heads),
+        json_text<Json>(snapshot.lineage),
+        json_text<Json>(snapshot.heads),
         snapshot.catalog.server_major
     );
     std::string_view gap;
     for (const auto& [name, object] : snapshot.catalog.objects) {
-        text += fmt::format("{}{}: {}", gap, line_of(name), line_of(object_json(name, object)));
+        text += fmt::format(
+            "{}{}: {}", gap, json_text<Json>(name), json_text<Json>(object_json(name, object))
+        );
         gap = ",\n";
     }
     return text + "\n}\n}\n";
@@ -206,14 +191,11 @@ std::optional<Snapshot> find_snapshot(
     const std::vector<std::string>& heads
 ) {
     const std::string name = snapshot_file_name(heads);
-    const auto has_other = [&directory] {
-        return fs::is_directory(*directory / "app") || fs::is_directory(*directory / "tapline");
-    };
-    if (directory &&
-        (fs::is_directory(*directory / revision::to_string(lineage)) || !has_other())) {
+    if (directory && (fs::is_directory(*directory / revision::to_string(lineage)) ||
+                      !revision::has_lineage_folders(*directory))) {
         const fs::path file = snapshot_directory(*directory, lineage) / name;
         if (fs::exists(file)) {
-            return parse_snapshot(read_file(file), file.string());
+            return parse_snapshot(read_snapshot_file(file), file.string());
         }
         // The bar's directory has none of ours, which are the built-in ones then.
         if (lineage == revision::LineageName::app) {

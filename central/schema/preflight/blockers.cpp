@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/schema/revision/fleet_gate.hpp"
+#include "common/json_mapping.hpp"
 
 namespace tapline::preflight {
 
@@ -23,7 +24,7 @@ Json blockers_json(const std::vector<compat::Blocker>& blockers) {
             {{"controller", one.controller},
              {"status", one.status},
              {"agent_version", one.agent_version},
-             {"last_seen", one.last_seen ? Json(*one.last_seen) : Json(nullptr)},
+             {"last_seen", one.last_seen},
              {"journal", text_or_null(one.journal_id)},
              {"revision", text_or_null(one.revision)},
              {"oldest_unacked", text_or_null(one.oldest_unacked)},

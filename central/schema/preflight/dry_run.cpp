@@ -5,9 +5,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/db/pg/decode.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/revision/alone.hpp"
+#include "central/schema/revision/known_heads.hpp"
 #include "common/counted.hpp"
 
 namespace tapline::preflight {
@@ -46,7 +48,10 @@ Facts facts_of(pg::Session& session, const std::vector<std::string>& tables) {
         names.text(std::string_view(table));
     }
     for (const pg::Row row : session.query(counted_tables_sql, names)) {
-        facts[std::string(row.text(0))] = {row.integer(1), row.integer(2), row.integer(3)};
+        std::string name;
+        TableFacts table;
+        pg::decode_into(row, name, table);
+        facts[name] = table;
     }
     return facts;
 }
@@ -170,13 +175,7 @@ ordered_json steps_json(
              {"lineage", revision::to_string(set[step.part].name)}}
         );
     }
-    ordered_json ids = ordered_json::array();
-    for (const std::vector<std::string>& part : after) {
-        for (const std::string& id : part) {
-            ids.push_back(id);
-        }
-    }
-    return {{"steps", list}, {"current_after", ids}};
+    return {{"steps", list}, {"current_after", revision::all_ids(after)}};
 }
 
 ordered_json dry_run_json(

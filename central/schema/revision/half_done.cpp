@@ -1,5 +1,7 @@
 #include "central/schema/revision/half_done.hpp"
 
+#include "central/db/pg/decode.hpp"
+
 namespace tapline::revision {
 
 namespace {
@@ -57,15 +59,20 @@ std::vector<HalfDone> HalfDoneLedger::all(LineageName lineage) {
     for (const pg::Row row : rows) {
         HalfDone one;
         one.lineage = lineage;
-        one.id = row.text(0);
-        one.direction = row.text(1) == "upgrade" ? Direction::upgrade : Direction::downgrade;
-        one.digest = row.text(2);
-        one.pieces = row.integer(3);
-        one.started = row.boolean(4);
-        one.before = row.text(5);
-        one.last_key = row.text(6);
-        one.rows = row.integer(7);
-        one.began_at = row.text(8);
+        std::string_view direction;
+        pg::decode_into(
+            row,
+            one.id,
+            direction,
+            one.digest,
+            one.pieces,
+            one.started,
+            one.before,
+            one.last_key,
+            one.rows,
+            one.began_at
+        );
+        one.direction = direction == "upgrade" ? Direction::upgrade : Direction::downgrade;
         found.push_back(std::move(one));
     }
     return found;

@@ -1,7 +1,7 @@
 // A version table may name revisions for which there is no file here. Pure.
 #pragma once
 
-#include "common/revision/lineage.hpp"
+#include "central/schema/revision/lineage_set.hpp"
 
 namespace tapline::revision {
 
@@ -17,6 +17,15 @@ namespace tapline::revision {
     const Lineage& lineage, const std::vector<std::string>& heads
 ) {
     return lineage.with_ancestors(heads_with_files(lineage, heads));
+}
+
+/// Returns the heads of all lineages in one list.
+[[nodiscard]] inline std::vector<std::string> all_ids(const AppliedHeads& heads) {
+    std::vector<std::string> ids;
+    for (const std::vector<std::string>& part : heads) {
+        ids.insert(ids.end(), part.begin(), part.end());
+    }
+    return ids;
 }
 
 }  // namespace tapline::revision

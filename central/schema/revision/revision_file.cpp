@@ -1,9 +1,6 @@
 #include "central/schema/revision/revision_file.hpp"
 
-#include <array>
 #include <cerrno>
-#include <fstream>
-#include <iostream>
 #include <system_error>
 #include <utility>
 
@@ -14,6 +11,8 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::revision {
 
@@ -34,44 +33,10 @@ namespace fs = std::filesystem;
 }
 
 /// Removes the temporary file unless it was renamed.
-class Temporary {
-  public:
-    explicit Temporary(fs::path path) : path_(std::move(path)) {
-        handle_ = open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-        if (handle_ < 0) {
-            fail_write(path_, errno);
-        }
-    }
+struct TemporaryFile {
+    fs::path path;
 
-    Temporary(const Temporary&) = delete;
-    Temporary& operator=(const Temporary&) = delete;
-
-    ~Temporary() {
-        if (handle_ >= 0) {
-            close(handle_);
-        }
-        unlink(path_.c_str());
-    }
-
-    void write(std::string_view bytes) {
-        while (!bytes.empty()) {
-            const ssize_t written = ::write(handle_, bytes.data(), bytes.size());
-            if (written < 0 && errno == EINTR) {
-                continue;
-            }
-            if (written < 0) {
-                fail_write(path_, errno);
-            }
-            bytes.remove_prefix(static_cast<std::size_t>(written));
-        }
-        if (fsync(handle_) != 0 || close(std::exchange(handle_, -1)) != 0) {
-            fail_write(path_, errno);
-        }
-    }
-
-  private:
-    fs::path path_;
-    int handle_ = -1;
+    ~TemporaryFile() { unlink(path.c_str()); }
 };
 
 /// False: target exists. File systems without RENAME_NOREPLACE take a hard link, which doesn't
@@ -89,25 +54,19 @@ bool rename_new(const fs::path& from, const fs::path& to) {
     fail_write(to, errno);
 }
 
-void sync_directory(const fs::path& directory) {
-    const int handle = open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (handle < 0 || fsync(handle) != 0) {
-        const int error = errno;
-        if (handle >= 0) {
-            close(handle);
-        }
-        fail_write(directory, error);
-    }
-    close(handle);
-}
-
 }  // namespace
 
 void write_new_file(const fs::path& directory, const std::string& name, std::string_view bytes) {
     const fs::path path = directory / name;
     const fs::path hidden = directory / fmt::format(".{}.{}.tmp", name, getpid());
-    Temporary temporary(hidden);
-    temporary.write(bytes);
+    FileDescriptor file(open(hidden.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644));
+    if (!file) {
+        fail_write(hidden, errno);
+    }
+    const TemporaryFile temporary{hidden};
+    if (!write_all(file.get(), bytes) || fsync(file.get()) != 0 || close(file.release()) != 0) {
+        fail_write(hidden, errno);
+    }
     if (!rename_new(hidden, path)) {
         throw Error(
             ErrorKind::usage,
@@ -116,22 +75,15 @@ void write_new_file(const fs::path& directory, const std::string& name, std::str
             "choose another id or message, or remove that file first"
         );
     }
-    sync_directory(directory);
+    if (!sync_path(directory)) {
+        fail_write(directory, errno);
+    }
 }
 
 std::string read_input(const std::string& path, std::size_t max_bytes) {
-    std::ifstream file;
-    if (path != "-") {
-        file.open(path, std::ios::binary);
-    }
-    std::istream& in = path == "-" ? std::cin : file;
-    std::string bytes;
-    std::array<char, 65'536> piece{};
-    while (in && bytes.size() <= max_bytes) {
-        in.read(piece.data(), piece.size());
-        bytes.append(piece.data(), static_cast<std::size_t>(in.gcount()));
-    }
-    if (!in.eof() || bytes.size() > max_bytes) {
+    auto bytes =
+        path == "-" ? read_up_to(STDIN_FILENO, max_bytes + 1) : try_read_file(path, max_bytes);
+    if (!bytes || bytes->size() > max_bytes) {
         throw Error(
             ErrorKind::usage,
             "file_read",
@@ -143,7 +95,7 @@ std::string read_input(const std::string& path, std::size_t max_bytes) {
             "check the path and its permissions"
         );
     }
-    return bytes;
+    return std::move(*bytes);
 }
 
 }  // namespace tapline::revision

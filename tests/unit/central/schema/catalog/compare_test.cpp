@@ -133,20 +133,20 @@ TEST_CASE("Compare.TheJsonIsTheContracts") {
     other["table a column x"].attributes["not null"] = "yes";
     other["view \xff v"] = {};
     other.erase("index i");
-    const auto json = parse_json(findings_json(compare(with(table()), with(other))));
-    REQUIRE(json.at("findings").size() == 3);
-    const auto& removed = json["findings"][0];
+    const auto json = parse_json(json_text(findings_json(compare(with(table()), with(other)))));
+    REQUIRE(json.size() == 3);
+    const auto& removed = json[0];
     CHECK(removed["object"] == "index i");
     CHECK(removed["kind"] == "removed");
     CHECK(removed["found"].is_null());
     CHECK(removed["expected"]["definition"] == "CREATE INDEX i ON a (x)");
-    const auto& changed = json["findings"][1];
+    const auto& changed = json[1];
     CHECK(changed["kind"] == "changed");
     CHECK(changed["expected"] == nlohmann::json{{"type", "integer"}, {"not null", nullptr}});
     CHECK(changed["found"] == nlohmann::json{{"type", "bigint"}, {"not null", "yes"}});
-    CHECK(json["findings"][2]["kind"] == "added");
-    CHECK(json["findings"][2]["expected"].is_null());
-    CHECK(findings_json({}) == R"({"findings":[]})");
+    CHECK(json[2]["kind"] == "added");
+    CHECK(json[2]["expected"].is_null());
+    CHECK(json_text(findings_json({})) == "[]");
 }
 
 TEST_CASE("Catalog.EachLineageGetsItsPart") {
