@@ -16,6 +16,7 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/revision/errors.hpp"
 #include "common/spdlog.hpp"
 #include "common/strings.hpp"
 
@@ -175,11 +176,12 @@ int run_program(int argc, char** argv) {
         return context.exit_code;
     } catch (const Error& error) {
         // With --current no database is asked.
-        const Error fitted = line.given_option("--current").empty()
-                                 ? with_production_hint(context, line.given_option("--dir"), error)
-                                 : error;
-        // The original may be of a derived type, which has more to report.
-        return report_error(context, fitted.hint() == error.hint() ? error : fitted);
+        if (line.given_option("--current").empty()) {
+            if (const auto hint = production_hint(context, line.given_option("--dir"), error)) {
+                return report_error(context, revision::with_hint(error, *hint));
+            }
+        }
+        return report_error(context, error);
     }
 }
 

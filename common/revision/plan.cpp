@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/revision/errors.hpp"
 #include "common/revision/resolve.hpp"
 #include "common/strings.hpp"
 
@@ -111,7 +112,7 @@ Ids roots_above(const Lineage& lineage, const DowngradeTarget& target) {
 IdSet applied_set(const Lineage& lineage, const std::vector<std::string>& heads) {
     for (const std::string& id : heads) {
         if (lineage.find(id) == nullptr) {
-            throw Error(
+            throw VersionTableError(
                 ErrorKind::usage,
                 "not_found",
                 fmt::format("the database is at {}, and no file has that id", id),

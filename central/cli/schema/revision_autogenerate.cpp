@@ -1,7 +1,6 @@
 #include "central/cli/schema/revision_autogenerate.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
@@ -14,6 +13,7 @@
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/revision_file.hpp"
 #include "common/error.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -130,13 +130,14 @@ class Autogeneration {
             try {
                 session.run(each.text);
             } catch (const Error& error) {
-                throw Error(
-                    error.kind(),
-                    error.code(),
-                    fmt::format("{} line {}: {}", shown_as, each.line, error.what()),
-                    "the file is run in an empty scratch database; `pg_dump --schema-only "
-                    "--no-owner --no-privileges` makes a suitable file",
-                    error.sqlstate()
+                throw revision::StatementError(
+                    shown_as,
+                    each.line,
+                    revision::with_hint(
+                        error,
+                        "the file is run in an empty scratch database; `pg_dump --schema-only "
+                        "--no-owner --no-privileges` makes a suitable file"
+                    )
                 );
             }
         }
@@ -224,32 +225,16 @@ class Autogeneration {
             if (back && input_.first.revises.size() == 1) {
                 runner.downgrade(input_.first.revises.front());
             }
-        } catch (const Error& error) {
-            result.failure = failure_in(error.what(), files);
-            if (!result.failure) {
+        } catch (const revision::StatementError& error) {
+            const bool in_draft = std::ranges::any_of(files, [&](const draft::DraftFile& file) {
+                return file.file.name == error.file();
+            });
+            if (!in_draft) {
                 throw;
             }
+            result.failure = draft::TrialFailure{error.file(), error.line(), error.cause()};
         }
         return result;
-    }
-
-    /// "FILE line N: …", as the runner says it of one of these files.
-    static std::optional<draft::TrialFailure> failure_in(
-        const std::string& what, const std::vector<draft::DraftFile>& files
-    ) {
-        constexpr std::string_view word = " line ";
-        for (const draft::DraftFile& file : files) {
-            const std::string& name = file.file.name;
-            if (!what.starts_with(name + std::string(word))) {
-                continue;
-            }
-            const char* const begin = what.data() + name.size() + word.size();
-            int line = 0;
-            const auto read = std::from_chars(begin, what.data() + what.size(), line);
-            const auto rest = static_cast<std::size_t>(read.ptr - what.data());
-            return draft::TrialFailure{name, line, what.substr(std::min(rest + 2, what.size()))};
-        }
-        return std::nullopt;
     }
 
     const AutogenerateInput& input_;

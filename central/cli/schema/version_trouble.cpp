@@ -8,6 +8,7 @@
 
 #include "central/cli/support/production_hints.hpp"
 #include "central/db/access/environment.hpp"
+#include "central/schema/autogenerate/name.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/read.hpp"
@@ -171,13 +172,10 @@ void find_renames(const Context& context, const RevisionOptions& options, Recogn
     }
     const std::vector<draft::Item> items = repair_items(context, options, one);
     for (const draft::Item& item : items) {
-        const bool renames = item.up.find(" RENAME CONSTRAINT ") != std::string::npos ||
-                             item.up.starts_with("ALTER INDEX ");
-        // The draft's item for the other name only refers to this one.
-        const auto other = std::ranges::find_if(items, [&item](const draft::Item& each) {
-            return each.decide.starts_with(fmt::format("see {},", item.object));
-        });
-        if (renames && other != items.end()) {
+        const draft::Word object = draft::read_word(item.object);
+        if ((object.kind == "index" || object.part_kind == "constraint") &&
+            !item.renamed_to.empty() &&
+            std::ranges::find(items, item.renamed_to, &draft::Item::object) != items.end()) {
             one.renames.push_back(item.up);
         }
     }
@@ -198,6 +196,31 @@ std::string renaming_words(const std::vector<Recognition>& all, bool on_lines) {
                              sql,
                              on_lines ? "\n" : " "
                          );
+}
+
+bool suggests_wrong_version(const Error& error) {
+    // duplicate and undefined: table, column, object
+    constexpr std::array<std::string_view, 6> states{
+        "42P07", "42701", "42710", "42P01", "42703", "42704"};
+    return has_item(states, error.sqlstate());
+}
+
+std::optional<std::string> owner_hint(const Context& context) {
+    try {
+        pg::Session session(context.connect_options());
+        const pg::Result rows = session.run(owner_sql);
+        if (rows[0].text(0) != rows[0].text(1)) {
+            return fmt::format(
+                "{} may not do this: connect as {}, which owns the schema, or as a login that is a "
+                "member of it",
+                rows[0].text(1),
+                rows[0].text(0)
+            );
+        }
+    } catch (const Error&) {
+        // The first error is the one that counts.
+    }
+    return std::nullopt;
 }
 
 }  // namespace
@@ -415,51 +438,31 @@ void refuse_unstamped(
     );
 }
 
-bool may_be_misplaced(const Error& error) {
-    // duplicate and undefined: table, column, object
-    constexpr std::array<std::string_view, 6> states{
-        "42P07", "42701", "42710", "42P01", "42703", "42704"};
-    return has_item(states, error.sqlstate());
-}
-
-void throw_with_mend(const Context& context, const RevisionOptions& options, const Error& error) {
-    std::string hint;
+std::optional<std::string> repair_hint(
+    const Context& context, const RevisionOptions& options, const Error& error
+) {
+    if (error.code() == "insufficient_privilege") {
+        return owner_hint(context);
+    }
+    if (error.code() != "unknown_revision" && !suggests_wrong_version(error)) {
+        return std::nullopt;
+    }
     try {
         const std::vector<Recognition> all = recognise(context, options);
-        const std::string mend = mending_words(all, options, "`");
-        const std::string words = all_words(all);
-        if (words.empty()) {
-            hint = error.hint();
-        } else if (mend.empty()) {
-            hint = words;
-        } else {
-            hint = has_files_elsewhere(all) ? fmt::format("{}; {}", mend, words)
-                                            : fmt::format("{}; {}", words, mend);
+        const std::string advice = mending_words(all, options, "`");
+        std::string message = all_words(all);
+        if (message.empty()) {
+            return std::nullopt;
         }
+        if (advice.empty()) {
+            return message;
+        }
+        return has_files_elsewhere(all) ? fmt::format("{}; {}", advice, message)
+                                        : fmt::format("{}; {}", message, advice);
     } catch (const Error& why) {
         // The first error is the one that counts; its own hint names `recognise`.
-        hint = fmt::format("{} (`recognise` was tried and failed: {})", error.hint(), why.what());
+        return fmt::format("{} (`recognise` was tried and failed: {})", error.hint(), why.what());
     }
-    throw Error(error.kind(), error.code(), error.what(), hint, error.sqlstate());
-}
-
-void throw_with_owner(const Context& context, const Error& error) {
-    std::string hint = error.hint();
-    try {
-        pg::Session session(context.connect_options());
-        const pg::Result rows = session.run(owner_sql);
-        if (rows[0].text(0) != rows[0].text(1)) {
-            hint = fmt::format(
-                "{} may not do this: connect as {}, which owns the schema, or as a login that is a "
-                "member of it",
-                rows[0].text(1),
-                rows[0].text(0)
-            );
-        }
-    } catch (const Error&) {
-        // The first error is the one that counts.
-    }
-    throw Error(error.kind(), error.code(), error.what(), hint, error.sqlstate());
 }
 
 }  // namespace tapline::cli

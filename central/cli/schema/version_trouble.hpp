@@ -12,7 +12,7 @@
 #include "central/schema/autogenerate/draft.hpp"
 #include "central/schema/catalog/recognise.hpp"
 #include "central/schema/revision/version_state.hpp"
-#include "common/error.hpp"
+#include "common/revision/errors.hpp"
 
 namespace tapline::cli {
 
@@ -95,31 +95,21 @@ void refuse_unstamped(
     const revision::AppliedHeads& applied
 );
 
-/// A statement named what isn't there, or made what is: as a rule the version table doesn't fit.
-[[nodiscard]] bool may_be_misplaced(const Error& error);
-
-/// The error again, with the command in its hint where there is one.
-[[noreturn]] void throw_with_mend(
+/// Returns a better hint if a wrong version table or a missing privilege caused the error.
+[[nodiscard]] std::optional<std::string> repair_hint(
     const Context& context, const RevisionOptions& options, const Error& error
 );
 
-/// The error again, with the role that may do it in its hint.
-[[noreturn]] void throw_with_owner(const Context& context, const Error& error);
-
-/// Runs the call; an error of it that a version table causes gets the command into its hint, one of
-/// a role that may not do it the role that may.
+/// Runs the call and adds repair_hint() to its errors.
 template <typename Call>
 auto naming_the_mend(const Context& context, const RevisionOptions& options, Call&& call) {
     try {
         return call();
     } catch (const Error& error) {
-        if (error.code() == "insufficient_privilege") {
-            throw_with_owner(context, error);
+        if (const auto hint = repair_hint(context, options, error)) {
+            throw revision::with_hint(error, *hint);
         }
-        if (error.code() != "unknown_revision" && !may_be_misplaced(error)) {
-            throw;
-        }
-        throw_with_mend(context, options, error);
+        throw;
     }
 }
 

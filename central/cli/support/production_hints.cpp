@@ -8,6 +8,7 @@
 #include "central/db/access/environment.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
@@ -16,10 +17,9 @@ namespace tapline::cli {
 namespace {
 
 bool suggests_stamp(const Error& error) {
-    const auto has = [&error](const char* words) {
-        return error.hint().find(words) != std::string::npos;
-    };
-    return has("tapline-central stamp") || has("stamp --purge") || has("`stamp`");
+    constexpr std::string_view codes[] = {"half_done", "digest_changed", "not_at_head"};
+    return has_item(codes, error.code()) ||
+           dynamic_cast<const revision::VersionTableError*>(&error) != nullptr;
 }
 
 bool may_want_grants(const Context& context, const Error& error) {
@@ -121,25 +121,24 @@ std::string plan_grants_words(pg::Session& session, const std::string& directory
     );
 }
 
-Error with_production_hint(
+std::optional<std::string> production_hint(
     const Context& context, const std::string& directory, const Error& error
 ) {
     try {
         const bool grants = may_want_grants(context, error);
         if (!grants && !suggests_stamp(error)) {
-            return error;
+            return std::nullopt;
         }
         pg::Session session(context.connect_options());
         if (!access::is_production(session)) {
-            return error;
+            return std::nullopt;
         }
-        const std::string hint = grants ? error.hint() + "; to apply only the grants, " +
-                                              plan_grants_words(session, directory)
-                                        : instead_of_stamp(context, directory, error);
-        return {error.kind(), error.code(), error.what(), hint, error.sqlstate()};
+        return grants ? error.hint() + "; to apply only the grants, " +
+                            plan_grants_words(session, directory)
+                      : instead_of_stamp(context, directory, error);
     } catch (const Error&) {
         // The first error is the one that counts.
-        return error;
+        return std::nullopt;
     }
 }
 

@@ -24,9 +24,9 @@ namespace tapline::cli {
 /// verb's --dir, or empty.
 [[nodiscard]] std::string plan_grants_words(pg::Session& session, const std::string& directory);
 
-/// The error, with another hint if its own leads nowhere on this database. The code that throws
+/// Returns another hint if the error's own can't be followed on this database. The code that throws
 /// doesn't know the environment: it also runs offline and on copies. Throws no Error.
-[[nodiscard]] Error with_production_hint(
+[[nodiscard]] std::optional<std::string> production_hint(
     const Context& context, const std::string& directory, const Error& error
 );
 

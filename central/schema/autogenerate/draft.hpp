@@ -69,6 +69,8 @@ struct Item {
     /// The column that it makes; its table is in `table`.
     std::string column{};
     std::pair<std::string, std::string> table{};
+    /// For a proposed rename, the object under its new name.
+    std::string renamed_to{};
 
     [[nodiscard]] bool proposed() const noexcept { return !decide.empty(); }
 };

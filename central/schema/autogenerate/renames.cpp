@@ -104,7 +104,7 @@ std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
             const Word from = read_word(old[i]);
             const Word word = read_word(to);
             const bool breaks = from.kind == "table";
-            propose(
+            Item& rename = propose(
                 old[i],
                 rename_sql(from, word),
                 rename_sql(word, from),
@@ -116,6 +116,7 @@ std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
                     breaks ? " (clients that use the old name fail from then on)" : ""
                 )
             );
+            rename.renamed_to = to;
             Item& other = propose(
                 to,
                 "",

@@ -12,6 +12,7 @@
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
+#include "common/revision/errors.hpp"
 
 namespace tapline::catalog {
 
@@ -118,7 +119,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
     revision::Runner runner(set, quiet(options.connect));
     const revision::AppliedHeads heads = options.heads ? *options.heads : runner.applied();
     if (at_base(heads)) {
-        throw Error(
+        throw revision::VersionTableError(
             ErrorKind::refused,
             "no_revision",
             "the database is at no revision, so there is no schema to compare it with",

@@ -7,6 +7,7 @@
 #include "central/db/sql/parse_tree.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/errors.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
 
@@ -137,20 +138,17 @@ std::optional<AloneStatement> find_alone(const std::string& sql) {
 AloneStatement read_alone(const Revision& revision, const Statement& statement) {
     Found found = find_alone(statement.text);
     if (!found) {
-        throw Error(
+        const Error cause(
             ErrorKind::usage,
             "not_alone",
-            fmt::format(
-                "{} line {}: transaction=off doesn't allow this statement, because after a crash "
-                "tapline couldn't tell whether it ran",
-                revision.file,
-                statement.line
-            ),
+            "transaction=off doesn't allow this statement, because after a crash "
+            "tapline couldn't tell whether it ran",
             fmt::format(
                 "transaction=off allows only {}; put everything else into a revision of its own",
                 closed_list
             )
         );
+        throw StatementError(revision.file, statement.line, cause);
     }
     return std::move(*found);
 }

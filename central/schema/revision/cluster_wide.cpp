@@ -7,6 +7,7 @@
 
 #include "central/db/sql/parse_tree.hpp"
 #include "common/error.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
@@ -63,18 +64,15 @@ void refuse_cluster_wide(pg::Session& session, const Revision& revision, Directi
         if (!session.run(in_scratch_sql)[0].boolean(0)) {
             return;
         }
-        throw Error(
+        const Error cause(
             ErrorKind::refused,
             "cluster_wide",
-            fmt::format(
-                "{} line {} changes roles, databases or the server, which would also affect the "
-                "live database, although this run is only a trial",
-                revision.file,
-                statement.line
-            ),
+            "changes roles, databases or the server, which would also affect the "
+            "live database, although this run is only a trial",
             "take that statement out of the revision: roles and their rights on databases are set "
             "up by hand, or with `tapline-central grants`"
         );
+        throw StatementError(revision.file, statement.line, cause, " ");
     }
 }
 

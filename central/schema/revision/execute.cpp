@@ -14,6 +14,7 @@
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -351,7 +352,7 @@ void Runner::refuse_unknown(const AppliedHeads& heads) const {
     for (std::size_t i = 0; i < set_.size(); ++i) {
         for (const std::string& id : heads[i]) {
             if (set_[i].lineage.find(id) == nullptr) {
-                throw Error(
+                throw VersionTableError(
                     ErrorKind::refused,
                     "unknown_revision",
                     fmt::format(

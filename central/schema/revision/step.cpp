@@ -10,6 +10,7 @@
 #include "central/schema/revision/rules_table.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/errors.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::revision {
@@ -111,13 +112,14 @@ void StepRunner::statement(std::size_t index) {
         session_.run(one.text);
     } catch (const Error& error) {
         const bool guard = raised_on_purpose(error.sqlstate());
-        throw Error(
+        const Error cause(
             guard ? ErrorKind::refused : error.kind(),
             guard ? "refused_by_revision" : error.code(),
-            fmt::format("{} line {}: {}", revision_.file, one.line, error.what()),
+            error.what(),
             hint_for(error),
             error.sqlstate()
         );
+        throw StatementError(revision_.file, one.line, cause);
     }
     tell(index, true);
 }

@@ -11,6 +11,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/errors.hpp"
 #include "common/sha256.hpp"
 
 namespace tapline::revision {
@@ -339,30 +340,30 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
         if (session_.is_open()) {
             probe.clear_leftovers(options_.say);
         }
-        throw Error(
-            error.kind(),
-            error.code(),
-            fmt::format("{} line {}: {}", revision_.file, one.line, error.what()),
-            "the earlier statements stay applied; fix the cause and run the same command again to "
-            "continue here",
-            error.sqlstate()
+        throw StatementError(
+            revision_.file,
+            one.line,
+            with_hint(
+                error,
+                "the earlier statements stay applied; fix the cause and run the same command again "
+                "to "
+                "continue here"
+            )
         );
     }
     if (builds_index && piece.alone.kind == AloneKind::create_index && !probe.happened({})) {
-        throw Error(
+        const Error missing(
             ErrorKind::pg,
             "index_missing",
             fmt::format(
-                "{} line {}: PostgreSQL reported success, but there is no valid index {} "
-                "on {}",
-                revision_.file,
-                one.line,
+                "PostgreSQL reported success, but there is no valid index {} on {}",
                 piece.alone.name,
                 piece.alone.relation
             ),
             "check whether another table has an index of that name; if so, give the new index "
             "another name"
         );
+        throw StatementError(revision_.file, one.line, missing);
     }
 }
 
@@ -410,12 +411,14 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at, bool beside_writers
                 rows = run_page(*pages, piece.first, at, !beside_writers);
             });
         } catch (const Error& error) {
-            throw Error(
-                error.kind(),
-                error.code(),
-                fmt::format("{} line {}: {}", revision_.file, one.line, error.what()),
-                error.hint() + "; finished pages are kept, and the same command resumes from there",
-                error.sqlstate()
+            throw StatementError(
+                revision_.file,
+                one.line,
+                with_hint(
+                    error,
+                    error.hint() +
+                        "; finished pages are kept, and the same command resumes from there"
+                )
             );
         }
         if (const std::string line = rate.line(at.rows, false); !line.empty()) {
