@@ -1,6 +1,7 @@
 #include "central/schema/autogenerate/options.hpp"
 
 #include "central/schema/autogenerate/name.hpp"
+#include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::draft {
@@ -25,6 +26,16 @@ std::string take_brackets(std::string_view& text) {
 }
 
 }  // namespace
+
+std::size_t find_keyword(std::string_view definition, std::string_view keyword) {
+    for (const revision::Token& token :
+         revision::tokenize(definition, revision::Dialect::postgres)) {
+        if (revision::is_word(token, keyword)) {
+            return token.offset;
+        }
+    }
+    return std::string_view::npos;
+}
 
 std::vector<std::string> split_list(std::string_view text) {
     std::vector<std::string> parts;

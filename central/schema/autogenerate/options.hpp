@@ -25,4 +25,7 @@ struct KeyText {
 /// False: it is none of the two.
 [[nodiscard]] bool read_key(std::string_view definition, KeyText& key);
 
+/// Returns the offset of a reserved word outside strings and quoted names, or npos.
+[[nodiscard]] std::size_t find_keyword(std::string_view definition, std::string_view keyword);
+
 }  // namespace tapline::draft

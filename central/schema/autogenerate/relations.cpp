@@ -104,8 +104,9 @@ void add_key(Builder& builder, const std::string& object, const KeyText& key) {
 }
 
 std::string referenced_table(const std::string& definition) {
-    const std::size_t at = definition.find(" REFERENCES ");
-    return at == std::string::npos ? std::string() : definition.substr(at + 12);
+    constexpr std::string_view keyword = "REFERENCES";
+    const std::size_t at = find_keyword(definition, keyword);
+    return at == std::string::npos ? std::string() : definition.substr(at + keyword.size() + 1);
 }
 
 /// What is said of an index by statements of its own, each after a line end.
@@ -268,8 +269,9 @@ void add_index(Builder& builder, const std::string& object) {
     const bool fresh = !builder.sides.head.objects.contains(index.of);
     Item item{.object = object, .stage = fresh ? Stage::main : Stage::indexes, .rank = Rank::index};
     if (is.contains("tablespace")) {
+        const std::size_t where = find_keyword(definition, "WHERE");
         definition.insert(
-            std::min(definition.find(" WHERE ("), definition.size()),
+            where == std::string::npos ? definition.size() : where - 1,
             " TABLESPACE " + identifier(value_of(is, "tablespace"))
         );
     }
@@ -279,7 +281,7 @@ void add_index(Builder& builder, const std::string& object) {
     } else {
         item.down = fmt::format("DROP INDEX CONCURRENTLY {};", word.sql());
     }
-    if (!fresh && definition.find(" ON ONLY ") != std::string::npos) {
+    if (!fresh && find_keyword(definition, "ONLY") != std::string::npos) {
         builder.propose(
             object,
             definition + ";",

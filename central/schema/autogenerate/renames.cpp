@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/autogenerate/builder.hpp"
+#include "central/schema/autogenerate/options.hpp"
 
 namespace tapline::draft {
 
@@ -46,13 +47,14 @@ std::string shape(const Objects& objects, const std::string& object) {
         attributes["definition"] = value_of(it.attributes, "definition");
     } else if (word.kind == "index") {
         text = "index of " + it.of;
-        std::string definition = value_of(it.attributes, "definition");
-        const std::size_t name = definition.find(" " + identifier(word.name) + " ON ");
-        if (name == std::string::npos) {
+        const std::string definition = value_of(it.attributes, "definition");
+        const std::size_t table = find_keyword(definition, "ON");
+        if (table == std::string::npos) {
             return {};
         }
+        // The index's name stands between these two keywords.
         attributes["definition"] =
-            definition.substr(0, name) + definition.substr(name + 1 + identifier(word.name).size());
+            definition.substr(0, find_keyword(definition, "INDEX")) + definition.substr(table);
     } else {
         return {};
     }

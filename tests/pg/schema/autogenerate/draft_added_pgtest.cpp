@@ -245,6 +245,18 @@ TEST_CASE("Draft.ValuesOfAnEnumerationGetTheirPlace") {
     CHECK(drafted.proposed.empty());
 }
 
+TEST_CASE("Draft.KeywordsInStringsAndNamesAreIgnored") {
+    const Drafted drafted = draft_of(
+        R"(CREATE TABLE g (id int); CREATE TABLE t ("a REFERENCES b" int, note text);)",
+        "CREATE INDEX t_note ON t (note) WHERE note <> ' ON ONLY '; "
+        "ALTER TABLE g ADD UNIQUE (id); "
+        R"(ALTER TABLE t ADD FOREIGN KEY ("a REFERENCES b") REFERENCES g (id))"
+    );
+    check_sound(drafted);
+    CHECK(drafted.proposed == std::vector<std::string>{});
+    CHECK(drafted.left.empty());
+}
+
 TEST_CASE("Draft.ColumnsOfANewTableKeepTheirOrder") {
     const Drafted drafted =
         draft_of("CREATE TABLE g (id int);", "CREATE TABLE t (z int, m int, a int)");
