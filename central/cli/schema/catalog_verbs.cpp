@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/schema/version_trouble.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/private_server.hpp"
@@ -18,6 +17,7 @@
 #include "central/schema/catalog/names.hpp"
 #include "central/schema/catalog/privileges.hpp"
 #include "central/schema/catalog/read.hpp"
+#include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"

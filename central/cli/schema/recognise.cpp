@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "central/cli/schema/version_trouble.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "common/command_line.hpp"
 

@@ -7,8 +7,8 @@
 
 #include "central/cli/schema/revision_entries.hpp"
 #include "central/cli/schema/revision_text.hpp"
-#include "central/cli/schema/version_trouble.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/schema/revision_autogenerate.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/schema/autogenerate/autogenerate.hpp"
 #include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"

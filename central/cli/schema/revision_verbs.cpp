@@ -7,12 +7,12 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/revision_text.hpp"
-#include "central/cli/schema/version_trouble.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/production_hints.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/parity.hpp"

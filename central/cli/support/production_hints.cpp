@@ -4,8 +4,8 @@
 
 #include <fmt/format.h>
 
-#include "central/cli/schema/version_trouble.hpp"
 #include "central/db/access/environment.hpp"
+#include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/revision/errors.hpp"

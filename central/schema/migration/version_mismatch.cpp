@@ -1,4 +1,4 @@
-#include "central/cli/schema/version_trouble.hpp"
+#include "central/schema/migration/version_mismatch.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "central/cli/schema/revision_autogenerate.hpp"
+#include "central/schema/autogenerate/autogenerate.hpp"
 
 #include <algorithm>
 
