@@ -119,7 +119,7 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
         return fmt::format(
             "Set page_role = {} under [change] in central.toml, then {}",
             exact_json_text(Json(options.page_role)),
-            plan_grants_words(session, "")
+            plan_grants_advice(session, "")
         );
     }
     const bool gateway = !options.gateway_role.empty();
@@ -128,7 +128,7 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
         "in central.toml, then {}",
         gateway ? "gateway_role" : "app_role",
         exact_json_text(Json(gateway ? options.gateway_role : options.role)),
-        plan_grants_words(session, "")
+        plan_grants_advice(session, "")
     );
 }
 

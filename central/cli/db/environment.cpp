@@ -8,7 +8,7 @@
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
-#include "central/schema/revision/ledger.hpp"
+#include "central/schema/migration/stamp.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -38,10 +38,7 @@ void run_environment(const Context& context, const EnvironmentOptions& options) 
                 )
             );
         }
-        if (!access::set_environment(session, wanted)) {
-            revision::Ledger(session).bootstrap(revision::LineageName::tapline);
-            static_cast<void>(access::set_environment(session, wanted));
-        }
+        migration::set_environment(session, wanted);
         found = access::environment_of(session);
     }
     print(

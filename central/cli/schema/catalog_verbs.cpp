@@ -10,16 +10,15 @@
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/private_server.hpp"
+#include "central/schema/autogenerate/name.hpp"
 #include "central/schema/autogenerate/repair.hpp"
-#include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/names.hpp"
 #include "central/schema/catalog/privileges.hpp"
 #include "central/schema/catalog/read.hpp"
-#include "central/schema/migration/version_mismatch.hpp"
+#include "central/schema/migration/drift.hpp"
 #include "central/schema/preflight/parity.hpp"
-#include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -121,9 +120,10 @@ void tell_about_comments(const std::vector<catalog::Finding>& findings) {
 void tell_about_tables(const std::vector<catalog::Finding>& findings) {
     std::vector<std::string> tables;
     for (const catalog::Finding& finding : findings) {
-        if (finding.change == catalog::Change::added && finding.object.starts_with("table ") &&
-            finding.object.find(' ', 6) == std::string::npos) {
-            tables.push_back(finding.object.substr(6));
+        const draft::Word object = draft::read_word(finding.object);
+        if (finding.change == catalog::Change::added && object.kind == "table" &&
+            object.part_kind.empty()) {
+            tables.push_back(object.rest);
         }
     }
     if (!tables.empty()) {
@@ -162,48 +162,26 @@ void tell_about_owners(
 }
 
 void run_check(Context& context, const CatalogOptions& options) {
-    catalog::CheckOptions check;
-    check.connect = context.connect_options();
-    check.only = options.files.only();
-    check.directory = options.files.root();
-    std::size_t stand = 0;
-    check.stands = [&](const catalog::Finding&) { ++stand; };
-    preflight::RepairSql sql;
-    catalog::Owners owners;
-    bool only_tapline = false;
+    const auto result = migration::check_drift(options.files.scope(context), options.sql);
+    const std::vector<catalog::Finding>& findings = result.findings;
     if (options.sql) {
-        sql.listen(check);
+        print(
+            context,
+            {{"reconcile", preflight::repair_json(result.repairs)}},
+            draft::script_of(result.repairs)
+        );
     } else {
-        check.look = [&](const catalog::Catalog&, const catalog::Catalog& live) {
-            owners = live.owners;
-        };
+        report_findings(context, findings, result.accepted, result.only_tapline);
     }
-    const std::vector<catalog::Finding> findings = naming_the_mend(context, options.files, [&] {
-        {
-            pg::Session session(check.connect);
-            check.accepted = catalog::read_accepted(session);
-            only_tapline = !check.directory && check.only != revision::LineageName::app &&
-                           revision::keeps_alembic(session);
-        }
-        return catalog::check_database(load_needed(context, options.files), check);
-    });
-    if (options.sql) {
-        const std::vector<draft::Item> items = sql.about(findings);
-        print(context, {{"reconcile", preflight::repair_json(items)}}, draft::script_of(items));
-        context.exit_code = findings.empty() ? 0 : 1;
-    } else {
-        report_findings(context, findings, stand, only_tapline);
-    }
-    if (std::ranges::all_of(findings, catalog::is_comment_only)) {
-        context.exit_code = 0;
-    }
+    context.exit_code =
+        std::ranges::all_of(findings, catalog::is_comment_only) ? 0 : negative_finding;
     tell_about_comments(findings);
     tell_about_tables(findings);
-    tell_about_owners(findings, owners);
-    if (stand > 0) {
+    tell_about_owners(findings, result.owners);
+    if (result.accepted > 0) {
         std::cerr << fmt::format(
             "{} ignored; `tapline-central accepted` lists them\n",
-            counted(stand, "accepted difference")
+            counted(result.accepted, "accepted difference")
         );
     }
 }
@@ -220,7 +198,8 @@ void run_snapshot(Context& context, CatalogOptions options) {
             "name it with --dir DIR, or run this in the source tree"
         );
     }
-    const revision::LineageSet set = load_needed(context, options.files);
+    tell_passed_over(options.files.directory);
+    const revision::LineageSet set = migration::load_with_dependencies({options.files, {}});
     const std::optional<revision::LineageName> only = options.files.only();
     std::optional<pg::PrivateServer> server;
     const pg::ConnectOptions connect = server_or_private(context, server);

@@ -1,9 +1,11 @@
 // recognise: which revision a database is, whatever its version table says; changes nothing.
-#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
+#include "central/cli/schema/revision_text.hpp"
+#include "central/cli/support/revision_options.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/fit.hpp"
 #include "central/schema/catalog/finding_json.hpp"
@@ -17,11 +19,11 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-Json one_json(const Recognition& one, const std::vector<draft::Item>& items) {
+Json one_json(const migration::Recognition& one, const std::vector<draft::Item>& items) {
     return {
         {"lineage", to_string(one.lineage)},
         {"state", to_string(one.state)},
-        {"message", words_of(one)},
+        {"message", migration::describe(one)},
         {"version_table", one.has_table},
         {"rows", one.rows},
         {"equal", one.equal},
@@ -55,14 +57,15 @@ Json settling_json(const Context& context) {
 }
 
 void run_recognise(Context& context, const RevisionOptions& options) {
-    const std::vector<Recognition> all = recognise(context, options);
-    const std::string command = mending_command(all, options);
+    const migration::Scope scope = options.scope(context);
+    const std::vector<migration::Recognition> all = migration::recognise(scope);
+    const std::string command = migration::repair_command(all, scope);
     Json list = Json::array();
     std::string text;
-    for (const Recognition& one : all) {
-        const std::vector<draft::Item> items = repair_items(context, options, one);
+    for (const migration::Recognition& one : all) {
+        const std::vector<draft::Item> items = migration::repair_items(scope, one);
         list.push_back(one_json(one, items));
-        text += fmt::format("{}: {}\n", to_string(one.lineage), words_of(one));
+        text += fmt::format("{}: {}\n", to_string(one.lineage), migration::describe(one));
         if (!one.is_fine()) {
             text += catalog::findings_text(one.nearest.findings) + preflight::repair_text(items);
             context.exit_code = 1;
@@ -87,13 +90,13 @@ void run_recognise(Context& context, const RevisionOptions& options) {
             bar::partial_fit_text(settling.at("unfilled_columns").get<std::vector<std::string>>()) +
             '\n';
     }
-    const std::string mend = mending_words(all, options, "");
-    text += mend.empty() ? "" : mend + '\n';
+    const std::string advice = migration::repair_advice(all, scope, "");
+    text += advice.empty() ? "" : advice + '\n';
     print(
         context,
         {{"lineages", list},
          {"command", command.empty() ? Json(nullptr) : Json(command)},
-         {"files_first", has_files_elsewhere(all)},
+         {"files_first", migration::has_files_elsewhere(all)},
          {"settling", settling}},
         text
     );

@@ -51,20 +51,6 @@ void print_entries(
     print(context, entries_json(entries, style), entries_text(entries, style));
 }
 
-/// The lineages that an end of a range is about: one, or all when it names none.
-std::vector<std::size_t> lineages_of(const LineageSet& set, const std::string& end) {
-    const revision::Name name = revision::parse_name(end);
-    const bool counts = name.symbol.empty() && !name.label;
-    if (!counts && end != "current" && !(revision::is_keyword(name.symbol) && !name.label)) {
-        return revision::owners_of(set, end);
-    }
-    std::vector<std::size_t> all;
-    for (std::size_t i = 0; i < set.size(); ++i) {
-        all.push_back(i);
-    }
-    return all;
-}
-
 void history(const Context& context, const ListOptions& options) {
     const LineageSet set = options.load();
     const auto range = revision::split_range(options.range.empty() ? ":" : options.range);
@@ -80,8 +66,8 @@ void history(const Context& context, const ListOptions& options) {
     if (options.mark_current || range->from == "current" || range->to == "current") {
         rows = applied_heads(context, options, set);
     }
-    const std::vector<std::size_t> from = lineages_of(set, range->from);
-    const std::vector<std::size_t> to = lineages_of(set, range->to);
+    const std::vector<std::size_t> from = revision::lineages_in_range(set, range->from);
+    const std::vector<std::size_t> to = revision::lineages_in_range(set, range->to);
     std::vector<Entry> entries;
     for (std::size_t i = set.size(); i-- > 0;) {
         if (has_item(from, i) && has_item(to, i)) {
@@ -176,6 +162,15 @@ void tell_half_done(
     }
 }
 
+nlohmann::ordered_json mismatch_json(const migration::Mismatch& mismatch) {
+    using Json = nlohmann::ordered_json;
+    return {
+        {"state", to_string(mismatch.state)},
+        {"message", mismatch.message},
+        {"command", mismatch.command.empty() ? Json(nullptr) : Json(mismatch.command)},
+        {"files_first", mismatch.files_first}};
+}
+
 void add_current_verb(Verb& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
     Verb* verb =
@@ -190,9 +185,11 @@ void add_current_verb(Verb& app, Context& context) {
         nlohmann::ordered_json json = current_json(set, applied);
         std::string text = current_text(set, applied, options->verbose);
         if (!options->current) {
-            if (const auto trouble = find_trouble(context, *options, set, applied)) {
-                json["trouble"] = trouble->json;
-                text += trouble->text;
+            if (const auto mismatch =
+                    migration::find_mismatch(options->scope(context), set, applied)) {
+                json["trouble"] = mismatch_json(*mismatch);
+                text += mismatch->message + '\n';
+                text += mismatch->advice.empty() ? "" : mismatch->advice + '\n';
                 context.exit_code = 1;
             }
             tell_half_done(context, set, json, text);

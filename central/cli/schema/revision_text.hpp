@@ -10,6 +10,11 @@
 
 namespace tapline::cli {
 
+/// What `recognise` and `stamp` say of Likeness::public_creates.
+inline constexpr const char* public_creates_text =
+    "PUBLIC may create tables in schema public, which is allowed: `tapline-central grants "
+    "--app-role ROLE` revokes that privilege\n";
+
 [[nodiscard]] std::string steps_text(
     const revision::LineageSet& set, const std::vector<revision::PartStep>& steps
 );

@@ -1,5 +1,4 @@
 // upgrade, downgrade, stamp, ensure-version: Alembic's words, on both lineages.
-#include <algorithm>
 #include <iostream>
 #include <memory>
 
@@ -12,12 +11,9 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/schema/catalog/finding_json.hpp"
-#include "central/schema/migration/version_mismatch.hpp"
+#include "central/schema/migration/migrate.hpp"
+#include "central/schema/migration/stamp.hpp"
 #include "central/schema/preflight/dry_run.hpp"
-#include "central/schema/preflight/hazards.hpp"
-#include "central/schema/preflight/parity.hpp"
-#include "central/schema/revision/own_tables.hpp"
-#include "central/schema/revision/script.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -53,90 +49,6 @@ void show_offline(
     );
 }
 
-/// Tables whose rows a script of downgrades must not lose, step by step.
-std::vector<std::vector<std::string>> script_guards(
-    const LineageSet& set, const revision::OfflineSteps& offline, const RevisionOptions& options
-) {
-    std::vector<std::vector<std::string>> tables(offline.steps.size());
-    lint::Catalog catalog = preflight::catalog_at(set, offline.from);
-    for (std::size_t i = 0; i < offline.steps.size(); ++i) {
-        const revision::PartStep& step = offline.steps[i];
-        if (step.step.direction == Direction::downgrade && !options.discard_rows) {
-            tables[i] = preflight::dropped_tables(catalog, set[step.part], step.step);
-        }
-    }
-    return tables;
-}
-
-/// Refuses what happens only inside a change. True: an empty database that nobody has said anything
-/// of, which becomes what a developer works on.
-bool allow(const Context& context, Direction direction) {
-    pg::Session session(context.connect_options());
-    const bool is_new = direction == Direction::upgrade &&
-                        access::environment_of(session).source.empty() && access::is_empty(session);
-    if (!is_new) {
-        access::refuse_in_production(session, revision::to_string(direction));
-    }
-    return is_new;
-}
-
-/// Before the first step, which a kill may leave alone there: then it is no empty database any
-/// more.
-void begin_new(const Context& context, const LineageSet& set) {
-    pg::Session session(context.connect_options());
-    revision::Ledger ledger(session);
-    for (const revision::DatabaseLineage& one : set) {
-        ledger.bootstrap(one.name);
-    }
-    access::mark_as_dev(session);
-}
-
-/// The bar's own program may look at its version as it starts, by files that haven't this id.
-void warn_of_alembic(
-    pg::Session& session, const LineageSet& set, const std::vector<revision::PartStep>& steps
-) {
-    // What Alembic has written stands in no log of ours.
-    constexpr std::string_view by_alembic_sql =
-        "SELECT EXISTS (SELECT FROM public.alembic_version v WHERE NOT EXISTS ("
-        "SELECT FROM tapline.revision_log l WHERE l.lineage = 'app' AND l.action = 'upgrade' "
-        "AND v.version_num = ANY (l.heads_after)))";
-    const auto step = std::find_if(steps.begin(), steps.end(), [&set](const auto& one) {
-        return set[one.part].name == revision::LineageName::app;
-    });
-    const bool has_both = session
-                              .run(
-                                  "SELECT to_regclass('public.alembic_version') IS NOT NULL AND "
-                                  "to_regclass('tapline.revision_log') IS NOT NULL"
-                              )[0]
-                              .boolean(0);
-    if (step != steps.end() && has_both && session.run(by_alembic_sql)[0].boolean(0)) {
-        std::cerr << fmt::format(
-            "the bar's own Alembic migrated this database and may not know {}. If the application "
-            "checks the version at startup, first export the ids to its Alembic project "
-            "(`tapline-central export-alembic DIR`)\n",
-            step->step.id
-        );
-    }
-}
-
-/// Installing only our lineage beside revisions that we have no files for leaves those to Alembic.
-void keep_foreign_alembic(
-    const Context& context, const RevisionOptions& options, revision::RunOptions& run
-) {
-    if (options.only() != revision::LineageName::tapline || options.root()) {
-        return;
-    }
-    pg::Session session(context.connect_options());
-    if (revision::Ledger(session).heads(revision::LineageName::tapline).empty() &&
-        revision::is_at_foreign_revision(session)) {
-        run.inside = [](pg::Session& step_session, const std::string&, bool done) {
-            if (done) {
-                revision::set_keeps_alembic(step_session, true);
-            }
-        };
-    }
-}
-
 void migrate(Context& context, const RevisionOptions& options, Direction direction) {
     check_current(options);
     const LineageSet set = options.load_for(context);
@@ -145,12 +57,9 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
         show_offline(context, set, direction, target);
         return;
     }
+    const migration::Request request{direction, target, options.discard_rows};
     if (options.sql) {
-        const revision::OfflineSteps offline = revision::plan_set_offline(set, direction, target);
-        if (direction == Direction::upgrade) {
-            preflight::refuse_hazards(set, offline.from, offline.steps);
-        }
-        std::cout << revision::offline_script(set, offline, script_guards(set, offline, options));
+        std::cout << migration::generate_script(set, request, std::cerr);
         return;
     }
     revision::refuse_range(target);
@@ -163,46 +72,15 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
         print(context, preflight::steps_json(set, applied, steps), steps_text(set, steps));
         return;
     }
-    const bool is_new = !options.dry_run && allow(context, direction);
+    const migration::Scope scope = options.scope(context);
     revision::RunOptions run = run_options(context);
-    run.discard_rows = options.discard_rows;
     run.stop = &stop_requested();
-    if (direction == Direction::downgrade && !options.discard_rows) {
-        run.gate = [&set, &context](const revision::AppliedHeads& applied, const auto& steps) {
-            pg::Session session(context.connect_options());
-            preflight::refuse_row_losses(session, set, applied, steps);
-        };
-    }
-    if (direction == Direction::upgrade) {
-        run.gate = [&](const revision::AppliedHeads& applied, const auto& steps) {
-            refuse_unstamped(context, options, set, applied);
-            preflight::refuse_hazards(set, applied, steps);
-            pg::Session session(context.connect_options());
-            warn_of_alembic(session, set, steps);
-            if (is_new) {
-                begin_new(context, set);
-            }
-        };
-    }
-    keep_foreign_alembic(context, options, run);
-    revision::Runner runner(set, run);
     if (options.dry_run) {
-        const auto json = naming_the_mend(context, options, [&] {
-            return preflight::dry_run_json(
-                runner.session(), set, runner.preview(direction, target)
-            );
-        });
+        const auto json = migration::dry_run(scope, set, request, run, std::cerr);
         print(context, json, preflight::dry_run_text(json));
         return;
     }
-    const revision::RunReport report = naming_the_mend(context, options, [&] {
-        return direction == Direction::upgrade ? runner.upgrade(target) : runner.downgrade(target);
-    });
-    if (is_new) {
-        access::mark_as_dev(runner.session());
-        std::cerr << "this database is new and counts as dev. Before it serves a bar, run: "
-                     "tapline-central environment production\n";
-    }
+    const revision::RunReport report = migration::migrate(scope, set, request, run, std::cerr);
     print(context, report_json(report), report_text(set, report));
 }
 
@@ -300,19 +178,9 @@ void stamp(Context& context, const RevisionOptions& options) {
     }
     revision::Runner runner(set, run_options(context));
     access::refuse_in_production(runner.session(), "stamp", stamp_by_change(set, options));
-    preflight::Parity parity;
-    revision::StampRequest request{options.targets, options.purge, {}, {}};
-    request.look = [&](const std::vector<revision::StampPart>& parts) {
-        parity = preflight::compare_before_stamp(
-            set, parts, context.connect_options(), options.directory, options.accept
-        );
-        return parity.blocking.empty();
-    };
-    request.beside = [&](pg::Session& session) {
-        catalog::write_accepted(session, parity.accepted, revision::who());
-    };
-    const std::optional<revision::RunReport> report =
-        naming_the_mend(context, options, [&] { return runner.stamp_if(request); });
+    const auto [report, parity] = migration::stamp(
+        options.scope(context), set, runner, {options.targets, options.purge, options.accept}
+    );
     if (!parity.comments.empty()) {
         std::cerr << "comments differ, which is allowed:\n"
                   << catalog::findings_text(parity.comments);
@@ -361,17 +229,7 @@ void add_stamp_verb(Verb& app, Context& context) {
 void ensure_version(Context& context, const RevisionOptions& options) {
     const LineageSet set = options.load_for(context);
     pg::Session session(context.connect_options());
-    if (!access::is_empty(session)) {
-        access::refuse_in_production(session, "ensure-version");
-    }
-    revision::Ledger ledger(session);
-    pg::Transaction transaction(session);
-    revision::AppliedHeads applied;
-    for (const revision::DatabaseLineage& one : set) {
-        ledger.bootstrap(one.name);
-        applied.push_back(ledger.heads(one.name));
-    }
-    transaction.commit();
+    const revision::AppliedHeads applied = migration::ensure_version_tables(session, set);
     print(context, current_json(set, applied), current_text(set, applied, false));
 }
 

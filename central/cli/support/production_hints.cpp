@@ -42,11 +42,10 @@ std::string instead_of_stamp(
         return "restore the file as it was applied (version control has it) and put the change "
                "into a new revision";
     }
-    RevisionOptions options;
-    options.directory = directory;
-    std::string mend = mending_words(recognise(context, options), options, "`");
-    if (!mend.empty()) {
-        return mend;
+    const migration::Scope scope{{"", directory}, context.connect_options()};
+    std::string advice = migration::repair_advice(migration::recognise(scope), scope, "`");
+    if (!advice.empty()) {
+        return advice;
     }
     return fmt::format(
         "production is migrated by a change: `tapline-central change plan --title upgrade{}`{}",
@@ -58,15 +57,6 @@ std::string instead_of_stamp(
 }
 
 }  // namespace
-
-std::string plan_stamp_command(const std::string& arguments) {
-    return "tapline-central change plan --title 'record the revision' --stamp" + arguments;
-}
-
-std::string base_of(const revision::Lineage& lineage) {
-    const auto& heads = lineage.heads();
-    return heads.empty() ? "base" : *heads.begin() + "@base";
-}
 
 std::string stamp_by_change(const revision::LineageSet& set, const RevisionOptions& options) {
     std::string arguments;
@@ -82,7 +72,7 @@ std::string stamp_by_change(const revision::LineageSet& set, const RevisionOptio
     }
     for (std::size_t i = 0; i < parts.size(); ++i) {
         if (parts[i].named && parts[i].plan.heads_after.empty()) {
-            arguments += " " + base_of(set[i].lineage);
+            arguments += " " + migration::base_of(set[i].lineage);
         }
         for (const std::string& id : parts[i].plan.heads_after) {
             arguments += " " + id;
@@ -92,10 +82,10 @@ std::string stamp_by_change(const revision::LineageSet& set, const RevisionOptio
         arguments += " --accept " + in_shell_quotes(difference);
     }
     arguments += revision::directory_option(options.directory);
-    return fmt::format("`{}` starts a change", plan_stamp_command(arguments));
+    return fmt::format("`{}` starts a change", migration::plan_stamp_command(arguments));
 }
 
-std::string plan_grants_words(pg::Session& session, const std::string& directory) {
+std::string plan_grants_advice(pg::Session& session, const std::string& directory) {
     revision::Ledger ledger(session);
     std::vector<std::string> heads;
     if (!revision::keeps_alembic(session)) {
@@ -134,7 +124,7 @@ std::optional<std::string> production_hint(
             return std::nullopt;
         }
         return grants ? error.hint() + "; to apply only the grants, " +
-                            plan_grants_words(session, directory)
+                            plan_grants_advice(session, directory)
                       : instead_of_stamp(context, directory, error);
     } catch (const Error&) {
         // The first error is the one that counts.

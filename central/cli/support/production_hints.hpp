@@ -9,20 +9,14 @@
 
 namespace tapline::cli {
 
-/// arguments: revisions and further options, each after a space and quoted for a shell.
-[[nodiscard]] std::string plan_stamp_command(const std::string& arguments);
-
-/// A name for the base of this lineage only; `base` alone means every lineage.
-[[nodiscard]] std::string base_of(const revision::Lineage& lineage);
-
 /// How a change does what `stamp` was asked to do with these options.
 [[nodiscard]] std::string stamp_by_change(
     const revision::LineageSet& set, const RevisionOptions& options
 );
 
 /// How to plan a change that runs no revision and so only applies the grants. directory: the
-/// verb's --dir, or empty.
-[[nodiscard]] std::string plan_grants_words(pg::Session& session, const std::string& directory);
+/// command's --dir, or empty.
+[[nodiscard]] std::string plan_grants_advice(pg::Session& session, const std::string& directory);
 
 /// Returns another hint if the error's own can't be followed on this database. The code that throws
 /// doesn't know the environment: it also runs offline and on copies. Throws no Error.

@@ -17,7 +17,7 @@ namespace tapline::cli {
 
 void tell_passed_over(const std::string& directory) {
     static std::set<std::string> told;
-    if (!told.insert(directory).second) {
+    if (directory.empty() || !told.insert(directory).second) {
         return;
     }
     if (const auto files = revision::ignored_sql_files(directory); !files.empty()) {
@@ -32,12 +32,8 @@ void tell_passed_over(const std::string& directory) {
 }
 
 revision::LineageSet RevisionOptions::load() const {
-    if (!directory.empty()) {
-        tell_passed_over(directory);
-    }
-    return revision::load_lineages(
-        {.directory = root(), .only = only(), .need_files = true, .both = both}
-    );
+    tell_passed_over(directory);
+    return revision::load_lineages({.directory = root(), .only = only(), .need_files = true});
 }
 
 revision::LineageSet RevisionOptions::load_for(const Context& context) const {
@@ -46,6 +42,11 @@ revision::LineageSet RevisionOptions::load_for(const Context& context) const {
     }
     pg::Session session(context.connect_options());
     return revision::without_foreign_app(load(), session);
+}
+
+migration::Scope RevisionOptions::scope(const Context& context) const {
+    tell_passed_over(directory);
+    return {{lineage, directory}, context.connect_options()};
 }
 
 Verb* add_verb(

@@ -9,8 +9,8 @@
 #include <nlohmann/json_fwd.hpp>
 
 #include "central/cli/support/context.hpp"
+#include "central/schema/migration/scope.hpp"
 #include "central/schema/revision/execute.hpp"
-#include "central/schema/revision/selection.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -19,7 +19,6 @@ namespace tapline::cli {
 struct RevisionOptions : revision::LineageSelection {
     std::optional<std::string> current;  ///< `ID,ID…`: no database is asked
     std::vector<std::string> targets;
-    bool both = false;  ///< see LineageOptions
     bool show_steps = false;
     bool dry_run = false;
     bool sql = false;
@@ -31,6 +30,7 @@ struct RevisionOptions : revision::LineageSelection {
     [[nodiscard]] revision::LineageSet load() const;
     /// The same for a database: one with its own tables has nothing to do with the built-in app.
     [[nodiscard]] revision::LineageSet load_for(const Context& context) const;
+    [[nodiscard]] migration::Scope scope(const Context& context) const;
 };
 
 /// Prints, once per directory, the files that look like revisions and aren't read.

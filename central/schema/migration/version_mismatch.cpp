@@ -6,19 +6,20 @@
 
 #include <fmt/format.h>
 
-#include "central/cli/support/production_hints.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/preflight/parity.hpp"
+#include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
-namespace tapline::cli {
+namespace tapline::migration {
 
 namespace {
 
@@ -27,7 +28,7 @@ using revision::StateHeads;
 using revision::VersionState;
 
 /// Of chains that were deleted: nobody has files with these ids.
-constexpr std::array<std::string_view, 2> ids_of_the_field{"57c6ac405ef5", "a04b8900ce88"};
+constexpr std::array<std::string_view, 2> deleted_revision_ids{"57c6ac405ef5", "a04b8900ce88"};
 
 /// More than this are put right, not accepted.
 constexpr std::size_t most_accepted = 12;
@@ -105,7 +106,7 @@ Recognition recognise_beside_own_tables(
     return one;
 }
 
-std::string claim_words(const Recognition& one) {
+std::string describe_version_table(const Recognition& one) {
     const std::string rows = joined(one.rows);
     switch (one.state) {
         case VersionState::fits:
@@ -132,17 +133,15 @@ std::string claim_words(const Recognition& one) {
     return rows;
 }
 
-bool looks_untouched(const Context& context) {
-    pg::Session session(context.connect_options());
+bool has_no_tables(const Scope& scope) {
+    pg::Session session(scope.connect);
     return !session.run(has_tables_sql)[0].boolean(0);
 }
 
 bool has_unknown(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
     for (std::size_t i = 0; i < set.size(); ++i) {
-        for (const std::string& id : applied[i]) {
-            if (set[i].lineage.find(id) == nullptr) {
-                return true;
-            }
+        if (revision::heads_with_files(set[i].lineage, applied[i]) != applied[i]) {
+            return true;
         }
     }
     return false;
@@ -152,25 +151,25 @@ bool app_is_at_base(const revision::LineageSet& set, const revision::AppliedHead
     return set.front().name == LineageName::app && applied.front().empty();
 }
 
-std::string all_words(const std::vector<Recognition>& all) {
+std::string describe_mismatches(const std::vector<Recognition>& all) {
     std::vector<std::string> troubles;
     for (const Recognition& one : all) {
         if (!one.is_fine()) {
-            troubles.push_back(fmt::format("{}: {}", to_string(one.lineage), words_of(one)));
+            troubles.push_back(fmt::format("{}: {}", to_string(one.lineage), describe(one)));
         }
     }
     return joined(troubles, "; ");
 }
 
 /// Tables and columns are left out: renaming them would break the bar's running program.
-void find_renames(const Context& context, const RevisionOptions& options, Recognition& one) {
+void find_renames(const Scope& scope, Recognition& one) {
     const auto has = [&one](catalog::Change change) {
         return std::ranges::count(one.nearest.findings, change, &catalog::Finding::change) > 0;
     };
     if (!has(catalog::Change::added) || !has(catalog::Change::removed)) {
         return;
     }
-    const std::vector<draft::Item> items = repair_items(context, options, one);
+    const std::vector<draft::Item> items = repair_items(scope, one);
     for (const draft::Item& item : items) {
         const draft::Word object = draft::read_word(item.object);
         if ((object.kind == "index" || object.part_kind == "constraint") &&
@@ -181,8 +180,8 @@ void find_renames(const Context& context, const RevisionOptions& options, Recogn
     }
 }
 
-/// The better way, which is named before mending_command(); empty: there is none.
-std::string renaming_words(const std::vector<Recognition>& all, bool on_lines) {
+/// The better way, which is named before repair_command(); empty: there is none.
+std::string rename_advice(const std::vector<Recognition>& all, bool on_lines) {
     std::string sql;
     for (const Recognition& one : all) {
         for (const std::string& statement : one.renames) {
@@ -205,9 +204,9 @@ bool suggests_wrong_version(const Error& error) {
     return has_item(states, error.sqlstate());
 }
 
-std::optional<std::string> owner_hint(const Context& context) {
+std::optional<std::string> owner_hint(const Scope& scope) {
     try {
-        pg::Session session(context.connect_options());
+        pg::Session session(scope.connect);
         const pg::Result rows = session.run(owner_sql);
         if (rows[0].text(0) != rows[0].text(1)) {
             return fmt::format(
@@ -225,28 +224,21 @@ std::optional<std::string> owner_hint(const Context& context) {
 
 }  // namespace
 
-revision::LineageSet load_needed(const Context& context, const RevisionOptions& options) {
-    RevisionOptions needed = options;
-    const bool parted = options.directory.empty() ||
-                        std::filesystem::is_directory(options.directory + "/app") ||
-                        std::filesystem::is_directory(options.directory + "/tapline");
-    if (options.lineage == "tapline" || (parted && options.lineage != "app")) {
-        needed.lineage.clear();
-        needed.both = true;
-    }
-    return needed.load_for(context);
+std::string plan_stamp_command(const std::string& arguments) {
+    return "tapline-central change plan --title 'record the revision' --stamp" + arguments;
 }
 
-std::vector<draft::Item> repair_items(
-    const Context& context, const RevisionOptions& options, const Recognition& one
-) {
+std::string base_of(const revision::Lineage& lineage) {
+    const auto& heads = lineage.heads();
+    return heads.empty() ? "base" : *heads.begin() + "@base";
+}
+
+std::vector<draft::Item> repair_items(const Scope& scope, const Recognition& one) {
     if (one.is_fine() || one.nearest.heads.empty() || one.nearest.findings.empty()) {
         return {};
     }
-    const revision::LineageSet set = load_needed(context, options);
-    catalog::CheckOptions check;
-    check.connect = context.connect_options();
-    check.directory = options.root();
+    const revision::LineageSet set = load_with_dependencies(scope);
+    catalog::CheckOptions check = scope.check_options();
     revision::AppliedHeads heads(set.size());
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (set[i].name == one.lineage) {
@@ -260,11 +252,11 @@ std::vector<draft::Item> repair_items(
     return sql.about(one.nearest.findings);
 }
 
-std::vector<Recognition> recognise(const Context& context, const RevisionOptions& options) {
-    const revision::LineageSet set = load_needed(context, options);
+std::vector<Recognition> recognise(const Scope& scope) {
+    const revision::LineageSet set = load_with_dependencies(scope);
     catalog::LikenessOptions like;
-    like.connect = context.connect_options();
-    like.directory = options.root();
+    like.connect = scope.connect;
+    like.directory = scope.root();
     pg::Session session(like.connect);
     revision::Ledger ledger(session);
     like.accepted = catalog::read_accepted(session);
@@ -272,7 +264,7 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
     const catalog::Parts live = catalog::split(catalog::read_catalog(like.connect));
     std::vector<Recognition> all;
     for (std::size_t i = 0; i < set.size(); ++i) {
-        if (options.only().value_or(set[i].name) == set[i].name) {
+        if (scope.only().value_or(set[i].name) == set[i].name) {
             const catalog::Catalog& part =
                 set[i].name == LineageName::app ? live.app : live.tapline;
             if (own_tables && set[i].name == LineageName::tapline) {
@@ -281,22 +273,19 @@ std::vector<Recognition> recognise(const Context& context, const RevisionOptions
             }
             Recognition one = recognise_one(set, i, part, like, ledger);
             if (!one.is_fine() && one.nearest.heads.empty() && !one.nearest.equal()) {
-                catalog::CheckOptions check;
-                check.connect = like.connect;
-                check.directory = like.directory;
-                one.other_files = !catalog::left_behind(set, i, check).empty();
+                one.other_files = !catalog::left_behind(set, i, scope.check_options()).empty();
             }
             all.push_back(std::move(one));
         }
     }
     for (Recognition& one : all) {
         one.production = access::is_production(session);
-        find_renames(context, options, one);
+        find_renames(scope, one);
     }
     return all;
 }
 
-std::string mending_command(const std::vector<Recognition>& all, const RevisionOptions& options) {
+std::string repair_command(const std::vector<Recognition>& all, const Scope& scope) {
     std::string targets;
     std::string extra;
     bool to_base = false;
@@ -325,44 +314,44 @@ std::string mending_command(const std::vector<Recognition>& all, const RevisionO
         return {};
     }
     if (all.front().production) {
-        return plan_stamp_command(targets + extra + revision::directory_option(options.directory));
+        return plan_stamp_command(targets + extra + revision::directory_option(scope.directory));
     }
-    if (!options.lineage.empty() && !to_base) {
-        extra += " --lineage " + options.lineage;
+    if (!scope.lineage.empty() && !to_base) {
+        extra += " --lineage " + scope.lineage;
     }
     return "tapline-central stamp --purge" + targets + extra +
-           revision::directory_option(options.directory);
+           revision::directory_option(scope.directory);
 }
 
 bool has_files_elsewhere(const std::vector<Recognition>& all) {
     return std::ranges::any_of(all, [](const Recognition& one) {
         return std::ranges::any_of(one.unknown, [](const std::string& id) {
-            return !has_item(ids_of_the_field, id);
+            return !has_item(deleted_revision_ids, id);
         });
     });
 }
 
-std::string mending_words(
-    const std::vector<Recognition>& all, const RevisionOptions& options, const char* quote
+std::string repair_advice(
+    const std::vector<Recognition>& all, const Scope& scope, const char* quote
 ) {
-    const std::string command = mending_command(all, options);
+    const std::string command = repair_command(all, scope);
     std::string text;
     if (has_files_elsewhere(all)) {
         text =
-            options.directory.empty()
+            scope.directory.empty()
                 ? "name your files with --dir DIR, or keep your own Alembic (docs/own-alembic.md)"
                 : "name the right files with --dir DIR";
         text += command.empty() ? "" : "; only if no file has that id any more, ";
     }
     if (!command.empty()) {
-        text += renaming_words(all, *quote == '\0');
+        text += rename_advice(all, *quote == '\0');
         text += fmt::format("fix it with: {1}{0}{1}", command, quote);
     }
     return text;
 }
 
-std::string words_of(const Recognition& one) {
-    std::string text = claim_words(one);
+std::string describe(const Recognition& one) {
+    std::string text = describe_version_table(one);
     if (one.is_fine()) {
         return text;
     }
@@ -384,73 +373,62 @@ std::string words_of(const Recognition& one) {
     return text + (one.equal.size() > 1 ? ", which differ in data only" : "");
 }
 
-std::optional<Trouble> find_trouble(
-    const Context& context,
-    const RevisionOptions& options,
-    const revision::LineageSet& set,
-    const revision::AppliedHeads& applied
+std::optional<Mismatch> find_mismatch(
+    const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
 ) {
     const bool unknown = has_unknown(set, applied);
-    if (!unknown && (!app_is_at_base(set, applied) || looks_untouched(context))) {
+    if (!unknown && (!app_is_at_base(set, applied) || has_no_tables(scope))) {
         return std::nullopt;
     }
-    const std::vector<Recognition> all = recognise(context, options);
-    const std::string words = all_words(all);
+    const std::vector<Recognition> all = recognise(scope);
+    const std::string words = describe_mismatches(all);
     if (words.empty()) {
         return std::nullopt;
     }
     const auto first = std::ranges::find_if_not(all, &Recognition::is_fine);
-    const std::string command = mending_command(all, options);
-    const std::string mend = mending_words(all, options, "");
-    return Trouble{
-        {{"state", to_string(first->state)},
-         {"message", words},
-         {"command",
-          command.empty() ? nlohmann::ordered_json(nullptr) : nlohmann::ordered_json(command)},
-         {"files_first", has_files_elsewhere(all)}},
-        fmt::format("{}\n{}{}", words, mend, mend.empty() ? "" : "\n")};
+    return Mismatch{
+        first->state,
+        words,
+        repair_command(all, scope),
+        repair_advice(all, scope, ""),
+        has_files_elsewhere(all)};
 }
 
 void refuse_unstamped(
-    const Context& context,
-    const RevisionOptions& options,
-    const revision::LineageSet& set,
-    const revision::AppliedHeads& applied
+    const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
 ) {
-    if (!app_is_at_base(set, applied) || looks_untouched(context)) {
+    if (!app_is_at_base(set, applied) || has_no_tables(scope)) {
         return;
     }
-    RevisionOptions app = options;
+    Scope app = scope;
     app.lineage = "app";
-    const std::vector<Recognition> all = recognise(context, app);
+    const std::vector<Recognition> all = recognise(app);
     if (all.empty() || all.front().is_fine()) {
         return;
     }
     throw Error(
         ErrorKind::refused,
         "unstamped",
-        fmt::format("nothing was run: {}", words_of(all.front())),
+        fmt::format("nothing was run: {}", describe(all.front())),
         fmt::format(
             "{}record the revision with `{}`, and run this again",
-            renaming_words(all, false),
-            mending_command(all, options)
+            rename_advice(all, false),
+            repair_command(all, scope)
         )
     );
 }
 
-std::optional<std::string> repair_hint(
-    const Context& context, const RevisionOptions& options, const Error& error
-) {
+std::optional<std::string> repair_hint(const Scope& scope, const Error& error) {
     if (error.code() == "insufficient_privilege") {
-        return owner_hint(context);
+        return owner_hint(scope);
     }
     if (error.code() != "unknown_revision" && !suggests_wrong_version(error)) {
         return std::nullopt;
     }
     try {
-        const std::vector<Recognition> all = recognise(context, options);
-        const std::string advice = mending_words(all, options, "`");
-        std::string message = all_words(all);
+        const std::vector<Recognition> all = recognise(scope);
+        const std::string advice = repair_advice(all, scope, "`");
+        std::string message = describe_mismatches(all);
         if (message.empty()) {
             return std::nullopt;
         }
@@ -465,4 +443,4 @@ std::optional<std::string> repair_hint(
     }
 }
 
-}  // namespace tapline::cli
+}  // namespace tapline::migration

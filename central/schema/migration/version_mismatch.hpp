@@ -6,15 +6,13 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
-#include "central/cli/support/revision_options.hpp"
 #include "central/schema/autogenerate/draft.hpp"
 #include "central/schema/catalog/recognise.hpp"
+#include "central/schema/migration/scope.hpp"
 #include "central/schema/revision/version_state.hpp"
 #include "common/revision/errors.hpp"
 
-namespace tapline::cli {
+namespace tapline::migration {
 
 struct Recognition {
     /// SQL that gives constraints and indexes the names which later revisions refer to.
@@ -37,76 +35,62 @@ struct Recognition {
     }
 };
 
-/// The options' lineage and what its revisions may depend on: tapline's stand on the bar's, never
-/// the other way round. A directory that is one lineage itself stays that.
-[[nodiscard]] revision::LineageSet load_needed(
-    const Context& context, const RevisionOptions& options
-);
+/// arguments: revisions and further options, each after a space and quoted for a shell.
+[[nodiscard]] std::string plan_stamp_command(const std::string& arguments);
 
-/// Reads the live catalog and the version tables; changes nothing. Both lineages, or options' one.
-/// Throws as likenesses.
-[[nodiscard]] std::vector<Recognition> recognise(
-    const Context& context, const RevisionOptions& options
-);
+/// A name for the base of this lineage only; `base` alone means every lineage.
+[[nodiscard]] std::string base_of(const revision::Lineage& lineage);
 
-/// Of all lineages together, with the options' own --lineage and --dir; empty when there is nothing
-/// to mend. On production it is `change plan --stamp`, which has no --lineage.
-[[nodiscard]] std::string mending_command(
-    const std::vector<Recognition>& all, const RevisionOptions& options
-);
+/// Reads the live catalog and the version tables; changes nothing. Both lineages, or the selected
+/// one. Throws as likenesses.
+[[nodiscard]] std::vector<Recognition> recognise(const Scope& scope);
+
+/// Of all lineages together, with the scope's --lineage and --dir; empty when there is nothing
+/// to repair. On production it is `change plan --stamp`, which has no --lineage.
+[[nodiscard]] std::string repair_command(const std::vector<Recognition>& all, const Scope& scope);
 
 /// A row has an id that neither a file nor an old chain of the field has: as a rule the bar has
 /// files of its own, and forgetting the row is the wrong thing to do first.
 [[nodiscard]] bool has_files_elsewhere(const std::vector<Recognition>& all);
 
 /// What to do: the files first where a row is of the bar's own, then the command, between `quote`s.
-[[nodiscard]] std::string mending_words(
-    const std::vector<Recognition>& all, const RevisionOptions& options, const char* quote
+[[nodiscard]] std::string repair_advice(
+    const std::vector<Recognition>& all, const Scope& scope, const char* quote
 );
 
-/// What `recognise` and `stamp` say of Likeness::public_creates.
-inline constexpr const char* public_creates_text =
-    "PUBLIC may create tables in schema public, which is allowed: `tapline-central grants "
-    "--app-role ROLE` revokes that privilege\n";
-
 /// One sentence per lineage: what the version table says, and what the schema is.
-[[nodiscard]] std::string words_of(const Recognition& one);
+[[nodiscard]] std::string describe(const Recognition& one);
 
-struct Trouble {
-    nlohmann::ordered_json json;  ///< {"state", "message", "command", "files_first"}
-    std::string text;
+struct Mismatch {
+    revision::VersionState state;
+    std::string message;
+    std::string command;  ///< See repair_command().
+    std::string advice;   ///< See repair_advice().
+    bool files_first;     ///< See has_files_elsewhere().
 };
 
 /// What `current` adds: rows that no file knows, or a schema without rows. Asks the catalog only
 /// when the rows look like that.
-[[nodiscard]] std::optional<Trouble> find_trouble(
-    const Context& context,
-    const RevisionOptions& options,
-    const revision::LineageSet& set,
-    const revision::AppliedHeads& applied
+[[nodiscard]] std::optional<Mismatch> find_mismatch(
+    const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
 );
 
 /// Throws Error{refused, "unstamped"} when nothing is applied and the schema is there already: the
 /// first revision would fail at its first table.
 void refuse_unstamped(
-    const Context& context,
-    const RevisionOptions& options,
-    const revision::LineageSet& set,
-    const revision::AppliedHeads& applied
+    const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
 );
 
 /// Returns a better hint if a wrong version table or a missing privilege caused the error.
-[[nodiscard]] std::optional<std::string> repair_hint(
-    const Context& context, const RevisionOptions& options, const Error& error
-);
+[[nodiscard]] std::optional<std::string> repair_hint(const Scope& scope, const Error& error);
 
 /// Runs the call and adds repair_hint() to its errors.
 template <typename Call>
-auto naming_the_mend(const Context& context, const RevisionOptions& options, Call&& call) {
+auto with_repair_hint(const Scope& scope, Call&& call) {
     try {
         return call();
     } catch (const Error& error) {
-        if (const auto hint = repair_hint(context, options, error)) {
+        if (const auto hint = repair_hint(scope, error)) {
             throw revision::with_hint(error, *hint);
         }
         throw;
@@ -114,8 +98,6 @@ auto naming_the_mend(const Context& context, const RevisionOptions& options, Cal
 }
 
 /// What would make the live schema the nearest revision's.
-[[nodiscard]] std::vector<draft::Item> repair_items(
-    const Context& context, const RevisionOptions& options, const Recognition& one
-);
+[[nodiscard]] std::vector<draft::Item> repair_items(const Scope& scope, const Recognition& one);
 
-}  // namespace tapline::cli
+}  // namespace tapline::migration

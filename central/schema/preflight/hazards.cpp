@@ -1,7 +1,7 @@
 #include "central/schema/preflight/hazards.hpp"
 
 #include <algorithm>
-#include <iostream>
+#include <ostream>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -23,9 +23,9 @@ void take_upgrade(lint::Report& into, lint::Report report) {
     into.append(std::move(report));
 }
 
-void print_lint(const lint::Report& report) {
+void print_findings(const lint::Report& report, std::ostream& log) {
     for (const lint::Finding& each : report.findings) {
-        std::cerr << fmt::format(
+        log << fmt::format(
             "{} line {}: {} {}: {}\n    {}\n",
             each.file,
             each.line,
@@ -97,10 +97,11 @@ lint::Report upgrade_findings(
 void refuse_hazards(
     const revision::LineageSet& set,
     const revision::AppliedHeads& applied,
-    const std::vector<revision::PartStep>& steps
+    const std::vector<revision::PartStep>& steps,
+    std::ostream& log
 ) {
     const lint::Report report = upgrade_findings(set, applied, steps);
-    print_lint(report);
+    print_findings(report, log);
     if (!report.blocks()) {
         return;
     }

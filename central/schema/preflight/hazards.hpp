@@ -2,6 +2,7 @@
 // gave a reason to allow it.
 #pragma once
 
+#include <iosfwd>
 #include <vector>
 
 #include <nlohmann/json_fwd.hpp>
@@ -24,13 +25,14 @@ namespace tapline::preflight {
     const std::vector<revision::PartStep>& steps
 );
 
-/// Prints every finding on stderr. A lineage at base is let through: in an empty database nothing
+/// Prints every finding to `log`. A lineage at base is let through: in an empty database nothing
 /// can be stopped or lost.
 /// Throws Error{refused, "lint"} when a finding blocks.
 void refuse_hazards(
     const revision::LineageSet& set,
     const revision::AppliedHeads& applied,
-    const std::vector<revision::PartStep>& steps
+    const std::vector<revision::PartStep>& steps,
+    std::ostream& log
 );
 
 /// Tables of the bar that the step's downgrade drops, by its own SQL, as it is written. catalog:

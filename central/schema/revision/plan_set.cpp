@@ -104,6 +104,19 @@ std::vector<std::size_t> owners_of(const LineageSet& set, const std::string& tar
     return owners;
 }
 
+std::vector<std::size_t> lineages_in_range(const LineageSet& set, const std::string& end) {
+    const Name name = parse_name(end);
+    const bool counts = name.symbol.empty() && !name.label;
+    if (!counts && end != "current" && !(is_keyword(name.symbol) && !name.label)) {
+        return owners_of(set, end);
+    }
+    std::vector<std::size_t> all;
+    for (std::size_t i = 0; i < set.size(); ++i) {
+        all.push_back(i);
+    }
+    return all;
+}
+
 std::vector<PartStep> plan_set(
     const LineageSet& set,
     const AppliedHeads& applied,

@@ -49,6 +49,11 @@ struct StampPart {
 /// The lineages that a name belongs to, as indices. Throws not_found, ambiguous.
 [[nodiscard]] std::vector<std::size_t> owners_of(const LineageSet& set, const std::string& target);
 
+/// The lineages that an end of a range is about: one, or all when it names none.
+[[nodiscard]] std::vector<std::size_t> lineages_in_range(
+    const LineageSet& set, const std::string& end
+);
+
 /// `ID,ID…` as heads of a database that isn't asked; empty or `base`: nothing is applied.
 /// Throws not_found, ambiguous.
 [[nodiscard]] AppliedHeads parse_applied(const LineageSet& set, const std::string& text);

@@ -1,0 +1,20 @@
+// Compares a database with the revisions that its version tables name.
+#pragma once
+
+#include "central/schema/autogenerate/draft.hpp"
+#include "central/schema/migration/scope.hpp"
+
+namespace tapline::migration {
+
+struct Drift {
+    std::vector<catalog::Finding> findings;
+    std::size_t accepted = 0;   ///< The number of accepted differences, which aren't findings.
+    bool only_tapline = false;  ///< The bar's own Alembic manages its tables.
+    std::vector<draft::Item> repairs;  ///< Set only with `with_repairs`.
+    catalog::Owners owners;            ///< Set only without it.
+};
+
+/// Changes nothing. Throws the errors of catalog::check_database().
+[[nodiscard]] Drift check_drift(const Scope& scope, bool with_repairs);
+
+}  // namespace tapline::migration

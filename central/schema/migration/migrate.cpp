@@ -1,0 +1,168 @@
+#include "central/schema/migration/migrate.hpp"
+
+#include <algorithm>
+#include <ostream>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/db/access/environment.hpp"
+#include "central/schema/migration/version_mismatch.hpp"
+#include "central/schema/preflight/dry_run.hpp"
+#include "central/schema/preflight/hazards.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "central/schema/revision/script.hpp"
+
+namespace tapline::migration {
+
+namespace {
+
+using revision::Direction;
+using revision::LineageName;
+using revision::LineageSet;
+
+constexpr std::string_view has_version_and_log_sql = R"sql(
+SELECT to_regclass('public.alembic_version') IS NOT NULL
+    AND to_regclass('tapline.revision_log') IS NOT NULL
+)sql";
+// A version row that Alembic wrote has no entry in our log.
+constexpr std::string_view migrated_by_alembic_sql = R"sql(
+SELECT EXISTS (SELECT FROM public.alembic_version v WHERE NOT EXISTS (
+    SELECT FROM tapline.revision_log l
+    WHERE l.lineage = 'app' AND l.action = 'upgrade' AND v.version_num = ANY (l.heads_after)))
+)sql";
+
+/// The bar's application may check the version at startup against files that lack the new id.
+void warn_about_alembic(
+    pg::Session& session,
+    const LineageSet& set,
+    const std::vector<revision::PartStep>& steps,
+    std::ostream& log
+) {
+    const auto first = std::ranges::find_if(steps, [&set](const revision::PartStep& step) {
+        return set[step.part].name == LineageName::app;
+    });
+    if (first != steps.end() && session.run(has_version_and_log_sql)[0].boolean(0) &&
+        session.run(migrated_by_alembic_sql)[0].boolean(0)) {
+        log << fmt::format(
+            "the bar's own Alembic migrated this database and may not know {}. If the application "
+            "checks the version at startup, first export the ids to its Alembic project "
+            "(`tapline-central export-alembic DIR`)\n",
+            first->step.id
+        );
+    }
+}
+
+auto preflight_gate(
+    const Scope& scope, const LineageSet& set, const Request& request, std::ostream& log
+) {
+    return
+        [&](const revision::AppliedHeads& applied, const std::vector<revision::PartStep>& steps) {
+            if (request.direction == Direction::upgrade) {
+                refuse_unstamped(scope, set, applied);
+                preflight::refuse_hazards(set, applied, steps, log);
+                pg::Session session(scope.connect);
+                warn_about_alembic(session, set, steps, log);
+            } else if (!request.discard_rows) {
+                pg::Session session(scope.connect);
+                preflight::refuse_row_losses(session, set, applied, steps);
+            }
+        };
+}
+
+/// Runs before the first step, because a database that a kill leaves half migrated is no longer
+/// empty and would count as production.
+void bootstrap_as_dev(const Scope& scope, const LineageSet& set) {
+    pg::Session session(scope.connect);
+    for (const revision::DatabaseLineage& lineage : set) {
+        revision::Ledger(session).bootstrap(lineage.name);
+    }
+    access::mark_as_dev(session);
+}
+
+/// Installing only our lineage beside revisions that we have no files for leaves those to Alembic.
+bool installs_beside_alembic(pg::Session& session, const Scope& scope) {
+    return scope.only() == LineageName::tapline && !scope.root() &&
+           revision::Ledger(session).heads(LineageName::tapline).empty() &&
+           revision::is_at_foreign_revision(session);
+}
+
+void record_own_alembic(pg::Session& session, const std::string& /*step*/, bool done) {
+    if (done) {
+        revision::set_keeps_alembic(session, true);
+    }
+}
+
+}  // namespace
+
+revision::RunReport migrate(
+    const Scope& scope,
+    const revision::LineageSet& set,
+    const Request& request,
+    revision::RunOptions run,
+    std::ostream& log
+) {
+    const bool upgrade = request.direction == Direction::upgrade;
+    bool is_new = false;
+    {
+        pg::Session session(scope.connect);
+        is_new =
+            upgrade && access::environment_of(session).source.empty() && access::is_empty(session);
+        if (!is_new) {
+            access::refuse_in_production(session, to_string(request.direction));
+        }
+        if (installs_beside_alembic(session, scope)) {
+            run.inside = record_own_alembic;
+        }
+    }
+    const auto check = preflight_gate(scope, set, request, log);
+    run.discard_rows = request.discard_rows;
+    run.gate = [&](const revision::AppliedHeads& applied, const auto& steps) {
+        check(applied, steps);
+        if (is_new) {
+            bootstrap_as_dev(scope, set);
+        }
+    };
+    revision::Runner runner(set, std::move(run));
+    revision::RunReport report = with_repair_hint(scope, [&] {
+        return upgrade ? runner.upgrade(request.target) : runner.downgrade(request.target);
+    });
+    if (is_new) {
+        access::mark_as_dev(runner.session());
+        log << "this database is new and counts as dev. Before it serves a bar, run: "
+               "tapline-central environment production\n";
+    }
+    return report;
+}
+
+nlohmann::ordered_json dry_run(
+    const Scope& scope,
+    const revision::LineageSet& set,
+    const Request& request,
+    revision::RunOptions run,
+    std::ostream& log
+) {
+    run.gate = preflight_gate(scope, set, request, log);
+    revision::Runner runner(set, std::move(run));
+    return with_repair_hint(scope, [&] {
+        return preflight::dry_run_json(
+            runner.session(), set, runner.preview(request.direction, request.target)
+        );
+    });
+}
+
+std::string generate_script(const LineageSet& set, const Request& request, std::ostream& log) {
+    const auto offline = revision::plan_set_offline(set, request.direction, request.target);
+    std::vector<std::vector<std::string>> must_be_empty;
+    if (request.direction == Direction::upgrade) {
+        preflight::refuse_hazards(set, offline.from, offline.steps, log);
+    } else if (!request.discard_rows) {
+        lint::Catalog catalog = preflight::catalog_at(set, offline.from);
+        for (const revision::PartStep& step : offline.steps) {
+            must_be_empty.push_back(preflight::dropped_tables(catalog, set[step.part], step.step));
+        }
+    }
+    return revision::offline_script(set, offline, must_be_empty);
+}
+
+}  // namespace tapline::migration
