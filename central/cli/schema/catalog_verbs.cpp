@@ -32,7 +32,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int negative_finding = 1;
-constexpr const char* default_directory = "migrations/postgres";
 
 struct CatalogOptions {
     std::string from;
@@ -188,7 +187,7 @@ void run_check(Context& context, const CatalogOptions& options) {
 
 void run_snapshot(Context& context, CatalogOptions options) {
     if (options.files.directory.empty()) {
-        options.files.directory = default_directory;
+        options.files.directory = revision::default_source_directory;
     }
     if (!fs::is_directory(options.files.directory)) {
         throw Error(

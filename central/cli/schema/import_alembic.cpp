@@ -2,11 +2,6 @@
 // does.
 #include <iostream>
 #include <memory>
-#include <optional>
-
-#include <fcntl.h>
-#include <stdio.h>
-#include <unistd.h>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -14,19 +9,14 @@
 #include "central/cli/schema/import_report.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/db/pg/private_server.hpp"
-#include "central/schema/revision/revision_file.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/revision/directory.hpp"
 
 namespace tapline::cli {
 
 namespace {
-
-namespace fs = std::filesystem;
 
 struct ImportOptions {
     alembic::ProjectOptions project;
@@ -37,129 +27,16 @@ struct ImportOptions {
     int timeout_s = 300;
 };
 
-/// A directory that gets its name once it is whole.
-class NewDirectory {
-  public:
-    explicit NewDirectory(const fs::path& target)
-        : target_(fs::absolute(target).lexically_normal()) {
-        if (!target_.has_filename()) {
-            target_ = target_.parent_path();
-        }
-        refuse_existing();
-        hidden_ = target_.parent_path() /
-                  fmt::format(".{}.{}.tmp", target_.filename().string(), ::getpid());
-    }
-
-    ~NewDirectory() {
-        std::error_code ignored;
-        fs::remove_all(hidden_, ignored);
-        for (const fs::path& each : parents_) {
-            fs::remove(each, ignored);  // only an empty one goes
-        }
-    }
-
-    NewDirectory(const NewDirectory&) = delete;
-    NewDirectory& operator=(const NewDirectory&) = delete;
-
-    [[nodiscard]] const fs::path& hidden() const noexcept { return hidden_; }
-
-    void make() {
-        std::error_code error;
-        for (fs::path each = target_.parent_path(); !fs::exists(each); each = each.parent_path()) {
-            parents_.push_back(each);
-        }
-        fs::create_directories(target_.parent_path(), error);
-        if (!error) {
-            fs::create_directory(hidden_, error);
-        }
-        if (error) {
-            fail(error);
-        }
-    }
-
-    /// Never over anything that is there by now.
-    void keep() {
-        if (renameat2(AT_FDCWD, hidden_.c_str(), AT_FDCWD, target_.c_str(), RENAME_NOREPLACE) !=
-            0) {
-            const std::error_code error(errno, std::generic_category());
-            refuse_existing();
-            fail(error);
-        }
-    }
-
-  private:
-    void refuse_existing() const {
-        if (fs::exists(fs::symlink_status(target_))) {
-            throw Error(
-                ErrorKind::usage,
-                "file_exists",
-                fmt::format("{} already exists and wasn't changed", target_.string()),
-                "give --to a directory that doesn't exist yet"
-            );
-        }
-    }
-
-    [[noreturn]] void fail(const std::error_code& error) const {
-        throw Error(
-            ErrorKind::storage,
-            "file_write",
-            fmt::format("{} can't be created: {}", target_.string(), error.message()),
-            "check the directory, its permissions and the space left; nothing was left behind"
-        );
-    }
-
-    fs::path target_;
-    fs::path hidden_;
-    std::vector<fs::path> parents_;  ///< made by us, the lowest first
-};
-
-std::vector<alembic::StepProof> prove(
-    const Context& context,
-    alembic::Project& project,
-    const std::vector<alembic::AlembicRevision>& revisions,
-    const fs::path& directory
-) {
-    const revision::LineageSet set =
-        revision::load_lineages({directory, revision::LineageName::app});
-    const pg::PrivateServer server;
-    pg::ConnectOptions connect;
-    connect.application_name = program_name;
-    connect.url = server.url();
-    alembic::Proof proof(project, set, connect);
+alembic::OnStep step_printer(const Context& context) {
     std::ostream& out = context.json ? std::cerr : std::cout;
-    return proof.run(revisions, [&out](const alembic::StepProof& each) {
+    return [&out](const alembic::StepProof& step) {
         if (stop_requested()) {
             throw Error(ErrorKind::refused, "stopped", "stopped", "nothing was written");
         }
-        out << proof_text(each) << std::flush;
-    });
+        out << proof_text(step) << std::flush;
+    };
 }
 
-/// The files of all revisions, by name, and which are whose.
-std::vector<revision::SourceFile> convert(std::vector<ImportedFiles>& all) {
-    revision::IdSet taken;
-    for (const ImportedFiles& each : all) {
-        taken.insert(each.revision.facts.id);
-    }
-    std::vector<revision::SourceFile> files;
-    for (ImportedFiles& each : all) {
-        for (revision::SourceFile& file : alembic::files_of(each.revision, taken)) {
-            taken.insert(revision::parse(file, revision::Dialect::postgres).id);
-            each.files.push_back(file.name);
-            files.push_back(std::move(file));
-        }
-    }
-    alembic::Allowed allowed = alembic::allow_hazards(std::move(files));
-    for (ImportedFiles& each : all) {
-        for (const std::string& file : each.files) {
-            const std::vector<std::string>& hazards = allowed.hazards[file];
-            each.allowed.insert(each.allowed.end(), hazards.begin(), hazards.end());
-        }
-    }
-    return std::move(allowed.files);
-}
-
-/// Refused as a whole: a lineage with holes would be found out in the middle of an upgrade.
 void refuse(
     Context& context, const std::vector<ImportedFiles>& all, const std::vector<MissingStep>& missing
 ) {
@@ -186,7 +63,8 @@ void refuse(
 }
 
 void check_files(Context& context, alembic::Project& project, const ImportOptions& options) {
-    const auto proofs = prove(context, project, project.revisions(), options.check);
+    const auto proofs =
+        alembic::verify_files(project, project.revisions(), options.check, step_printer(context));
     print(
         context,
         {{"directory", options.check}, {"steps", proofs_json(proofs)}, {"equal", all_good(proofs)}},
@@ -196,43 +74,23 @@ void check_files(Context& context, alembic::Project& project, const ImportOption
 }
 
 void import_project(Context& context, alembic::Project& project, const ImportOptions& options) {
-    NewDirectory directory(options.to);
-    std::vector<ImportedFiles> all;
-    for (alembic::Imported& each : project.render(project.revisions())) {
-        all.push_back({std::move(each), {}, {}});
-    }
-    const std::vector<MissingStep> missing = missing_steps(all);
-    if (!missing.empty() && !options.incomplete) {
+    const auto result = alembic::import_project(
+        project, {options.to, options.incomplete, !options.no_verify}, step_printer(context)
+    );
+    const auto& [all, missing, proofs, file_count, refused, written] = result;
+    if (refused) {
         refuse(context, all, missing);
         return;
-    }
-    const std::vector<revision::SourceFile> files = convert(all);
-    directory.make();
-    for (const revision::SourceFile& file : files) {
-        revision::write_new_file(directory.hidden(), file.name, file.bytes);
-    }
-    std::vector<alembic::AlembicRevision> revisions;
-    for (const ImportedFiles& each : all) {
-        revisions.push_back(each.revision.facts);
-    }
-    std::vector<alembic::StepProof> proofs;
-    if (!options.no_verify) {
-        proofs = prove(context, project, revisions, directory.hidden());
-    }
-    const bool good = missing.empty() && all_good(proofs);
-    const bool keep = good || options.incomplete;
-    if (keep) {
-        directory.keep();
     }
     std::string text = revisions_text(all);
     text += missing_text(missing);
     text += options.no_verify ? "nothing was verified\n" : summary_text(proofs);
-    text += keep ? fmt::format("{} in {}\n", counted(files.size(), "file"), options.to)
-                 : "nothing was written; --incomplete writes the files as they are\n";
+    text += written ? fmt::format("{} in {}\n", counted(file_count, "file"), options.to)
+                    : "nothing was written; --incomplete writes the files as they are\n";
     print(
         context,
         {{"directory", options.to},
-         {"written", keep},
+         {"written", written},
          {"missing", missing_json(missing)},
          {"verified", !options.no_verify},
          {"equal", !options.no_verify && all_good(proofs)},
@@ -240,7 +98,7 @@ void import_project(Context& context, alembic::Project& project, const ImportOpt
          {"steps", proofs_json(proofs)}},
         text
     );
-    context.exit_code = good ? 0 : 1;
+    context.exit_code = missing.empty() && all_good(proofs) ? 0 : 1;
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include "central/cli/schema/import_report.hpp"
 
-#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
@@ -73,21 +72,6 @@ std::string indented(const std::string& text) {
 }
 
 }  // namespace
-
-std::vector<MissingStep> missing_steps(const std::vector<ImportedFiles>& all) {
-    std::vector<MissingStep> missing;
-    for (const ImportedFiles& each : all) {
-        const std::string& id = each.revision.facts.id;
-        if (!each.revision.upgrade.problem.empty()) {
-            missing.push_back({id, revision::Direction::upgrade, each.revision.upgrade.problem});
-        }
-        if (!each.revision.downgrade.problem.empty()) {
-            missing.push_back({id, revision::Direction::downgrade, each.revision.downgrade.problem}
-            );
-        }
-    }
-    return missing;
-}
 
 nlohmann::ordered_json missing_json(const std::vector<MissingStep>& missing) {
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
@@ -212,12 +196,6 @@ std::string summary_text(const std::vector<StepProof>& proofs) {
         }
     }
     return text + "\n";
-}
-
-bool all_good(const std::vector<StepProof>& proofs) {
-    return std::all_of(proofs.begin(), proofs.end(), [](const StepProof& each) {
-        return each.outcome == Outcome::equal || each.outcome == Outcome::no_way_back;
-    });
 }
 
 }  // namespace tapline::cli

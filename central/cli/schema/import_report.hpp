@@ -6,26 +6,13 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/schema/alembic_import/convert.hpp"
-#include "central/schema/alembic_import/proof.hpp"
+#include "central/schema/alembic_import/importer.hpp"
 
 namespace tapline::cli {
 
-/// A revision with the files that it became.
-struct ImportedFiles {
-    alembic::Imported revision;
-    std::vector<std::string> files;
-    std::vector<std::string> allowed;  ///< hazards that lint would stop
-};
+using alembic::ImportedFiles;
+using alembic::MissingStep;
 
-/// A step that has no SQL.
-struct MissingStep {
-    std::string id;
-    revision::Direction direction = revision::Direction::upgrade;
-    std::string reason;
-};
-
-[[nodiscard]] std::vector<MissingStep> missing_steps(const std::vector<ImportedFiles>& all);
 [[nodiscard]] nlohmann::ordered_json missing_json(const std::vector<MissingStep>& missing);
 /// "upgrade 0005_x: why", a line each.
 [[nodiscard]] std::string missing_text(const std::vector<MissingStep>& missing);
@@ -38,8 +25,5 @@ struct MissingStep {
 [[nodiscard]] std::string proof_text(const alembic::StepProof& proof);
 /// "24 of 26 steps equal; …"
 [[nodiscard]] std::string summary_text(const std::vector<alembic::StepProof>& proofs);
-
-/// No step differs or fails, and none is left untried.
-[[nodiscard]] bool all_good(const std::vector<alembic::StepProof>& proofs);
 
 }  // namespace tapline::cli

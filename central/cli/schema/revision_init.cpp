@@ -9,9 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
-#include "central/schema/catalog/embedded_snapshots.hpp"
-#include "central/schema/revision/embedded_files.hpp"
-#include "central/schema/revision/revision_file.hpp"
+#include "central/schema/migration/init.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
@@ -24,51 +22,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-void make_directories(const fs::path& directory) {
-    std::error_code error;
-    fs::create_directories(directory, error);
-    if (error) {
-        throw Error(
-            ErrorKind::storage,
-            "file_write",
-            fmt::format("{} can't be created: {}", directory.string(), error.message()),
-            "check the path and its permissions"
-        );
-    }
-}
-
-void refuse_filled(const fs::path& folder) {
-    if (fs::exists(folder) && (!fs::is_directory(folder) || !fs::is_empty(folder))) {
-        throw Error(
-            ErrorKind::usage,
-            "file_exists",
-            fmt::format("{} already exists", folder.string()),
-            "name another directory; to use an existing project, pass --dir"
-        );
-    }
-}
-
-/// Each file is whole or not there; a run that was cut off is begun again in an emptied directory.
-void write_embedded(
-    const fs::path& directory,
-    std::span<const revision::EmbeddedFile> files,
-    std::vector<std::string>& written
-) {
-    make_directories(directory);
-    for (const revision::EmbeddedFile& file : files) {
-        revision::write_new_file(directory, std::string(file.name), file.body);
-        written.push_back((directory / file.name).string());
-    }
-}
-
 void init(const Context& context, const std::string& directory) {
-    const fs::path app = fs::path(directory) / "app";
-    refuse_filled(app);
-    std::vector<std::string> written;
-    write_embedded(
-        app / "snapshots", catalog::embedded_snapshots(revision::LineageName::app), written
-    );
-    write_embedded(app, revision::embedded_app(), written);
+    const std::vector<std::string> written = migration::init_directory(directory);
     print(
         context,
         {{"directory", directory}, {"written", written}},

@@ -1,6 +1,5 @@
 // revision and merge: they write a new revision file and change no database.
 #include <memory>
-#include <random>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -18,11 +17,8 @@ namespace tapline::cli {
 
 namespace {
 
-namespace fs = std::filesystem;
-using revision::Lineage;
+using revision::Destination;
 using revision::NewRevision;
-
-constexpr const char* default_new_directory = "migrations/postgres";
 
 struct NewOptions : RevisionOptions {
     std::string message;
@@ -39,51 +35,6 @@ struct NewOptions : RevisionOptions {
 };
 
 using SharedNewOptions = std::shared_ptr<NewOptions>;
-
-/// The lineage that gets the file, the ids that it may depend on elsewhere, and where it is.
-struct Place {
-    Lineage lineage;
-    revision::IdSet elsewhere;
-    fs::path root;
-    fs::path directory;
-    revision::LineageName name = revision::LineageName::app;
-    revision::LineageSet below;  ///< lineages that this one stands on
-};
-
-Place find_place(const NewOptions& options) {
-    Place place;
-    place.name = options.only().value_or(revision::LineageName::app);
-    const std::string root = options.directory.empty() ? default_new_directory : options.directory;
-    place.root = root;
-    place.directory = revision::lineage_directory(root, place.name);
-    revision::LineageOptions load;
-    load.directory = root;
-    load.only = place.name;
-    if (place.name == revision::LineageName::tapline) {
-        revision::LineageOptions app = load;
-        app.only = revision::LineageName::app;
-        if (!fs::is_directory(root + "/app")) {
-            app.directory.reset();
-        }
-        place.below = revision::load_lineages(app);
-        for (const auto& each : place.below.front().lineage.revisions()) {
-            place.elsewhere.insert(each.id);
-        }
-    }
-    place.lineage = std::move(revision::load_lineages(load).front().lineage);
-    return place;
-}
-
-/// 12 hex digits that no revision has.
-std::string fresh_id(const Lineage& lineage) {
-    std::random_device device;
-    std::string id;
-    while (id.empty() || lineage.find(id) != nullptr) {
-        const std::uint64_t high = device();
-        id = fmt::format("{:012x}", (high << 32 | device()) & 0xffff'ffff'ffffULL);
-    }
-    return id;
-}
 
 revision::Phase parse_phase(const std::string& text) {
     for (const auto phase :
@@ -113,15 +64,16 @@ void check_labels(const std::vector<std::string>& labels) {
     }
 }
 
-NewRevision draft(const NewOptions& options, const Place& place) {
+NewRevision draft(const NewOptions& options, const Destination& destination) {
     check_labels(options.labels);
     NewRevision fresh;
-    fresh.id = options.id.empty() ? fresh_id(place.lineage) : options.id;
-    fresh.revises = revision::parents_for(place.lineage, options.targets, options.splice);
+    fresh.id = options.id.empty() ? revision::random_revision_id(destination.lineage) : options.id;
+    fresh.revises = revision::parents_for(destination.lineage, options.targets, options.splice);
     fresh.message = options.message;
     fresh.branch_labels = options.labels;
-    fresh.depends_on =
-        revision::dependencies_for(place.lineage, options.depends_on, place.elsewhere);
+    fresh.depends_on = revision::dependencies_for(
+        destination.lineage, options.depends_on, destination.dependency_ids
+    );
     fresh.create_date = format_utc(SystemClock().now_utc()).substr(0, 10);
     fresh.phase = parse_phase(options.phase);
     if (!options.irreversible.empty()) {
@@ -138,7 +90,7 @@ NewRevision draft(const NewOptions& options, const Place& place) {
 }
 
 nlohmann::ordered_json described(
-    const Place& place, const NewRevision& fresh, const std::string& path
+    const Destination& destination, const NewRevision& fresh, const std::string& path
 ) {
     return {
         {"id", fresh.id},
@@ -147,49 +99,25 @@ nlohmann::ordered_json described(
         {"depends_on", fresh.depends_on},
         {"phase", revision::to_string(fresh.phase)},
         {"message", fresh.message},
-        {"lineage", revision::to_string(place.name)},
+        {"lineage", revision::to_string(destination.name)},
         {"file", path}};
 }
 
-/// Refuses what the directory couldn't be loaded with, before anything is written.
-void write(const Context& context, const Place& place, const NewRevision& fresh) {
+void write(const Context& context, const Destination& destination, const NewRevision& fresh) {
     const revision::SourceFile file = revision::compose(fresh);
-    std::vector<revision::Revision> all = place.lineage.revisions();
-    all.push_back(revision::parse(file, fresh.dialect));
-    (void)Lineage(std::move(all), place.elsewhere);
-    revision::write_new_file(place.directory, file.name, file.bytes);
-    const std::string path = (place.directory / file.name).string();
-    print(context, described(place, fresh, path), path + "\n");
+    revision::write_revisions(destination, {file});
+    const std::string path = (destination.directory / file.name).string();
+    print(context, described(destination, fresh, path), path + "\n");
 }
 
-/// All files or none.
-void write_all(const Place& place, const std::vector<draft::DraftFile>& files) {
-    std::vector<revision::Revision> all = place.lineage.revisions();
-    for (const draft::DraftFile& each : files) {
-        all.push_back(each.read);
-    }
-    (void)Lineage(std::move(all), place.elsewhere);
-    std::vector<fs::path> written;
-    try {
-        for (const draft::DraftFile& each : files) {
-            revision::write_new_file(place.directory, each.file.name, each.file.bytes);
-            written.push_back(place.directory / each.file.name);
-        }
-    } catch (const Error&) {
-        std::error_code ignored;
-        for (const fs::path& path : written) {
-            fs::remove(path, ignored);
-        }
-        throw;
-    }
-}
-
-void report_revision(const Context& context, const Place& place, const Autogenerated& result) {
+void report_revision(
+    const Context& context, const Destination& destination, const draft::Autogenerated& result
+) {
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
     std::string text = fmt::format("compared with {}\n", result.wanted);
     for (const draft::DraftFile& each : result.draft.files) {
-        const std::string path = (place.directory / each.file.name).string();
-        nlohmann::ordered_json one = described(place, each.revision, path);
+        const std::string path = (destination.directory / each.file.name).string();
+        nlohmann::ordered_json one = described(destination, each.revision, path);
         one["written"] = nlohmann::ordered_json::array();
         one["proposed"] = nlohmann::ordered_json::array();
         text += path + "\n";
@@ -215,7 +143,9 @@ void report_revision(const Context& context, const Place& place, const Autogener
     );
 }
 
-void draft_and_write(const Context& context, const NewOptions& options, const Place& place) {
+void draft_and_write(
+    const Context& context, const NewOptions& options, const Destination& destination
+) {
     if (!options.sql_file.empty() || !options.downgrade_file.empty() ||
         !options.irreversible.empty()) {
         throw Error(
@@ -225,32 +155,23 @@ void draft_and_write(const Context& context, const NewOptions& options, const Pl
             "leave --sql, --downgrade-sql and --irreversible out, and edit the file afterwards"
         );
     }
-    AutogenerateInput input;
-    input.first = draft(options, place);
-    input.set = place.below;
-    input.part = input.set.size();
-    input.set.push_back({place.name, place.lineage});
-    input.root = place.root;
-    input.from = options.from;
-    input.fresh_id = [&, count = 1]() mutable {
-        const std::string next = fmt::format("{}_{}", options.id, ++count);
-        const bool fits = !options.id.empty() && revision::is_revision_id(next);
-        return fits && place.lineage.find(next) == nullptr ? next : fresh_id(place.lineage);
-    };
-    const Autogenerated result = autogenerate(context, input);
-    write_all(place, result.draft.files);
-    report_revision(context, place, result);
+    const draft::AutogenerateInput input{
+        destination, options.from, draft(options, destination), !options.id.empty()};
+    std::optional<pg::PrivateServer> server;
+    const pg::ConnectOptions connect =
+        options.from.empty() ? context.connect_options() : server_or_private(context, server);
+    report_revision(context, destination, draft::autogenerate(input, connect));
 }
 
 void merge(const Context& context, NewOptions& options) {
-    const Place place = find_place(options);
+    const Destination destination = revision::find_destination(options);
     if (options.show_steps) {
         const std::vector<std::string> revises =
-            revision::parents_for(place.lineage, options.targets, false);
+            revision::parents_for(destination.lineage, options.targets, false);
         print(context, {{"revises", revises}}, fmt::format("merges {}\n", joined(revises)));
         return;
     }
-    NewRevision fresh = draft(options, place);
+    NewRevision fresh = draft(options, destination);
     if (fresh.revises.empty()) {
         throw Error(
             ErrorKind::usage,
@@ -262,7 +183,7 @@ void merge(const Context& context, NewOptions& options) {
     if (fresh.message.empty()) {
         fresh.message = fmt::format("merge {}", joined(fresh.revises, " and "));
     }
-    write(context, place, fresh);
+    write(context, destination, fresh);
 }
 
 Verb* add_new_verb(
@@ -321,11 +242,11 @@ void add_revision_verb_itself(Verb& app, Context& context) {
         "  tapline-central revision -m \"tips\" --sql tips.sql --dir DIR"
     );
     verb->callback([&context, options] {
-        const Place place = find_place(*options);
+        const Destination destination = revision::find_destination(*options);
         if (options->autogenerate || !options->from.empty()) {
-            draft_and_write(context, *options, place);
+            draft_and_write(context, *options, destination);
         } else {
-            write(context, place, draft(*options, place));
+            write(context, destination, draft(*options, destination));
         }
     });
 }

@@ -1,3 +1,3 @@
 tapline_library(tapline_migration SMALL
-    SOURCES version_mismatch.cpp scope.cpp migrate.cpp stamp.cpp drift.cpp verify.cpp
+    SOURCES version_mismatch.cpp scope.cpp migrate.cpp stamp.cpp drift.cpp verify.cpp init.cpp
     LINK tapline_preflight)

@@ -5,6 +5,9 @@
 
 namespace tapline::revision {
 
+/// Where commands write revisions and snapshots unless --dir is given.
+inline constexpr const char* default_source_directory = "migrations/postgres";
+
 struct LineageSelection {
     std::string lineage;    ///< The value of --lineage; empty selects both.
     std::string directory;  ///< The value of --dir; empty selects the built-in files.

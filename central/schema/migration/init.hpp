@@ -1,0 +1,12 @@
+// Starts a bar's own revision directory with the built-in revisions and snapshots of its schema.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace tapline::migration {
+
+/// Returns the files written. Throws Error{usage, "file_exists"} and Error{storage, "file_write"}.
+[[nodiscard]] std::vector<std::string> init_directory(const std::string& directory);
+
+}  // namespace tapline::migration

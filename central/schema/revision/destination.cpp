@@ -1,0 +1,68 @@
+#include "central/schema/revision/destination.hpp"
+
+#include <random>
+
+#include <fmt/format.h>
+
+#include "central/schema/revision/revision_file.hpp"
+#include "common/error.hpp"
+
+namespace tapline::revision {
+
+Destination find_destination(const LineageSelection& selection) {
+    Destination destination;
+    destination.name = selection.only().value_or(LineageName::app);
+    const std::string root =
+        selection.directory.empty() ? default_source_directory : selection.directory;
+    destination.root = root;
+    destination.directory = lineage_directory(root, destination.name);
+    LineageOptions options;
+    options.directory = root;
+    options.only = destination.name;
+    if (destination.name == LineageName::tapline) {
+        LineageOptions app = options;
+        app.only = LineageName::app;
+        if (!std::filesystem::is_directory(root + "/app")) {
+            app.directory.reset();
+        }
+        destination.dependencies = load_lineages(app);
+        for (const auto& revision : destination.dependencies.front().lineage.revisions()) {
+            destination.dependency_ids.insert(revision.id);
+        }
+    }
+    destination.lineage = std::move(load_lineages(options).front().lineage);
+    return destination;
+}
+
+std::string random_revision_id(const Lineage& lineage) {
+    std::random_device device;
+    std::string id;
+    while (id.empty() || lineage.find(id) != nullptr) {
+        const std::uint64_t high = device();
+        id = fmt::format("{:012x}", (high << 32 | device()) & 0xffff'ffff'ffffULL);
+    }
+    return id;
+}
+
+void write_revisions(const Destination& destination, const std::vector<SourceFile>& files) {
+    std::vector<Revision> revisions = destination.lineage.revisions();
+    for (const SourceFile& file : files) {
+        revisions.push_back(parse(file, Dialect::postgres));
+    }
+    const Lineage validated(std::move(revisions), destination.dependency_ids);
+    std::vector<std::filesystem::path> written;
+    try {
+        for (const SourceFile& file : files) {
+            write_new_file(destination.directory, file.name, file.bytes);
+            written.push_back(destination.directory / file.name);
+        }
+    } catch (const Error&) {
+        std::error_code ignored;
+        for (const std::filesystem::path& path : written) {
+            std::filesystem::remove(path, ignored);
+        }
+        throw;
+    }
+}
+
+}  // namespace tapline::revision
