@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/catalog/maintenance.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/recognise.hpp"
 #include "central/schema/catalog/scratch.hpp"
-#include "central/schema/catalog/upkeep.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/catalog/maintenance.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
-#include "central/schema/catalog/upkeep.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "common/strings.hpp"
 

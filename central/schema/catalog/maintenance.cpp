@@ -1,4 +1,4 @@
-#include "central/schema/catalog/upkeep.hpp"
+#include "central/schema/catalog/maintenance.hpp"
 
 #include <set>
 #include <string_view>
