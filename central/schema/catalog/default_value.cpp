@@ -16,7 +16,7 @@ constexpr std::string_view texts[] = {"text", "character varying"};
 
 /// "numeric(10,2)" and "character varying(50)" are of their kind, too.
 template <std::size_t Size>
-bool is_of(std::string_view type, const std::string_view (&kinds)[Size]) {
+bool has_base_type(std::string_view type, const std::string_view (&kinds)[Size]) {
     return has_item(kinds, type.substr(0, type.find('(')));
 }
 
@@ -27,7 +27,7 @@ struct Literal {
 };
 
 /// 0.00, (0)::numeric, 'x'::text; nullopt: anything else.
-std::optional<Literal> literal_in(std::string_view text) {
+std::optional<Literal> parse_literal(std::string_view text) {
     Literal literal;
     std::size_t end = 0;
     if (text.starts_with('\'')) {
@@ -77,30 +77,30 @@ std::optional<std::string> plain_number(std::string_view text) {
 }
 
 /// What a column of that type gets; nullopt: it isn't known without a server.
-std::optional<std::string> value_in(std::string_view type, std::string_view text) {
-    const std::optional<Literal> literal = literal_in(text);
+std::optional<std::string> evaluate_default(std::string_view type, std::string_view text) {
+    const std::optional<Literal> literal = parse_literal(text);
     if (!literal) {
         return std::nullopt;
     }
-    if (is_of(type, texts)) {
-        // A length in a cast cuts.
+    if (has_base_type(type, texts)) {
+        // A cast with a length would truncate the text.
         const bool whole = has_item(texts, literal->cast);
         return literal->quoted && whole ? std::optional(literal->value) : std::nullopt;
     }
     const bool numeric = type.substr(0, type.find('(')) == "numeric";
-    if (!numeric && !is_of(type, integers)) {
+    if (!numeric && !has_base_type(type, integers)) {
         return std::nullopt;
     }
-    const bool kept =
+    const bool lossless =
         literal->cast.empty() || literal->cast == "numeric" ||
-        (is_of(literal->cast, integers) && literal->value.find('.') == std::string::npos);
-    return kept ? plain_number(literal->value) : std::nullopt;
+        (has_base_type(literal->cast, integers) && literal->value.find('.') == std::string::npos);
+    return lossless ? plain_number(literal->value) : std::nullopt;
 }
 
 }  // namespace
 
 bool same_default(std::string_view type, std::string_view a, std::string_view b) {
-    if (const auto value = value_in(type, a); value && value == value_in(type, b)) {
+    if (const auto value = evaluate_default(type, a); value && value == evaluate_default(type, b)) {
         return true;
     }
     return same_definition(a, b);

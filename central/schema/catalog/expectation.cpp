@@ -162,7 +162,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
             snapshot = Snapshot{{}, {}, part_of(*built, name)};
         }
         Catalog& found = part_of(live, name);
-        leave_out_upkeep(snapshot->catalog, found);
+        ignore_maintenance(snapshot->catalog, found);
         if (options.look) {
             options.look(snapshot->catalog, found);
         }

@@ -15,25 +15,26 @@ std::string_view value_of(const Object& object, const char* attribute) {
     return found == object.attributes.end() ? std::string_view() : found->second;
 }
 
-/// Of a table that time or data divides. DEFAULT and hash partitions are as many as somebody chose.
+/// Jobs rotate range and list partitions. DEFAULT and hash partitions are part of the design.
 bool is_rolling(const Object& table) {
     const std::string_view bound = value_of(table, "partition bound");
     return bound.starts_with("FOR VALUES FROM ") || bound.starts_with("FOR VALUES IN ");
 }
 
 /// Whether a partition that only `side` has hangs below a table that both have.
-bool comes_and_goes(const Object& table, const Objects& side, const Objects& other) {
+bool is_rotated_partition(const Object& table, const Objects& side, const Objects& other) {
     for (const Object* at = &table; is_rolling(*at);) {
         const std::string parent = "table " + without_public(value_of(*at, "partition of"));
-        const auto above = side.find(parent);
-        if (above == side.end() || value_of(*at, "owner") != value_of(above->second, "owner") ||
-            value_of(*at, "persistence") != value_of(above->second, "persistence")) {
+        const auto parent_entry = side.find(parent);
+        if (parent_entry == side.end() ||
+            value_of(*at, "owner") != value_of(parent_entry->second, "owner") ||
+            value_of(*at, "persistence") != value_of(parent_entry->second, "persistence")) {
             return false;
         }
         if (other.contains(parent)) {
             return true;
         }
-        at = &above->second;
+        at = &parent_entry->second;
     }
     return false;
 }
@@ -41,38 +42,38 @@ bool comes_and_goes(const Object& table, const Objects& side, const Objects& oth
 void drop_with_parts(Objects& objects, std::set<std::string> names) {
     while (!names.empty()) {
         std::set<std::string> parts;
-        std::erase_if(objects, [&](const auto& each) {
-            const bool is_part = names.contains(each.second.of);
+        std::erase_if(objects, [&](const auto& entry) {
+            const bool is_part = names.contains(entry.second.of);
             if (is_part) {
-                parts.insert(each.first);
+                parts.insert(entry.first);
             }
-            return is_part || names.contains(each.first);
+            return is_part || names.contains(entry.first);
         });
         names = std::move(parts);
     }
 }
 
 void drop_partitions(Objects& side, const Objects& other) {
-    std::set<std::string> gone;
+    std::set<std::string> rotated;
     for (const auto& [name, object] : side) {
-        if (!other.contains(name) && comes_and_goes(object, side, other)) {
-            gone.insert(name);
+        if (!other.contains(name) && is_rotated_partition(object, side, other)) {
+            rotated.insert(name);
         }
     }
-    drop_with_parts(side, std::move(gone));
+    drop_with_parts(side, std::move(rotated));
 }
 
-/// Of a column or a domain.
-bool has_same_default(const Object& one, const Object& other) {
-    const std::string_view type = value_of(one, "type");
-    return !type.empty() && type == value_of(other, "type") && one.attributes.contains("default") &&
-           other.attributes.contains("default") &&
-           same_default(type, value_of(one, "default"), value_of(other, "default"));
+/// Compares two columns or two domains.
+bool has_same_default(const Object& object, const Object& other) {
+    const std::string_view type = value_of(object, "type");
+    return !type.empty() && type == value_of(other, "type") &&
+           object.attributes.contains("default") && other.attributes.contains("default") &&
+           same_default(type, value_of(object, "default"), value_of(other, "default"));
 }
 
 }  // namespace
 
-void leave_out_upkeep(Catalog& expected, Catalog& found) {
+void ignore_maintenance(Catalog& expected, Catalog& found) {
     drop_partitions(found.objects, expected.objects);
     drop_partitions(expected.objects, found.objects);
     for (auto& [name, object] : found.objects) {
@@ -80,18 +81,18 @@ void leave_out_upkeep(Catalog& expected, Catalog& found) {
         if (before == expected.objects.end()) {
             continue;
         }
-        Attributes& was = before->second.attributes;
-        for (Attributes* attributes : {&was, &object.attributes}) {
+        Attributes& expected_attributes = before->second.attributes;
+        for (Attributes* attributes : {&expected_attributes, &object.attributes}) {
             attributes->erase("clustered");
             if (name.starts_with("extension ")) {
                 attributes->erase("version");
             }
         }
         if (has_same_default(before->second, object)) {
-            object.attributes["default"] = was["default"];
+            object.attributes["default"] = expected_attributes["default"];
         }
         if (!object.attributes.contains("populated")) {
-            was.erase("populated");
+            expected_attributes.erase("populated");
         }
     }
 }

@@ -68,7 +68,7 @@ class Walk {
 Likeness compare_with(
     const Ids& heads, Catalog expected, Catalog live, const AcceptedDifferences& accepted
 ) {
-    leave_out_upkeep(expected, live);
+    ignore_maintenance(expected, live);
     Likeness likeness;
     likeness.heads = heads;
     likeness.distance = distance(expected, live);

@@ -13,7 +13,7 @@ Drift check_drift(const Scope& scope, bool with_repairs) {
     check.stands = [&](const catalog::Finding&) { ++drift.accepted; };
     preflight::RepairSql sql;
     if (with_repairs) {
-        sql.listen(check);
+        sql.attach(check);
     } else {
         check.look = [&](const catalog::Catalog&, const catalog::Catalog& live) {
             drift.owners = live.owners;
@@ -28,7 +28,7 @@ Drift check_drift(const Scope& scope, bool with_repairs) {
         }
         return catalog::check_database(load_with_dependencies(scope), check);
     });
-    drift.repairs = sql.about(drift.findings);
+    drift.repairs = sql.items_for(drift.findings);
     return drift;
 }
 

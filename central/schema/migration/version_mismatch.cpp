@@ -247,9 +247,9 @@ std::vector<draft::Item> repair_items(const Scope& scope, const Recognition& one
     }
     check.heads = heads;
     preflight::RepairSql sql;
-    sql.listen(check);
+    sql.attach(check);
     (void)catalog::check_database(set, check);
-    return sql.about(one.nearest.findings);
+    return sql.items_for(one.nearest.findings);
 }
 
 std::vector<Recognition> recognise(const Scope& scope) {

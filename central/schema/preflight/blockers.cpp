@@ -19,19 +19,19 @@ Json text_or_null(const std::string& text) {
 
 Json blockers_json(const std::vector<compat::Blocker>& blockers) {
     Json list = Json::array();
-    for (const compat::Blocker& one : blockers) {
+    for (const compat::Blocker& blocker : blockers) {
         list.push_back(
-            {{"controller", one.controller},
-             {"status", one.status},
-             {"agent_version", one.agent_version},
-             {"last_seen", one.last_seen},
-             {"journal", text_or_null(one.journal_id)},
-             {"revision", text_or_null(one.revision)},
-             {"oldest_unacked", text_or_null(one.oldest_unacked)},
-             {"rows", one.rows},
-             {"since", one.since},
-             {"reason", compat::to_string(one.reason)},
-             {"why", compat::why(one)}}
+            {{"controller", blocker.controller},
+             {"status", blocker.status},
+             {"agent_version", blocker.agent_version},
+             {"last_seen", blocker.last_seen},
+             {"journal", text_or_null(blocker.journal_id)},
+             {"revision", text_or_null(blocker.revision)},
+             {"oldest_unacked", text_or_null(blocker.oldest_unacked)},
+             {"rows", blocker.rows},
+             {"since", blocker.since},
+             {"reason", compat::to_string(blocker.reason)},
+             {"why", compat::why(blocker)}}
         );
     }
     return list;

@@ -14,7 +14,7 @@ namespace tapline::preflight {
 
 [[nodiscard]] nlohmann::ordered_json blockers_json(const std::vector<compat::Blocker>& blockers);
 
-/// Of what these steps break for somebody.
+/// Returns the journals that block a contract among these steps.
 [[nodiscard]] nlohmann::ordered_json blockers_of(
     pg::Session& session,
     const revision::LineageSet& set,

@@ -20,9 +20,9 @@ using nlohmann::ordered_json;
 using revision::Direction;
 using revision::Revision;
 
-constexpr std::size_t shown_sql = 100;  // bytes
+constexpr std::size_t max_shown_sql_bytes = 100;
 
-constexpr std::string_view counted_tables_sql = R"sql(
+constexpr std::string_view table_stats_sql = R"sql(
 SELECT t.name, pg_total_relation_size(c.oid), c.reltuples::bigint,
     (SELECT count(DISTINCT l.pid) FROM pg_locks l
      WHERE l.relation = c.oid AND l.granted AND l.pid <> pg_backend_pid()
@@ -33,31 +33,31 @@ JOIN pg_class c ON c.relnamespace = n.oid
 WHERE CASE WHEN n.nspname = 'public' THEN c.relname ELSE n.nspname || '.' || c.relname END = t.name
 )sql";
 
-struct TableFacts {
+struct TableStats {
     std::int64_t bytes = 0;
     std::int64_t rows = 0;
     std::int64_t used_by = 0;
 };
 
-using Facts = std::map<std::string, TableFacts>;
+using StatsByTable = std::map<std::string, TableStats>;
 
-Facts facts_of(pg::Session& session, const std::vector<std::string>& tables) {
-    Facts facts;
+StatsByTable read_table_stats(pg::Session& session, const std::vector<std::string>& tables) {
+    StatsByTable stats;
     pg::ArrayBuilder names;
     for (const std::string& table : tables) {
         names.text(std::string_view(table));
     }
-    for (const pg::Row row : session.query(counted_tables_sql, names)) {
+    for (const pg::Row row : session.query(table_stats_sql, names)) {
         std::string name;
-        TableFacts table;
+        TableStats table;
         pg::decode_into(row, name, table);
-        facts[name] = table;
+        stats[name] = table;
     }
-    return facts;
+    return stats;
 }
 
-/// On one line, cut.
-std::string in_short(const std::string& sql) {
+/// Puts the SQL on one line and truncates it.
+std::string abbreviate(const std::string& sql) {
     std::string line;
     bool space = false;
     for (const char c : sql) {
@@ -71,7 +71,7 @@ std::string in_short(const std::string& sql) {
             space = false;
         }
         line += c;
-        if (line.size() > shown_sql) {
+        if (line.size() > max_shown_sql_bytes) {
             // Not in the middle of a character.
             while (!line.empty() && (static_cast<unsigned char>(line.back()) & 0x80U) != 0) {
                 line.pop_back();
@@ -104,41 +104,41 @@ ordered_json statements_json(
     const revision::Section& section = revision.section(direction);
     const lint::Report report = lint::lint_section(catalog, section, {revision.file, direction});
     std::vector<std::string> tables;
-    for (const lint::StatementLocks& each : report.locks) {
-        for (const auto& one : each.locks) {
-            tables.push_back(one.table);
+    for (const lint::StatementLocks& locking : report.locks) {
+        for (const auto& lock : locking.locks) {
+            tables.push_back(lock.table);
         }
     }
-    const Facts facts = facts_of(session, tables);
+    const StatsByTable stats = read_table_stats(session, tables);
     const std::vector<revision::Piece> pieces = revision::pieces_of(revision, direction);
     ordered_json list = ordered_json::array();
-    for (const lint::StatementLocks& each : report.locks) {
-        const revision::Statement& statement = section.statements[each.statement];
-        ordered_json one{
+    for (const lint::StatementLocks& locking : report.locks) {
+        const revision::Statement& statement = section.statements[locking.statement];
+        ordered_json entry{
             {"line", statement.line},
-            {"sql", in_short(statement.text)},
+            {"sql", abbreviate(statement.text)},
             {"text", statement.text},
-            {"commits", commits(pieces, each.statement)},
+            {"commits", commits(pieces, locking.statement)},
             {"locks", ordered_json::array()}};
-        if (!each.slow.empty()) {
-            one["grows_with"] = each.slow;
+        if (!locking.slow.empty()) {
+            entry["grows_with"] = locking.slow;
         }
-        for (const auto& [table, lock] : each.locks) {
+        for (const auto& [table, lock] : locking.locks) {
             ordered_json held{{"table", table}, {"lock", lint::to_string(lock)}};
-            if (const auto known = facts.find(table); known != facts.end()) {
+            if (const auto known = stats.find(table); known != stats.end()) {
                 held["bytes"] = known->second.bytes;
                 held["rows"] = known->second.rows;
                 held["used_by"] = known->second.used_by;
             }
-            one["locks"].push_back(std::move(held));
+            entry["locks"].push_back(std::move(held));
         }
-        list.push_back(std::move(one));
+        list.push_back(std::move(entry));
     }
     return list;
 }
 
 std::string size_text(std::int64_t bytes) {
-    constexpr std::int64_t mib = 1024 * 1024;
+    constexpr std::int64_t mib = std::int64_t{1024} * 1024;
     return bytes < mib ? fmt::format("{} KiB", bytes / 1024)
                        : fmt::format("{:.1f} MiB", static_cast<double>(bytes) / mib);
 }
@@ -203,19 +203,20 @@ std::string dry_run_text(const ordered_json& json) {
             step.at("id").get<std::string>(),
             step.at("lineage").get<std::string>()
         );
-        for (const ordered_json& one : step.at("statements")) {
+        for (const ordered_json& entry : step.at("statements")) {
             text += fmt::format(
                 "  line {}, commits {}: {}\n",
-                one.at("line").get<int>(),
-                one.at("commits").get<std::string>(),
-                one.at("sql").get<std::string>()
+                entry.at("line").get<int>(),
+                entry.at("commits").get<std::string>(),
+                entry.at("sql").get<std::string>()
             );
-            for (const ordered_json& held : one.at("locks")) {
+            for (const ordered_json& held : entry.at("locks")) {
                 text += lock_text(held);
             }
-            if (one.contains("grows_with")) {
+            if (entry.contains("grows_with")) {
                 text += fmt::format(
-                    "      takes longer with a larger {}\n", one.at("grows_with").get<std::string>()
+                    "      takes longer with a larger {}\n",
+                    entry.at("grows_with").get<std::string>()
                 );
             }
         }

@@ -16,23 +16,23 @@ namespace tapline::preflight {
 namespace {
 
 /// Only those of the upgrade: a downgrade isn't what is about to run.
-void take_upgrade(lint::Report& into, lint::Report report) {
-    std::erase_if(report.findings, [](const lint::Finding& each) {
-        return each.direction != revision::Direction::upgrade;
+void append_upgrade_findings(lint::Report& into, lint::Report report) {
+    std::erase_if(report.findings, [](const lint::Finding& finding) {
+        return finding.direction != revision::Direction::upgrade;
     });
     into.append(std::move(report));
 }
 
 void print_findings(const lint::Report& report, std::ostream& log) {
-    for (const lint::Finding& each : report.findings) {
+    for (const lint::Finding& finding : report.findings) {
         log << fmt::format(
             "{} line {}: {} {}: {}\n    {}\n",
-            each.file,
-            each.line,
-            each.severity == lint::Severity::block ? "refused," : "note,",
-            lint::to_string(each.hazard),
-            each.message,
-            each.safe_way
+            finding.file,
+            finding.line,
+            finding.severity == lint::Severity::block ? "refused," : "note,",
+            lint::to_string(finding.hazard),
+            finding.message,
+            finding.safe_way
         );
     }
 }
@@ -42,10 +42,10 @@ void print_findings(const lint::Report& report, std::ostream& log) {
 lint::Catalog catalog_at(const revision::LineageSet& set, const revision::AppliedHeads& applied) {
     lint::Catalog catalog;
     for (std::size_t i = 0; i < set.size(); ++i) {
-        const revision::IdSet there = set[i].lineage.with_ancestors(applied[i]);
-        for (const revision::Revision& each : set[i].lineage.revisions()) {
-            if (there.contains(each.id)) {
-                lint::apply(catalog, each.upgrade, each.file);
+        const revision::IdSet applied_ids = set[i].lineage.with_ancestors(applied[i]);
+        for (const revision::Revision& revision : set[i].lineage.revisions()) {
+            if (applied_ids.contains(revision.id)) {
+                lint::apply(catalog, revision.upgrade, revision.file);
                 catalog.mark_in_use();
             }
         }
@@ -55,16 +55,16 @@ lint::Catalog catalog_at(const revision::LineageSet& set, const revision::Applie
 
 nlohmann::ordered_json lint_json(const lint::Report& report) {
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
-    for (const lint::Finding& each : report.findings) {
+    for (const lint::Finding& finding : report.findings) {
         list.push_back(
-            {{"file", each.file},
-             {"line", each.line},
-             {"hazard", lint::to_string(each.hazard)},
-             {"severity", lint::to_string(each.severity)},
-             {"object", each.object},
-             {"lock", lint::to_string(each.lock)},
-             {"message", each.message},
-             {"safe_way", each.safe_way}}
+            {{"file", finding.file},
+             {"line", finding.line},
+             {"hazard", lint::to_string(finding.hazard)},
+             {"severity", lint::to_string(finding.severity)},
+             {"object", finding.object},
+             {"lock", lint::to_string(finding.lock)},
+             {"message", finding.message},
+             {"safe_way", finding.safe_way}}
         );
     }
     return {{"findings", list}};
@@ -76,19 +76,19 @@ lint::Report upgrade_findings(
     const std::vector<revision::PartStep>& steps
 ) {
     // A lineage that begins has no rows and nobody who waits.
-    const bool anything_open = std::any_of(steps.begin(), steps.end(), [&](const auto& step) {
+    const bool any_in_use = std::any_of(steps.begin(), steps.end(), [&](const auto& step) {
         return !applied[step.part].empty();
     });
-    if (!anything_open) {
+    if (!any_in_use) {
         return {};
     }
     lint::Catalog catalog = catalog_at(set, applied);
     lint::Report report;
     for (const revision::PartStep& step : steps) {
         const revision::Revision& revision = set[step.part].lineage.at(step.step.id);
-        lint::Report found = lint::lint_revision(catalog, revision);
+        lint::Report revision_report = lint::lint_revision(catalog, revision);
         if (!applied[step.part].empty()) {
-            take_upgrade(report, std::move(found));
+            append_upgrade_findings(report, std::move(revision_report));
         }
     }
     return report;
@@ -121,23 +121,23 @@ std::vector<std::string> dropped_tables(
 ) {
     const revision::Revision& revision = lineage.lineage.at(step.id);
     // Rows of ours have guards of their own.
-    const bool of_the_bar = lineage.name == revision::LineageName::app;
+    const bool is_app = lineage.name == revision::LineageName::app;
     const lint::Report report = lint::lint_section(
         catalog, revision.downgrade, {revision.file, revision::Direction::downgrade}
     );
     catalog.mark_in_use();
     std::vector<std::string> tables;
     for (const lint::Finding& finding : report.findings) {
-        if (finding.hazard != lint::Hazard::data_loss || !of_the_bar) {
+        if (finding.hazard != lint::Hazard::data_loss || !is_app) {
             continue;
         }
         // "table a, table b column c": only whole tables.
         std::string_view left = finding.object;
         while (!left.empty()) {
             const std::size_t comma = std::min(left.find(", "), left.size());
-            const std::string_view one = left.substr(0, comma);
-            if (one.starts_with("table ") && one.find(' ', 6) == std::string_view::npos) {
-                tables.emplace_back(one.substr(6));
+            const std::string_view object = left.substr(0, comma);
+            if (object.starts_with("table ") && object.find(' ', 6) == std::string_view::npos) {
+                tables.emplace_back(object.substr(6));
             }
             left.remove_prefix(std::min(comma + 2, left.size()));
         }
@@ -151,12 +151,12 @@ void refuse_row_losses(
     const revision::AppliedHeads& applied,
     const std::vector<revision::PartStep>& steps
 ) {
-    // One step is judged by the runner's guard, in its own transaction.
+    // One step is checked by the runner's guard, in its own transaction.
     if (steps.size() < 2) {
         return;
     }
     lint::Catalog catalog = catalog_at(set, applied);
-    std::vector<std::string> filled;
+    std::vector<std::string> non_empty;
     for (const revision::PartStep& step : steps) {
         for (const std::string& table : dropped_tables(catalog, set[step.part], step.step)) {
             const pg::Result name = session.query(
@@ -166,15 +166,15 @@ void refuse_row_losses(
             if (!name[0].is_null(0) &&
                 session.run(fmt::format("SELECT EXISTS (SELECT 1 FROM {})", name[0].text(0)))[0]
                     .boolean(0)) {
-                filled.push_back(fmt::format("{} ({})", table, step.step.id));
+                non_empty.push_back(fmt::format("{} ({})", table, step.step.id));
             }
         }
     }
-    if (!filled.empty()) {
+    if (!non_empty.empty()) {
         throw Error(
             ErrorKind::refused,
             "rows_would_go",
-            fmt::format("this would drop tables that hold rows: {}", joined(filled)),
+            fmt::format("this would drop tables that hold rows: {}", joined(non_empty)),
             "nothing was changed; take a backup, and if you accept losing the rows, run this again "
             "with --discard-rows"
         );

@@ -18,36 +18,36 @@ namespace tapline::preflight {
 
 namespace {
 
-std::map<std::string, std::string> read_accept(const std::vector<std::string>& accept) {
+std::map<std::string, std::string> parse_accept_options(const std::vector<std::string>& accept) {
     std::map<std::string, std::string> reasons;
-    for (const std::string& one : accept) {
-        const std::size_t at = one.find('=');
-        const std::string reason = at == std::string::npos ? "" : one.substr(at + 1);
-        const std::string_view words = trimmed(reason, " \t");
-        if (at == 0 || words.empty()) {
+    for (const std::string& entry : accept) {
+        const std::size_t at = entry.find('=');
+        const std::string reason = at == std::string::npos ? "" : entry.substr(at + 1);
+        const std::string_view stripped = trimmed(reason, " \t");
+        if (at == 0 || stripped.empty()) {
             throw Error(
                 ErrorKind::usage,
                 "accept",
-                fmt::format("--accept '{}' isn't OBJECT=REASON", printable(one, 100)),
+                fmt::format("--accept '{}' isn't OBJECT=REASON", printable(entry, 100)),
                 "write --accept 'table pours column note=added by hand for the pilot'"
             );
         }
-        if (words == "WHY") {
+        if (stripped == "WHY") {
             throw Error(
                 ErrorKind::usage,
                 "accept",
-                fmt::format("--accept '{}' gives no reason", printable(one, 100)),
+                fmt::format("--accept '{}' gives no reason", printable(entry, 100)),
                 "in place of WHY, write why the difference may stay; the reason is stored with "
                 "your name"
             );
         }
-        reasons[one.substr(0, at)] = reason;
+        reasons[entry.substr(0, at)] = reason;
     }
     return reasons;
 }
 
 /// Takes the reasons that it uses out.
-Parity sort_out(
+Parity classify_findings(
     std::vector<catalog::Finding> findings, std::map<std::string, std::string>& reasons
 ) {
     Parity parity;
@@ -74,7 +74,7 @@ Parity sort_out(
 
 std::set<std::string> accepted_objects(const std::vector<std::string>& accept) {
     std::set<std::string> objects;
-    for (const auto& [object, reason] : read_accept(accept)) {
+    for (const auto& [object, reason] : parse_accept_options(accept)) {
         objects.insert(object);
     }
     return objects;
@@ -87,7 +87,7 @@ Parity compare_before_stamp(
     const std::string& directory,
     const std::vector<std::string>& accept
 ) {
-    auto reasons = read_accept(accept);
+    auto reasons = parse_accept_options(accept);
     catalog::CheckOptions check;
     check.connect = connect;
     if (!directory.empty()) {
@@ -108,10 +108,10 @@ Parity compare_before_stamp(
         check.accepted = catalog::read_accepted(session);
     }
     // Accepted already and named again: taken, with the new reason.
-    std::erase_if(check.accepted, [&](const auto& one) { return reasons.contains(one.first); });
+    std::erase_if(check.accepted, [&](const auto& entry) { return reasons.contains(entry.first); });
     check.heads = heads;
     RepairSql sql;
-    sql.listen(check);
+    sql.attach(check);
     std::vector<catalog::Finding> findings;
     if (std::any_of(heads.begin(), heads.end(), [](const auto& ids) { return !ids.empty(); })) {
         findings = catalog::check_database(set, check);
@@ -119,8 +119,8 @@ Parity compare_before_stamp(
     for (const std::size_t index : at_base) {
         std::ranges::move(catalog::left_behind(set, index, check), std::back_inserter(findings));
     }
-    Parity parity = sort_out(std::move(findings), reasons);
-    parity.reconcile = sql.about(parity.blocking);
+    Parity parity = classify_findings(std::move(findings), reasons);
+    parity.reconcile = sql.items_for(parity.blocking);
     if (!reasons.empty()) {
         throw Error(
             ErrorKind::usage,
@@ -135,13 +135,13 @@ Parity compare_before_stamp(
     return parity;
 }
 
-void RepairSql::listen(catalog::CheckOptions& options) {
+void RepairSql::attach(catalog::CheckOptions& options) {
     options.look = [this](const catalog::Catalog& expected, const catalog::Catalog& live) {
         sides_.emplace_back(expected, live);
     };
 }
 
-std::vector<draft::Item> RepairSql::about(const std::vector<catalog::Finding>& findings) const {
+std::vector<draft::Item> RepairSql::items_for(const std::vector<catalog::Finding>& findings) const {
     std::vector<draft::Item> items;
     if (findings.empty()) {
         return items;

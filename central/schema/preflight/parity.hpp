@@ -17,9 +17,9 @@ namespace tapline::preflight {
 /// Listens to check_database. Lives as long as the options that it is put into.
 class RepairSql {
   public:
-    void listen(catalog::CheckOptions& options);
+    void attach(catalog::CheckOptions& options);
     /// Items about the findings, lineage by lineage.
-    [[nodiscard]] std::vector<draft::Item> about(const std::vector<catalog::Finding>& findings
+    [[nodiscard]] std::vector<draft::Item> items_for(const std::vector<catalog::Finding>& findings
     ) const;
 
   private:
@@ -33,9 +33,9 @@ class RepairSql {
 
 struct Parity {
     std::vector<catalog::Finding> blocking;
-    std::vector<catalog::Finding> comments;     ///< told, and no obstacle
+    std::vector<catalog::Finding> comments;     ///< reported, but not blocking
     std::vector<catalog::Acceptance> accepted;  ///< by this call, to be stored with the stamp
-    bool public_creates = false;                ///< told; `grants` takes it away
+    bool public_creates = false;                ///< reported; `grants` revokes it
     std::vector<draft::Item> reconcile;         ///< what would take the blocking ones away
 };
 

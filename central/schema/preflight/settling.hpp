@@ -10,7 +10,7 @@
 namespace tapline::preflight {
 
 /// heads: what the steps begin at. Their SQL is read, not run; one that brings settling rules
-/// itself is judged by the rehearsal. Throws Error{refused, "no_rules"} naming the columns.
+/// itself is checked by the rehearsal. Throws Error{refused, "no_rules"} naming the columns.
 void refuse_without_rules(
     pg::Session& session,
     const revision::LineageSet& set,

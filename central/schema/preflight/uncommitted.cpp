@@ -30,7 +30,7 @@ ChildEnd git_status(const std::string& directory) {
     } else {
         git.environment["HOME"] = process_environment()("HOME").value_or("/");
     }
-    for (const char* word :
+    for (const char* argument :
          {"/usr/bin/git",
           "-C",
           directory.c_str(),
@@ -40,7 +40,7 @@ ChildEnd git_status(const std::string& directory) {
           "--ignored",
           "--",
           "."}) {
-        git.arguments.emplace_back(word);
+        git.arguments.emplace_back(argument);
     }
     return run_child(git, {std::chrono::seconds(60)});
 }
@@ -55,15 +55,15 @@ Uncommitted uncommitted_files(const std::string& directory) {
             end.err.empty() ? fmt::format("git failed with exit code {}", end.exit_code)
                             : printable(end.err.substr(0, end.err.find('\n')), 200)};
     }
-    Uncommitted found;
+    Uncommitted uncommitted;
     std::istringstream lines(end.out);
     for (std::string line; std::getline(lines, line);) {
         // Ignored ones count where they are revisions.
         if (!line.starts_with("!!") || line.ends_with(".sql") || line.ends_with('/')) {
-            found.files.push_back(printable(line, 80));
+            uncommitted.files.push_back(printable(line, 80));
         }
     }
-    return found;
+    return uncommitted;
 }
 
 }  // namespace tapline::preflight

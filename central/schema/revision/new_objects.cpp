@@ -58,7 +58,7 @@ SELECT w.oid::bigint, ARRAY(SELECT o.oid FROM ours o WHERE o.owner = me.oid)::te
 FROM owner w, me WHERE w.oid <> me.oid AND pg_has_role(me.oid, w.oid, 'MEMBER')
 )sql";
 // $2 the owner's oid, $3 what was there before -> statements, in order
-constexpr std::string_view hand_over_sql = R"sql(
+constexpr std::string_view transfer_ownership_sql = R"sql(
 , made AS (
     SELECT o.*, i.identity,
         CASE i.type WHEN 'statistics object' THEN 'STATISTICS' ELSE upper(i.type) END AS word
@@ -103,12 +103,12 @@ NewObjects::NewObjects(pg::Session& session, LineageName lineage)
     }
 }
 
-void NewObjects::hand_over() {
+void NewObjects::transfer_ownership() {
     if (owner_ == 0) {
         return;
     }
     const pg::Result rows =
-        session_.query(with_objects(hand_over_sql), to_string(lineage_), owner_, before_);
+        session_.query(with_objects(transfer_ownership_sql), to_string(lineage_), owner_, before_);
     for (const pg::Row row : rows) {
         session_.run(row.text(0));
     }

@@ -19,7 +19,7 @@ class NewObjects {
 
     /// After it: gives away what this role has made meanwhile, with the owner's default privileges.
     /// What the SQL itself gave to somebody stays there.
-    void hand_over();
+    void transfer_ownership();
 
   private:
     pg::Session& session_;

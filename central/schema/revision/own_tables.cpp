@@ -57,7 +57,7 @@ void make_schema(pg::Session& session, const Lineage& lineage) {
     }
 }
 
-void refuse_what_is_there(pg::Session& session) {
+void refuse_existing_schema(pg::Session& session) {
     if (session.run(has_settings_sql)[0].boolean(0)) {
         throw Error(
             ErrorKind::refused,
@@ -111,7 +111,9 @@ bool is_at_foreign_revision(pg::Session& session) {
 
 LineageSet without_foreign_app(LineageSet set, pg::Session& session) {
     if (has_own_tables(session) || keeps_alembic(session)) {
-        std::erase_if(set, [](const DatabaseLineage& one) { return one.name == LineageName::app; });
+        std::erase_if(set, [](const DatabaseLineage& lineage) {
+            return lineage.name == LineageName::app;
+        });
     }
     return set;
 }
@@ -121,7 +123,7 @@ void begin_with_own_tables(const RunOptions& options, const std::string& target)
     only.only = LineageName::tapline;
     const LineageSet set = load_lineages(only);
     Runner runner(set, options);
-    refuse_what_is_there(runner.session());
+    refuse_existing_schema(runner.session());
     StampRequest request{{begun_at}, false, {}, {}};
     request.beside = [&set](pg::Session& session) { make_schema(session, set.front().lineage); };
     runner.stamp_if(request);

@@ -180,7 +180,7 @@ std::set<std::string> StepRunner::attempt_whole(const std::set<std::string>& may
     for (std::size_t i = 0; i < section_.statements.size(); ++i) {
         statement(i);
     }
-    made.hand_over();
+    made.transfer_ownership();
     tell(section_.statements.size());
     if (options_.inside) {
         options_.inside(session_, step_.id, true);

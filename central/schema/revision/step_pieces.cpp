@@ -267,7 +267,7 @@ void StepRunner::run_together(const Piece& piece, HalfDone& at) {
     for (std::size_t i = piece.first; i < piece.end; ++i) {
         statement(i);
     }
-    made.hand_over();
+    made.transfer_ownership();
     advance(next);
     transaction.commit();
     at = std::move(next);

@@ -14,7 +14,7 @@ struct PairOfDefaults {
 
 }  // namespace
 
-TEST_CASE("DefaultValue.WhatGivesTheSameIsTheSame") {
+TEST_CASE("Defaults with the same value are equal", "[default_value]") {
     const PairOfDefaults pairs[] = {
         {"numeric(10,2)", "0", "0.00"},
         {"numeric", "'0'::numeric", "0.0"},
@@ -32,7 +32,7 @@ TEST_CASE("DefaultValue.WhatGivesTheSameIsTheSame") {
     }
 }
 
-TEST_CASE("DefaultValue.WhatGivesSomethingElseIsDifferent") {
+TEST_CASE("Defaults with different values differ", "[default_value]") {
     const PairOfDefaults pairs[] = {
         {"numeric(10,2)", "0", "1"},
         {"numeric(10,2)", "0.5", "(0.5)::integer"},

@@ -20,13 +20,13 @@ Object part(const char* bound, const char* of = "public.t", const char* owner = 
 }
 
 std::size_t differences(Catalog expected, Catalog found) {
-    leave_out_upkeep(expected, found);
+    ignore_maintenance(expected, found);
     return compare(expected, found).size();
 }
 
 }  // namespace
 
-TEST_CASE("Upkeep.PartitionsOfAKnownTableComeAndGo") {
+TEST_CASE("Rotated partitions of a known table are not drift", "[maintenance]") {
     const Catalog none = with_t({});
     const Catalog some = with_t(
         {{"table t1", part(january)},
@@ -45,7 +45,7 @@ TEST_CASE("Upkeep.PartitionsOfAKnownTableComeAndGo") {
     }
 }
 
-TEST_CASE("Upkeep.AnEmptyViewMayBeFilledAndNotEmptied") {
+TEST_CASE("Populating a materialized view is not drift but emptying it is", "[maintenance]") {
     const Catalog filled = with_t({{"materialized view v", {}}});
     const Catalog empty =
         with_t({{"materialized view v", {{{"populated", "no"}}, "", "", "public"}}});
@@ -53,7 +53,7 @@ TEST_CASE("Upkeep.AnEmptyViewMayBeFilledAndNotEmptied") {
     CHECK(differences(filled, empty) == 1);
 }
 
-TEST_CASE("Upkeep.WhatPackagesAndAClusterLeaveIsNoDifference") {
+TEST_CASE("Extension versions and CLUSTER are not drift", "[maintenance]") {
     const auto made = [](const char* version, Attributes index) {
         return with_t(
             {{"extension x", {{{"version", version}, {"schema", "public"}}, "", "", ""}},
@@ -64,7 +64,7 @@ TEST_CASE("Upkeep.WhatPackagesAndAClusterLeaveIsNoDifference") {
     CHECK(differences(made("1", {}), made("1", {{"valid", "no"}})) == 1);
 }
 
-TEST_CASE("Upkeep.ADefaultThatGivesTheSameIsTheSame") {
+TEST_CASE("An equivalent default is not drift", "[maintenance]") {
     const auto made = [](const char* type, const char* value) {
         return with_t(
             {{"table t column x", {{{"type", type}, {"default", value}}, "table t", "", "public"}}}
