@@ -251,6 +251,17 @@ class Onboarding(PilotCase):
         self.assertIn("grants --app-role", err)
         self.assertEqual([each["object"] for each in self.verb("check")[1]["findings"]], ["schema public"])
 
+    def test_production_replaces_only_the_hints_that_suggest_a_stamp(self):
+        self.sql(POURS)
+        self.good("environment", "production", files=False)
+        self.assertIn("--stamp bbbb", self.refused("no_revision", "check")["hint"])
+        self.assertIn("--stamp bbbb", self.refused("not_at_head", "revision", "-m", "x", "--autogenerate")["hint"])
+        self.sql(rows("57c6ac405ef5"))
+        self.assertIn("--stamp bbbb", self.verb("upgrade", "--show-steps")[1]["error"]["hint"])
+        # These two have the same codes as errors above, but a stamp wouldn't help.
+        self.assertNotIn("stamp", self.verb("show", "zzzz")[1]["error"]["hint"])
+        self.assertNotIn("stamp", self.refused("no_revision", "check", "--lineage", "tapline", files=False)["hint"])
+
     def test_a_lineage_that_is_not_applied_is_said_to_be(self):
         self.sql(rows("bbbb") + POURS)
         error = self.refused("no_revision", "check", "--lineage", "tapline", files=False)
