@@ -4,6 +4,7 @@
 
 #include "central/db/access/maintainers.hpp"
 #include "central/db/access/role.hpp"
+#include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -142,10 +143,14 @@ Names check_role(pg::Session& session, const std::string& role, std::string_view
             fmt::format("name the role with which {} logs in", user)
         );
     }
-    const Names names{
-        std::string(rows[0].text(3)), std::string(rows[0].text(4)), rows[0].boolean(1)};
-    if (rows[0].boolean(0)) {
-        refuse_superuser(names.role, rows[0].boolean(2));
+    Names names;
+    bool is_superuser = false;
+    bool is_bootstrap = false;
+    pg::decode_into(
+        rows[0], is_superuser, names.creates_roles, is_bootstrap, names.role, names.database
+    );
+    if (is_superuser) {
+        refuse_superuser(names.role, is_bootstrap);
     }
     const auto owned = pg::first_column(session.query(with_relations(owned_sql), role));
     if (!owned.empty()) {

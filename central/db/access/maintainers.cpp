@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -69,26 +70,15 @@ void require_list(const MaintainerList& list) {
 MaintainerList read_maintainers(pg::Session& session) {
     MaintainerList list;
     const pg::Result situation = session.run(situation_sql);
-    list.person = situation[0].text(0);
-    list.owner = situation[0].text(1);
-    list.may_maintain = situation[0].boolean(2);
-    list.kept = situation[0].boolean(3);
-    if (!situation[0].boolean(4)) {
+    pg::decode_into(
+        situation[0], list.person, list.owner, list.may_maintain, list.kept, list.readable
+    );
+    if (!list.readable) {
         // Kept and not readable: the reader was never listed, and owns nothing here.
         list.may_maintain = list.may_maintain && !list.kept;
         return list;
     }
-    list.readable = true;
-    const pg::Result rows = session.run(list_sql);
-    for (const pg::Row row : rows) {
-        list.listed.push_back(
-            {std::string(row.text(0)),
-             std::string(row.text(1)),
-             std::string(row.text(2)),
-             std::string(row.text(3)),
-             row.boolean(4)}
-        );
-    }
+    list.listed = pg::decode_all<Maintainer>(session.run(list_sql));
     list.may_maintain = session.run(may_sql)[0].boolean(0);
     return list;
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "common/counted.hpp"
 
 namespace tapline::compat {
@@ -142,18 +143,22 @@ std::vector<Blocker> blockers(pg::Session& session, const std::string& required)
         fmt::format(fmt::runtime(blockers_sql), has_sides ? sides_sql : no_sides_sql), required
     );
     for (const pg::Row row : rows) {
-        Blocker one;
-        one.controller = row.text(0);
-        one.status = row.text(1);
-        one.agent_version = row.text(2);
-        one.last_seen = row.optional_text(3);
-        one.journal_id = row.text(4);
-        one.revision = row.text(5);
-        one.oldest_unacked = row.text(6);
-        one.rows = row.integer(7);
-        one.since = row.text(8);
-        one.reason = reason_of(row.integer(9));
-        found.push_back(std::move(one));
+        Blocker& blocker = found.emplace_back();
+        std::int64_t reason = 0;
+        pg::decode_into(
+            row,
+            blocker.controller,
+            blocker.status,
+            blocker.agent_version,
+            blocker.last_seen,
+            blocker.journal_id,
+            blocker.revision,
+            blocker.oldest_unacked,
+            blocker.rows,
+            blocker.since,
+            reason
+        );
+        blocker.reason = reason_of(reason);
     }
     return found;
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -75,19 +76,7 @@ std::int64_t mark_backup_verified(
 }
 
 std::vector<ListedBackup> list_backups(pg::Session& session) {
-    std::vector<ListedBackup> listed;
-    for (const auto row : session.query(list_backups_sql)) {
-        ListedBackup one;
-        one.id = row.text(0);
-        one.begun_at = row.text(1);
-        one.begun_by = row.text(2);
-        one.note = row.text(3);
-        one.verified_at = row.text(4);
-        one.verified_by = row.text(5);
-        one.journals = row.integer(6);
-        listed.push_back(std::move(one));
-    }
-    return listed;
+    return pg::decode_all<ListedBackup>(session.query(list_backups_sql));
 }
 
 }  // namespace tapline::fleet

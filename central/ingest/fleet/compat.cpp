@@ -2,6 +2,7 @@
 
 #include "central/db/compat/verdict.hpp"
 #include "central/db/compat/words.hpp"
+#include "central/db/pg/decode.hpp"
 
 namespace tapline::fleet {
 
@@ -41,21 +42,25 @@ Compatible judge(pg::Session& session, const std::string& controller, const wire
     if (found.empty()) {
         return {};
     }
-    const auto row = found[0];
     compat::Terms terms;
     terms.revision = hello.revision;
     terms.agent_min = hello.protocol_min;
     terms.agent_max = hello.protocol_max;
-    terms.minimum = row.text(3);
-    terms.minimum_agent = row.text(4);
-    terms.newest = row.text(5);
-    terms.window_min = row.integer(6);
-    terms.window_max = row.integer(7);
-    terms.window_agent = row.text(8);
     compat::Shape shape;
-    shape.retired = row.boolean(0);
-    shape.now = row.optional_integer(1);
-    shape.minimum = row.integer(2);
+    std::string_view central_revision;
+    pg::decode_into(
+        found[0],
+        shape.retired,
+        shape.now,
+        shape.minimum,
+        terms.minimum,
+        terms.minimum_agent,
+        terms.newest,
+        terms.window_min,
+        terms.window_max,
+        terms.window_agent,
+        central_revision
+    );
     shape.wire_spoken = spoken(hello.protocol_min, hello.protocol_max) &&
                         spoken(terms.window_min, terms.window_max);
     Compatible made;
@@ -63,7 +68,7 @@ Compatible judge(pg::Session& session, const std::string& controller, const wire
     if (verdict != compat::Verdict::serve) {
         made.refused = compat::refusal(verdict, terms);
         // A newer agent finds its way up by these, though it isn't served yet.
-        made.refused->central_revision = row.text(9);
+        made.refused->central_revision = central_revision;
         made.refused->journal_minimum = terms.minimum;
     } else if (!shape.retired) {
         made.journal_minimum = terms.minimum;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
@@ -156,19 +157,20 @@ Invitation invite(
 
 std::vector<ListedController> list_controllers(pg::Session& session) {
     std::vector<ListedController> listed;
-    const pg::Result rows = session.run(list_controllers_sql);
-    for (const pg::Row row : rows) {
-        ListedController one;
-        one.name = row.text(0);
-        one.status = row.text(1);
-        one.reason = row.text(2);
-        one.by = row.text(3);
-        one.agent_version = row.text(4);
-        one.last_seen = row.optional_text(5);
-        one.certificate_until = row.optional_text(6);
-        one.pending_certificates = row.integer(7);
-        one.code_until = row.optional_text(8);
-        listed.push_back(std::move(one));
+    for (const pg::Row row : session.run(list_controllers_sql)) {
+        ListedController& controller = listed.emplace_back();
+        pg::decode_into(
+            row,
+            controller.name,
+            controller.status,
+            controller.reason,
+            controller.by,
+            controller.agent_version,
+            controller.last_seen,
+            controller.certificate_until,
+            controller.pending_certificates,
+            controller.code_until
+        );
     }
     const pg::Result taps = session.run(list_taps_sql);
     for (const pg::Row row : taps) {

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <openssl/crypto.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/admission.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/problems.hpp"
@@ -20,7 +21,16 @@ namespace {
 constexpr std::chrono::milliseconds enrollment_lock_timeout{2'000};
 constexpr std::chrono::milliseconds enrollment_statement_timeout{10'000};
 
-// -> controller, hash, alive, not locked, used_key, pem of the certificate it gave
+struct EnrollmentRow {
+    std::string controller;
+    pg::Bytes code_hash;
+    bool is_current = false;
+    bool has_attempts_left = false;
+    std::optional<pg::Bytes> used_key;
+    std::string certificate_pem;
+    std::string certificate_state;
+};
+
 constexpr pg::Statement find_code{
     "enroll_find",
     "SELECT e.controller, e.code_hash, e.expires_at > now() AND e.cancelled_at IS NULL,"
@@ -158,30 +168,30 @@ EnrollOutcome enroll(
         spdlog::warn("enrolling from {}: code_wrong", from);
         return problems::code_wrong();
     }
-    const auto row = found[0];
-    const std::string name(row.text(0));
+    const auto row = pg::decode<EnrollmentRow>(found[0]);
+    const std::string& name = row.controller;
     const auto no = [&](wire::Problem problem) {
         return refuse(session, transaction, id, name, from, std::move(problem));
     };
-    if (!row.boolean(3)) {
+    if (!row.has_attempts_left) {
         // Not written down any more: who goes on trying must not fill the table.
         spdlog::warn("enrolling {} from {}: code_locked", printable(name), from);
         return problems::code_locked();
     }
-    if (!same(row.bytes(1), code_hash(request.code))) {
+    if (!same(row.code_hash.value, code_hash(request.code))) {
         return no(problems::code_wrong());
     }
-    if (!row.boolean(2)) {
+    if (!row.is_current) {
         return no(problems::code_expired());
     }
     const RowHash key = csr->public_hash();
-    if (!row.is_null(4)) {
-        const bool repeated = same(row.bytes(4), key) && row.text(6) == "valid";
+    if (row.used_key) {
+        const bool repeated = same(row.used_key->value, key) && row.certificate_state == "valid";
         if (!repeated) {
             return no(problems::code_used());
         }
         session.exec(note_enrollment, name, "repeated", from, "");
-        auto enrolled = answer(session, issuer, name, std::string(row.text(5)));
+        auto enrolled = answer(session, issuer, name, row.certificate_pem);
         transaction.commit();
         return enrolled;
     }

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/problems.hpp"
 #include "central/ingest/fleet/sides.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -122,11 +123,7 @@ std::optional<wire::EpochGrant> granted_before(
     if (found.empty()) {
         return std::nullopt;
     }
-    wire::EpochGrant grant;
-    grant.epoch = found[0].integer(0);
-    grant.cursor = found[0].integer(1);
-    grant.hash = settle::hash_in(found[0], 2);
-    grant.prunable_through = found[0].integer(3);
+    const auto grant = pg::decode<wire::EpochGrant>(found[0]);
     const wire::ChainPoint start{grant.cursor, grant.hash};
     const bool own = grant.cursor == 0 || has_item(points_of(request), start);
     return own ? std::optional(grant) : std::nullopt;
@@ -149,10 +146,8 @@ Start find_start(
     }
     Start start;
     for (const auto row : session.exec(find_common, journal_id, seqs, hashes)) {
-        start.grant.cursor = row.integer(0);
-        start.grant.hash = settle::hash_in(row, 1);
-        start.parent_epoch = row.integer(2);
-        start.grant.prunable_through = row.integer(3);
+        wire::EpochGrant& grant = start.grant;
+        pg::decode_into(row, grant.cursor, grant.hash, start.parent_epoch, grant.prunable_through);
     }
     return start;
 }

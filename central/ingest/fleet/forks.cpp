@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -102,38 +103,19 @@ constexpr std::string_view move_journal_sql =
 constexpr std::string_view forget_sides_sql =
     "DELETE FROM tapline.journal_side WHERE journal_id = $1::uuid";
 
-ListedSide read_side(const pg::Row& row) {
-    ListedSide side;
-    side.id = row.integer(1);
-    side.controller = row.text(2);
-    side.fingerprint = row.text(3);
-    side.boot_id = row.text(4);
-    side.epoch = row.integer(5);
-    side.acked = row.integer(6);
-    side.max_seq = row.integer(7);
-    side.depth = row.integer(8);
-    side.since = row.text(9);
-    side.last_seen = row.text(10);
-    side.alive = row.boolean(11);
-    side.verdict = row.text(12);
-    side.verdict_by = row.text(13);
-    side.verdict_reason = row.text(14);
-    return side;
-}
+template <typename Item>
+struct OfJournal {
+    std::string journal_id;
+    Item item;
+};
 
-ListedEpoch read_epoch(const pg::Row& row) {
-    ListedEpoch epoch;
-    epoch.epoch = row.integer(1);
-    epoch.start_seq = row.integer(2);
-    epoch.cursor = row.integer(3);
-    epoch.closed = row.boolean(4);
-    epoch.granted_by = row.text(5);
-    epoch.granted_at = row.text(6);
-    epoch.reason = row.text(7);
-    return epoch;
-}
+struct LockedJournal {
+    std::string controller;
+    bool contested = false;
+    bool has_closed_epoch = false;
+};
 
-pg::Result lock_journal(pg::Session& session, const std::string& journal_id) {
+LockedJournal lock_journal(pg::Session& session, const std::string& journal_id) {
     auto found = session.query(lock_journal_sql, journal_id);
     if (found.empty()) {
         throw Error(
@@ -143,7 +125,7 @@ pg::Result lock_journal(pg::Session& session, const std::string& journal_id) {
             "`tapline-central controllers forks --all` and `reconcile --journal` list the journals"
         );
     }
-    return found;
+    return pg::decode<LockedJournal>(found[0]);
 }
 
 }  // namespace
@@ -152,24 +134,20 @@ std::vector<ListedFork> list_forks(pg::Session& session, bool all) {
     std::vector<ListedFork> forks;
     pg::ArrayBuilder ids;
     for (const auto row : session.query(forks_sql, all)) {
-        ListedFork fork;
-        fork.journal_id = row.text(0);
-        fork.controller = row.text(1);
-        fork.state = row.text(2);
-        fork.since = row.text(3);
+        ListedFork& fork = forks.emplace_back();
+        pg::decode_into(row, fork.journal_id, fork.controller, fork.state, fork.since);
         ids.plain(fork.journal_id);
-        forks.push_back(std::move(fork));
     }
     const auto fork_of = [&forks](std::string_view journal_id) -> ListedFork& {
         return *std::find_if(forks.begin(), forks.end(), [&](const auto& fork) {
             return fork.journal_id == journal_id;
         });
     };
-    for (const auto row : session.query(sides_sql, ids)) {
-        fork_of(row.text(0)).sides.push_back(read_side(row));
+    for (const auto& row : pg::decode_all<OfJournal<ListedSide>>(session.query(sides_sql, ids))) {
+        fork_of(row.journal_id).sides.push_back(row.item);
     }
-    for (const auto row : session.query(epochs_sql, ids)) {
-        fork_of(row.text(0)).epochs.push_back(read_epoch(row));
+    for (const auto& row : pg::decode_all<OfJournal<ListedEpoch>>(session.query(epochs_sql, ids))) {
+        fork_of(row.journal_id).epochs.push_back(row.item);
     }
     return forks;
 }
@@ -204,10 +182,8 @@ Decided decide_fork(
     sides.erase(std::unique(sides.begin(), sides.end()), sides.end());
     pg::Transaction transaction(session);
     session.set_local_timeouts(fork_lock_timeout, fork_statement_timeout);
-    const auto journal = lock_journal(session, journal_id);
-    const std::string controller(journal[0].text(0));
-    const bool contested = journal[0].boolean(1);
-    if (!contested && !journal[0].boolean(2)) {
+    const auto [controller, contested, has_closed_epoch] = lock_journal(session, journal_id);
+    if (!contested && !has_closed_epoch) {
         throw Error(
             ErrorKind::refused,
             "no_fork",
@@ -260,8 +236,7 @@ std::string move_journal(
 ) {
     pg::Transaction transaction(session);
     session.set_local_timeouts(fork_lock_timeout, fork_statement_timeout);
-    const auto journal = lock_journal(session, journal_id);
-    const std::string from(journal[0].text(0));
+    std::string from = lock_journal(session, journal_id).controller;
     const std::string status = lock_controller(session, to, find_status_sql);
     if (status == "revoked" || status == "retired") {
         throw Error(

@@ -7,15 +7,14 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/compat.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/fleet/showing.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/problems.hpp"
-#include "central/ingest/settle/rows.hpp"
 #include "central/ingest/settle/statements.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
@@ -145,33 +144,37 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
     if (cursor.empty()) {
         return unknown_epoch(hello);
     }
-    const auto row = cursor[0];
     wire::HelloReply reply;
-    reply.cursor = row.integer(0);
-    reply.hash_at_cursor = settle::hash_in(row, 1);
-    reply.prunable_through = row.integer(2);
-    reply.central_revision = row.text(3);
-    if (const auto reason = row.optional_text(4)) {
+    std::optional<std::string> hold_reason;
+    std::optional<std::int64_t> release_wait_s;
+    std::int64_t journals = 0;
+    pg::decode_into(
+        cursor[0],
+        reply.cursor,
+        reply.hash_at_cursor,
+        reply.prunable_through,
+        reply.central_revision,
+        hold_reason,
+        release_wait_s,
+        journals
+    );
+    if (hold_reason) {
         reply.directives.hold = true;
-        reply.directives.hold_reason = *reason;
-    } else if (const std::int64_t wait_s = row.integer(5); wait_s > 0) {
+        reply.directives.hold_reason = *hold_reason;
+    } else if (const std::int64_t wait_s = release_wait_s.value_or(0); wait_s > 0) {
         // The backlog of a hold comes back in waves; a beginning is asked for when its turn comes.
         reply.directives.hold = true;
         reply.directives.hold_reason =
             fmt::format("the hold is over; this device may resume in {} s", wait_s);
         reply.directives.heartbeat_s = std::min(reply.directives.heartbeat_s, wait_s);
     }
-    reply.directives.return_s = return_s(row.integer(6), journals_per_s);
+    reply.directives.return_s = return_s(journals, journals_per_s);
     if (forked(hello, reply)) {
         return settle::problems::fork(reply.cursor);
     }
-    for (const auto released : session.exec(
-             settle::sql::find_released, hello.journal_id, hello.epoch, hello.released_through
-         )) {
-        reply.released.push_back(
-            {released.integer(0), released.integer(1), std::string(released.text(2))}
-        );
-    }
+    reply.released = pg::decode_all<wire::Released>(session.exec(
+        settle::sql::find_released, hello.journal_id, hello.epoch, hello.released_through
+    ));
     const SystemClock clock;
     reply.server_utc_ms = clock.now_utc().time_since_epoch().count();
     return reply;

@@ -1,5 +1,6 @@
 #include "central/ingest/fleet/overview.hpp"
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 
 namespace tapline::fleet {
@@ -28,23 +29,7 @@ constexpr std::string_view minimum_sql =
 }  // namespace
 
 std::vector<FleetLine> overview(pg::Session& session) {
-    std::vector<FleetLine> lines;
-    const pg::Result rows = session.run(lines_sql);
-    for (const pg::Row row : rows) {
-        FleetLine one;
-        one.controller = row.text(0);
-        one.status = row.text(1);
-        one.agent_version = row.text(2);
-        one.last_seen = row.optional_text(3);
-        one.journal_id = row.text(4);
-        one.revision = row.text(5);
-        one.oldest_unacked = row.text(6);
-        one.depth = row.integer(7);
-        one.free_bytes = row.integer(8);
-        one.waiting = row.integer(9);
-        lines.push_back(std::move(one));
-    }
-    return lines;
+    return pg::decode_all<FleetLine>(session.run(lines_sql));
 }
 
 JournalTerms journal_terms(pg::Session& session) {
@@ -52,8 +37,7 @@ JournalTerms journal_terms(pg::Session& session) {
     terms.known = pg::first_column(session.run(known_sql));
     const pg::Result minimum = session.run(minimum_sql);
     if (!minimum.empty()) {
-        terms.minimum = minimum[0].text(0);
-        terms.contract = minimum[0].text(1);
+        pg::decode_into(minimum[0], terms.minimum, terms.contract);
     }
     return terms;
 }

@@ -19,8 +19,8 @@ struct FleetLine {
     std::string revision;
     std::string oldest_unacked;
     std::int64_t depth = 0;
-    std::int64_t waiting = 0;  ///< depth, less what has arrived since that hello
     std::int64_t free_bytes = 0;
+    std::int64_t waiting = 0;  ///< depth, less what has arrived since that hello
 };
 
 [[nodiscard]] std::vector<FleetLine> overview(pg::Session& session);

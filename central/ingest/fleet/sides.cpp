@@ -1,5 +1,6 @@
 #include "central/ingest/fleet/sides.hpp"
 
+#include "central/db/pg/decode.hpp"
 #include "common/log.hpp"
 
 namespace tapline::fleet {
@@ -103,14 +104,7 @@ Sides note_side(pg::Session& session, const Sighting& sighting) {
     sides.window = std::chrono::seconds(window_s);
     for (const auto row :
          session.exec(find_sides, sighting.journal_id, sighting.controller, window_s)) {
-        Side side;
-        side.id = row.integer(0);
-        side.fingerprint = row.text(1);
-        side.epoch = row.integer(2);
-        side.epoch_open = row.boolean(3);
-        side.by_operator = row.boolean(4);
-        side.silent = std::chrono::milliseconds(row.integer(5));
-        side.session = std::chrono::milliseconds(row.integer(6));
+        auto side = pg::decode<Side>(row);
         if (side.id == id) {
             sides.self = std::move(side);
         } else {

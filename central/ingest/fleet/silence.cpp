@@ -3,6 +3,8 @@
 #include <map>
 #include <utility>
 
+#include "central/db/pg/decode.hpp"
+
 namespace tapline::fleet {
 
 namespace {
@@ -40,37 +42,48 @@ FROM tapline.controller_event
 WHERE action = 'agent_changed' AND at >= to_timestamp($1::bigint) ORDER BY event_id
 )sql"};
 
+struct SilentRow {
+    std::string name;
+    std::string agent_version;
+    std::string last_heard;
+    std::int64_t silent_s = 0;
+    std::int64_t heard_s = 0;
+};
+
+struct AgentChangeRow {
+    std::string controller;
+    std::int64_t at_s = 0;
+    AgentChange change;
+};
+
 /// Times are seconds since 1970.
 class AgentHistory {
   public:
     void read(pg::Session& session, std::int64_t since_s) {
         const pg::Result rows = session.exec(select_agent_changes, since_s);
-        for (const pg::Row row : rows) {
-            const std::int64_t at_s = row.integer(1);
-            const AgentChange change{
-                std::string(row.text(2)), std::string(row.text(3)), std::string(row.text(4))};
-            newest_by_controller_[std::string(row.text(0))] = {at_s, change};
+        for (const auto& [controller, at_s, change] : pg::decode_all<AgentChangeRow>(rows)) {
+            newest_by_controller_[controller] = {at_s, change};
             by_old_version_[{change.from, at_s}] = change;
         }
     }
 
-    void explain(SilentController& one, std::int64_t heard_s) const {
-        const auto own = newest_by_controller_.find(one.name);
+    void explain(SilentController& silent, std::int64_t heard_s) const {
+        const auto own = newest_by_controller_.find(silent.name);
         if (own != newest_by_controller_.end()) {
             const auto& [at_s, change] = own->second;
             if (heard_s - at_s <= own_change_within_s) {
-                one.evidence = UpgradeEvidence::reported;
-                one.change = change;
+                silent.evidence = UpgradeEvidence::reported;
+                silent.change = change;
                 return;
             }
         }
         const auto first =
-            by_old_version_.lower_bound({one.agent_version, heard_s - other_change_within_s});
+            by_old_version_.lower_bound({silent.agent_version, heard_s - other_change_within_s});
         const auto end =
-            by_old_version_.upper_bound({one.agent_version, heard_s + other_change_within_s});
+            by_old_version_.upper_bound({silent.agent_version, heard_s + other_change_within_s});
         if (first != end) {
-            one.evidence = UpgradeEvidence::suspected;
-            one.change = first->second;
+            silent.evidence = UpgradeEvidence::suspected;
+            silent.change = first->second;
         }
     }
 
@@ -90,19 +103,14 @@ void note_agent_change(
 Silence find_silence(pg::Session& session) {
     Silence silence;
     silence.history_readable = !session.run(may_read_events_sql).empty();
-    const pg::Result rows = session.exec(select_silent, silent_after_s);
+    const auto rows = pg::decode_all<SilentRow>(session.exec(select_silent, silent_after_s));
     AgentHistory history;
     if (silence.history_readable && !rows.empty()) {
-        history.read(session, rows[rows.rows() - 1].integer(4) - own_change_within_s);
+        history.read(session, rows.back().heard_s - own_change_within_s);
     }
-    for (const pg::Row row : rows) {
-        SilentController one;
-        one.name = row.text(0);
-        one.agent_version = row.text(1);
-        one.last_heard = row.text(2);
-        one.silent_s = row.integer(3);
-        history.explain(one, row.integer(4));
-        silence.controllers.push_back(std::move(one));
+    for (const SilentRow& row : rows) {
+        silence.controllers.push_back({row.name, row.agent_version, row.last_heard, row.silent_s});
+        history.explain(silence.controllers.back(), row.heard_s);
     }
     return silence;
 }

@@ -33,7 +33,7 @@ struct SilentController {
     std::string last_heard;     ///< by a hello or by pours; ISO 8601, UTC
     std::int64_t silent_s = 0;
     UpgradeEvidence evidence = UpgradeEvidence::unknown;
-    std::optional<AgentChange> change;  ///< its own if reported, the other one's if suspected
+    std::optional<AgentChange> change{};  ///< its own if reported, the other one's if suspected
 };
 
 struct Silence {

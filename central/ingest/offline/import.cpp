@@ -13,6 +13,7 @@
 #include <boost/asio/use_future.hpp>
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/settle/facts.hpp"
@@ -32,6 +33,14 @@ namespace {
 /// A lock or a restart of PostgreSQL; after that a person looks.
 constexpr int max_tries = 10;
 constexpr std::chrono::milliseconds try_pause{500};
+
+struct JournalCursorRow {
+    std::string controller;
+    std::optional<Seq> cursor;
+    std::optional<RowHash> hash;
+    bool closed = false;
+    bool contested = false;
+};
 
 constexpr pg::Statement find_place{
     "import_place",
@@ -94,23 +103,22 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
     if (found.empty()) {
         return new_place(session, options, file);
     }
-    const auto row = found[0];
-    Place place{std::string(row.text(0)), true, 0, {}};
-    if (!options.controller.empty() && options.controller != place.controller) {
+    const auto row = pg::decode<JournalCursorRow>(found[0]);
+    if (!options.controller.empty() && options.controller != row.controller) {
         throw refuse(
             "not_yours",
-            fmt::format("journal {} belongs to {}", header.journal_id, place.controller),
+            fmt::format("journal {} belongs to {}", header.journal_id, row.controller),
             "leave --controller out, or see `tapline-central controllers move`"
         );
     }
-    if (row.is_null(1)) {
+    if (!row.cursor) {
         throw refuse(
             "unknown_epoch",
             fmt::format("central never granted epoch {} to this journal", header.epoch),
             "let the device connect to central first, so that it gets an epoch that central knows"
         );
     }
-    if (row.boolean(3)) {
+    if (row.closed) {
         throw refuse(
             "epoch_closed",
             fmt::format(
@@ -120,16 +128,14 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
             "`tapline-central controllers forks` shows the details"
         );
     }
-    if (row.boolean(4)) {
+    if (row.contested) {
         throw refuse(
             "two_alive",
             "two devices report this journal at once",
             "decide with `tapline-central controllers forks` first"
         );
     }
-    place.cursor = row.integer(1);
-    place.hash = settle::hash_in(row, 2);
-    return place;
+    return {row.controller, true, *row.cursor, row.hash.value_or(RowHash{})};
 }
 
 void check_gap(const Place& place, const Verified& file) {

@@ -1,12 +1,14 @@
 #include "central/ingest/offline/rules_trial.hpp"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <utility>
 #include <variant>
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/text.hpp"
@@ -49,19 +51,20 @@ std::int64_t now_ms() {
 /// Pours of now, as a tap would write them: two that are settled, and one that only asks what the
 /// tables say then.
 wire::Batch batch_of(pg::Session& session, const TrialPour& pour) {
-    const pg::Result ids = session.run(ids_sql);
     wire::Batch batch;
-    batch.journal_id = ids[0].text(0);
+    std::array<std::string, 3> ids;
+    std::string recorded_at;
+    pg::decode_into(session.run(ids_sql)[0], batch.journal_id, ids[0], ids[1], ids[2], recorded_at);
     batch.revision = "j0001";
     batch.first_seq = 1;
-    for (const int id : {1, 2, 3}) {
+    for (const std::string& id : ids) {
         RawPour row;
         row.seq = ++batch.last_seq;
         row.columns = {
             {"card_uid", Text{pour.card_uid}},
-            {"client_tx_id", Text{std::string(ids[0].text(id))}},
+            {"client_tx_id", Text{id}},
             {"duration_ms", std::int64_t{0}},
-            {"recorded_at", Text{std::string(ids[0].text(4))}},
+            {"recorded_at", Text{recorded_at}},
             {"tail_volume_ml", std::int64_t{0}},
             {"tap_id", pour.tap_id},
             {"volume_ml", pour.volume_ml}};

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/array.hpp"
+#include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 
 namespace tapline::reconcile {
@@ -89,27 +90,9 @@ std::vector<WrongPour> find_wrong(
             from = price->from;
         }
     }
-    std::vector<WrongPour> pours;
-    for (const pg::Row row : books.query(
-             wrong_sql,
-             guest_id,
-             beverage_id,
-             per_liter,
-             from,
-             until,
-             books.rules().price_is_rounded
-         )) {
-        WrongPour& pour = pours.emplace_back();
-        pour.pour_id = row.text(0);
-        pour.guest_id = row.text(1);
-        pour.guest = row.text(2);
-        pour.beverage = row.text(3);
-        pour.poured_at = row.text(4);
-        pour.volume_ml = row.integer(5);
-        pour.charged_cents = row.integer(6);
-        pour.right_cents = row.integer(7);
-    }
-    return pours;
+    return pg::decode_all<WrongPour>(books.query(
+        wrong_sql, guest_id, beverage_id, per_liter, from, until, books.rules().price_is_rounded
+    ));
 }
 
 void book_differences(

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/wire/wire.hpp"
@@ -101,8 +102,7 @@ Bounds bounds_of(pg::Session& session, const std::string& day, const std::string
         );
     }
     try {
-        const auto found = session.query(bounds_sql, day, zone);
-        return {std::string(found[0].text(0)), std::string(found[0].text(1))};
+        return pg::decode<Bounds>(session.query(bounds_sql, day, zone)[0]);
     } catch (const Error& error) {
         if (!error.sqlstate().starts_with("22")) {
             throw;
@@ -151,18 +151,22 @@ std::vector<TapDay> read_days(
         days[*tap_id].tap_id = *tap_id;
     }
     for (const pg::Row row : books.query(sums_sql, from, to, tap_id)) {
-        TapDay& one = days[row.integer(0)];
-        one.tap_id = row.integer(0);
-        one.rows = row.integer(1);
-        one.volume_ml = row.integer(2);
-        one.amount_cents = row.integer(3);
-        one.receipt_rows = row.integer(4);
-        one.receipt_ml = row.integer(5);
-        one.receipt_cents = row.integer(6);
-        one.uncertain = row.integer(7);
-        one.own_rows = one.rows - one.receipt_rows;
-        one.own_ml = row.integer(8);
-        one.own_cents = row.integer(9);
+        TapDay tap;
+        pg::decode_into(
+            row,
+            tap.tap_id,
+            tap.rows,
+            tap.volume_ml,
+            tap.amount_cents,
+            tap.receipt_rows,
+            tap.receipt_ml,
+            tap.receipt_cents,
+            tap.uncertain,
+            tap.own_ml,
+            tap.own_cents
+        );
+        tap.own_rows = tap.rows - tap.receipt_rows;
+        days[tap.tap_id] = tap;
     }
     for (const pg::Row row : books.query(day_faults_sql, from, to, tap_id)) {
         days[row.integer(0)].faults.push_back({std::string(row.text(1)), std::string(row.text(2))});

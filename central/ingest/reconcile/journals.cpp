@@ -3,6 +3,8 @@
 #include <map>
 #include <utility>
 
+#include "central/db/pg/decode.hpp"
+
 namespace tapline::reconcile {
 
 namespace {
@@ -100,11 +102,20 @@ counted AS (
     SELECT f.*, row_number() OVER (PARTITION BY f.journal_id, f.epoch ORDER BY f.seq, f.code) AS place,
         count(*) OVER (PARTITION BY f.journal_id, f.epoch) AS many
     FROM fault f)
-SELECT n.journal_id, n.epoch, n.many, n.seq, n.code, n.detail FROM counted n
+SELECT n.journal_id, n.epoch, n.many, n.code, n.seq, n.detail FROM counted n
 WHERE n.place <= $2::bigint ORDER BY n.journal_id, n.epoch, n.seq, n.code
 )sql";
 
 using Key = std::pair<std::string, std::int64_t>;
+
+/// One of the first holes or faults of an epoch, with the number of all of them.
+template <typename Item>
+struct EpochItemRow {
+    std::string journal_id;
+    std::int64_t epoch = 0;
+    std::int64_t total = 0;
+    Item item;
+};
 
 }  // namespace
 
@@ -115,27 +126,32 @@ std::vector<JournalState> read_journals(
     std::map<Key, std::size_t> places;
     for (const pg::Row row : books.query(journals_sql, journal_id)) {
         JournalState state;
-        state.journal_id = row.text(0);
-        state.epoch = row.integer(1);
-        state.controller = row.text(2);
-        state.complete_through = row.integer(3);
-        state.hash = row.text(4);
-        state.max_seq = row.optional_integer(5);
-        state.rows = row.integer(6);
-        state.volume_ml = row.integer(7);
-        state.amount_cents = row.integer(8);
-        state.waiting = row.integer(9);
-        state.dismissed = row.integer(10);
+        pg::decode_into(
+            row,
+            state.journal_id,
+            state.epoch,
+            state.controller,
+            state.complete_through,
+            state.hash,
+            state.max_seq,
+            state.rows,
+            state.volume_ml,
+            state.amount_cents,
+            state.waiting,
+            state.dismissed
+        );
         places[{state.journal_id, state.epoch}] = journals.size();
         journals.push_back(std::move(state));
     }
-    for (const pg::Row row : books.query(holes_sql, journal_id, max_named)) {
-        JournalState& state = journals[places.at({std::string(row.text(0)), row.integer(1)})];
-        state.hole_count = row.integer(2);
-        state.holes.push_back({row.integer(3), row.integer(4)});
+    const pg::Result holes = books.query(holes_sql, journal_id, max_named);
+    for (const auto& row : pg::decode_all<EpochItemRow<Hole>>(holes)) {
+        JournalState& state = journals[places.at({row.journal_id, row.epoch})];
+        state.hole_count = row.total;
+        state.holes.push_back(row.item);
     }
-    for (const pg::Row row : books.query(journal_faults_sql, journal_id, max_named)) {
-        const Key key{row.text(0), row.integer(1)};
+    const pg::Result faults = books.query(journal_faults_sql, journal_id, max_named);
+    for (const auto& row : pg::decode_all<EpochItemRow<JournalFault>>(faults)) {
+        const Key key{row.journal_id, row.epoch};
         if (places.try_emplace(key, journals.size()).second) {
             // Receipts of a journal that cursor doesn't know: its own line, or nobody would see it.
             JournalState& lost = journals.emplace_back();
@@ -143,9 +159,8 @@ std::vector<JournalState> read_journals(
             lost.epoch = key.second;
         }
         JournalState& state = journals[places.at(key)];
-        state.fault_count = row.integer(2);
-        state.faults.push_back({std::string(row.text(4)), row.integer(3), std::string(row.text(5))}
-        );
+        state.fault_count = row.total;
+        state.faults.push_back(row.item);
     }
     return journals;
 }

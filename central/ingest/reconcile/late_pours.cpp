@@ -1,5 +1,7 @@
 #include "central/ingest/reconcile/late_pours.hpp"
 
+#include "central/db/pg/decode.hpp"
+
 namespace tapline::reconcile {
 
 namespace {
@@ -32,16 +34,7 @@ LatePours find_late_pours(const Books& books, std::int64_t limit) {
         return late;
     }
     for (const pg::Row row : books.query(late_pours_sql, limit, late_pour_alert_days)) {
-        late.listed.push_back({
-            .pour_id = std::string(row.text(0)),
-            .shift_id = std::string(row.text(1)),
-            .poured_at = std::string(row.text(2)),
-            .volume_ml = row.integer(3),
-            .amount_cents = row.integer(4),
-            .cause = std::string(row.text(5)),
-        });
-        late.count = row.integer(6);
-        late.recent = row.integer(7);
+        pg::decode_into(row, late.listed.emplace_back(), late.count, late.recent);
     }
     return late;
 }

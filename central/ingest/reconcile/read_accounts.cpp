@@ -2,6 +2,7 @@
 
 #include <map>
 
+#include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 
 namespace tapline::reconcile {
@@ -79,6 +80,13 @@ FROM (
 ORDER BY d.subject_id, d.id
 )sql";
 
+struct FirstDocumentRow {
+    std::string account_id;
+    std::int64_t opening = 0;
+    std::int64_t moved = 0;
+    Document document;
+};
+
 // $1 subject_id, $2 factor: cents of a balance, millilitres as they are
 constexpr std::string_view updates_sql = R"sql(
 SELECT b.change_id, to_char(b.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
@@ -122,17 +130,20 @@ const char* word(Subject subject) {
 Account read_account(Subject subject, const pg::Row& row) {
     Account account;
     account.subject = subject;
-    account.id = row.text(0);
-    account.name = row.text(1);
-    account.opening = row.optional_integer(2);
-    account.opened_at = row.text(3);
-    account.changes = row.integer(4);
-    account.change_count = row.integer(5);
-    account.receipts = row.integer(6);
-    account.receipt_count = row.integer(7);
-    account.own_pours = row.integer(8);
-    account.own_pour_count = row.integer(9);
-    account.actual = row.integer(10);
+    pg::decode_into(
+        row,
+        account.id,
+        account.name,
+        account.opening,
+        account.opened_at,
+        account.changes,
+        account.change_count,
+        account.receipts,
+        account.receipt_count,
+        account.own_pours,
+        account.own_pour_count,
+        account.actual
+    );
     return account;
 }
 
@@ -177,15 +188,11 @@ std::map<std::string, FirstTransaction> read_first_transactions(
 ) {
     std::map<std::string, FirstTransaction> all;
     for (const pg::Row row : books.query(first_documents_sql, id, word(subject))) {
-        FirstTransaction& first = all[std::string(row.text(0))];
-        first.opening = row.integer(1);
-        first.moved = row.integer(2);
-        first.documents.push_back(
-            {std::string(row.text(3)),
-             std::string(row.text(4)),
-             std::string(row.text(5)),
-             row.integer(6)}
-        );
+        const auto [account_id, opening, moved, document] = pg::decode<FirstDocumentRow>(row);
+        FirstTransaction& first = all[account_id];
+        first.opening = opening;
+        first.moved = moved;
+        first.documents.push_back(document);
     }
     return all;
 }
@@ -231,41 +238,18 @@ std::vector<Account> read_accounts(
 Trail read_trail(const Books& books, const Account& account) {
     Trail trail;
     const bool guest = account.subject == Subject::guest;
-    for (const pg::Row row : books.query(updates_sql, account.id, guest ? 100 : 1)) {
-        Update update;
-        update.change_id = row.integer(0);
-        update.began_at = row.text(1);
-        update.changed_at = row.text(2);
-        update.role = row.text(3);
-        update.application = row.text(4);
-        update.old_value = row.integer(5);
-        update.new_value = row.integer(6);
-        trail.updates.push_back(std::move(update));
-    }
+    trail.updates = pg::decode_all<Update>(books.query(updates_sql, account.id, guest ? 100 : 1));
     trail.documents =
         read_first_transactions(books, account.subject, account.id)[account.id].booked();
     for (const pg::Row row :
          books.query(documents_sql, account.id, word(account.subject), account.opened_at)) {
-        trail.documents.push_back(
-            {std::string(row.text(0)),
-             std::string(row.text(1)),
-             std::string(row.text(2)),
-             row.integer(3)}
-        );
+        trail.documents.push_back(pg::decode<Document>(row));
     }
     std::optional<std::string> guest_id;
     std::optional<std::string> keg_id;
     (guest ? guest_id : keg_id) = account.id;
-    for (const pg::Row row : books.query(receipts_sql, guest_id, keg_id, account.opened_at)) {
-        trail.receipts.push_back(
-            {std::string(row.text(0)),
-             std::string(row.text(1)),
-             row.integer(2),
-             row.integer(3),
-             std::string(row.text(4)),
-             row.integer(5)}
-        );
-    }
+    trail.receipts =
+        pg::decode_all<ReceiptLine>(books.query(receipts_sql, guest_id, keg_id, account.opened_at));
     return trail;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "central/db/pg/array.hpp"
+#include "central/db/pg/decode.hpp"
 #include "common/card_uid.hpp"
 
 namespace tapline::settle {
@@ -19,13 +20,12 @@ std::vector<Authorisation> read_authorisations(
     }
     std::vector<Authorisation> authorisations;
     for (const auto row : bar::ask(session, rules.authorisations, 5, taps)) {
-        authorisations.push_back({
-            .visit_id = std::string(row.text(0)),
-            .tap_id = row.integer(1),
-            .card = normalised_card(row.text(2)),
-            .first_us = row.optional_integer(3).value_or(0),
-            .locked_us = row.optional_integer(4),
-        });
+        Authorisation& open = authorisations.emplace_back();
+        std::string_view card_uid;
+        std::optional<std::int64_t> first_us;
+        pg::decode_into(row, open.visit_id, open.tap_id, card_uid, first_us, open.locked_us);
+        open.card = normalised_card(card_uid);
+        open.first_us = first_us.value_or(0);
     }
     return authorisations;
 }
@@ -44,17 +44,11 @@ std::vector<ReportedFlow> FlowQuery::run(pg::Session& session, const bar::Rules&
         taps.integer(tap_id);
     }
     since.timestamp_us(since_us_);
-    std::vector<ReportedFlow> flows;
-    for (const auto row : bar::ask(session, rules.reported_flow, 7, taps, since)) {
-        flows.push_back({
-            .tap_id = row.integer(0),
-            .card = normalised_card(row.text(1)),
-            .client_tx_id = std::string(row.text(2)),
-            .short_id = std::string(row.text(3)),
-            .volume_ml = row.integer(4),
-            .reported_us = row.integer(5),
-            .finished = row.boolean(6),
-        });
+    auto flows = pg::decode_all<ReportedFlow>(
+        bar::ask(session, rules.reported_flow, pg::column_count<ReportedFlow>, taps, since)
+    );
+    for (ReportedFlow& flow : flows) {
+        flow.card = normalised_card(flow.card);
     }
     return flows;
 }

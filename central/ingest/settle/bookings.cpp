@@ -1,6 +1,7 @@
 #include "central/ingest/settle/bookings.hpp"
 
 #include "central/db/pg/array.hpp"
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
@@ -44,17 +45,23 @@ std::vector<Booking> read_bookings(
         return bookings;
     }
     for (const auto row : bar::ask(session, rules.bookings, 9, pour_ids)) {
-        bookings.push_back({
-            .pour_id = std::string(row.text(0)),
-            .visit_id = std::string(row.text(1)),
-            .card = normalised_card(row.text(2)),
-            .tap_id = row.integer(3),
-            .short_id = std::string(row.text(4)),
-            .volume_ml = row.integer(5),
-            .authorised_us = row.optional_integer(6).value_or(0),
-            .booked_us = row.integer(7),
-            .claimed = row.boolean(8),
-        });
+        Booking& booking = bookings.emplace_back();
+        std::string_view card_uid;
+        std::optional<std::int64_t> authorised_us;
+        pg::decode_into(
+            row,
+            booking.pour_id,
+            booking.visit_id,
+            card_uid,
+            booking.tap_id,
+            booking.short_id,
+            booking.volume_ml.emplace(),
+            authorised_us,
+            booking.booked_us,
+            booking.claimed
+        );
+        booking.card = normalised_card(card_uid);
+        booking.authorised_us = authorised_us.value_or(0);
     }
     return bookings;
 }
@@ -99,7 +106,7 @@ void correct_booking(
     const pg::Result booked = bar::ask(
         session,
         rules.correct_booking,
-        4,
+        pg::column_count<Sale>,
         pour_id,
         charge.guest_id,
         charge.keg_id,
@@ -110,10 +117,10 @@ void correct_booking(
     if (booked.rows() != 1) {
         throw_booking_not_updated();
     }
-    const auto row = booked[0];
+    const auto refund = pg::decode<Sale>(booked[0]);
     const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
-    draw_kegs(session, rules, {{std::string(row.text(1)), Draw{-row.integer(2), now.count()}}});
-    charge_guests(session, rules, {{std::string(row.text(0)), -row.integer(3)}});
+    draw_kegs(session, rules, {{refund.keg_id, Draw{-refund.volume_ml, now.count()}}});
+    charge_guests(session, rules, {{refund.guest_id, -refund.amount_cents}});
 }
 
 }  // namespace tapline::settle

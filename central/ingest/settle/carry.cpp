@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/charge.hpp"
@@ -55,6 +56,13 @@ SELECT json_build_object('pour', p.*, 'receipt', r.*)::text, r.pour_id, r.guest_
     (r.amount * 100)::bigint, (extract(epoch FROM coalesce(r.corrected_at, r.recorded_at, r.settled_at)) * 1000000)::bigint
 FROM unnest($1::uuid[]) AS i JOIN tapline.receipt r ON r.pour_id = i JOIN public.pours p ON p.pour_id = i
 )sql";
+
+struct CarriedPourRow {
+    std::string_view json;
+    std::string_view pour_id;
+    Sale sale;
+    std::int64_t poured_us = 0;
+};
 
 // $1 pour_id of those that stay behind
 constexpr std::string_view behind_sql = R"sql(
@@ -135,14 +143,14 @@ class Carrying {
         const bool hopeless = insert_.empty() || in_vain_ >= most_in_vain;
         const pg::Result found = hopeless ? pg::Result() : from_.query(whole_sql, wanted);
         std::vector<std::string> rows;
-        std::unordered_map<std::string_view, int> places;
-        for (int i = 0; i < found.rows(); ++i) {
-            rows.emplace_back(found[i].text(0));
-            places[found[i].text(1)] = i;
+        std::unordered_map<std::string_view, CarriedPourRow> by_id;
+        for (const auto& pour : pg::decode_all<CarriedPourRow>(found)) {
+            rows.emplace_back(pour.json);
+            by_id[pour.pour_id] = pour;
         }
         const auto done = pg::insert_what_fits(to_, insert_, rows);
         for (const std::string& pour_id : done) {
-            add(found[places.at(pour_id)]);
+            add(by_id.at(pour_id));
             lacking.erase(pour_id);
         }
         in_vain_ = done.empty() ? in_vain_ + rows.size() : 0;
@@ -210,31 +218,28 @@ class Carrying {
     }
 
   private:
-    void add(const pg::Row& row) {
-        const std::string guest_id(row.text(2));
-        const std::string keg_id(row.text(3));
+    void add(const CarriedPourRow& pour) {
+        const auto& [guest_id, keg_id, volume_ml, cents] = pour.sale;
         ++carried_.pours;
-        carried_.charged_cents += row.integer(5);
+        carried_.charged_cents += cents;
         if (!before_.guests.contains(guest_id)) {
-            cents_[guest_id] += row.integer(5);
+            cents_[guest_id] += cents;
         }
         if (!before_.kegs.contains(keg_id)) {
             Draw& draw = draws_[keg_id];
-            draw.volume_ml += row.integer(4);
-            draw.last_us = std::max(draw.last_us, row.integer(6));
+            draw.volume_ml += volume_ml;
+            draw.last_us = std::max(draw.last_us, pour.poured_us);
         }
     }
 
     /// Their devices send them again, and they are charged then.
     void give_back(const pg::Result& behind) {
-        for (const pg::Row row : behind) {
-            const std::string guest_id(row.text(0));
-            const std::string keg_id(row.text(1));
+        for (const auto& [guest_id, keg_id, volume_ml, cents] : pg::decode_all<Sale>(behind)) {
             if (before_.guests.contains(guest_id)) {
-                cents_[guest_id] -= row.integer(3);
+                cents_[guest_id] -= cents;
             }
             if (before_.kegs.contains(keg_id)) {
-                draws_[keg_id].volume_ml -= row.integer(2);
+                draws_[keg_id].volume_ml -= volume_ml;
             }
         }
     }

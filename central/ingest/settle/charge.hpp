@@ -16,6 +16,15 @@ namespace tapline::settle {
 /// meanwhile, or that stands twice among the rows, becomes a Duplicate or a conflict instead.
 void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<SettleRow>& rows);
 
+/// What a stored pour took from its guest and its keg. The members are the columns of the section
+/// `correct booking`, in order.
+struct Sale {
+    std::string guest_id;
+    std::string keg_id;
+    std::int64_t volume_ml = 0;
+    std::int64_t amount_cents = 0;
+};
+
 struct Draw {
     std::int64_t volume_ml = 0;
     std::int64_t last_us = 0;  ///< the last pour from this keg

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "central/db/pg/array.hpp"
+#include "central/db/pg/decode.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
@@ -24,6 +25,30 @@ bool was_priced_for(const OpenPour& row, const TapSession& pour, bool fills_row)
     }
     return row.priced_us <= (*pour.started_us + *pour.ended_us) / 2 &&
            (fills_row || row.priced_us >= *pour.started_us - clocks_differ_us);
+}
+
+/// Older rules lack the last column, so their price dates from the first authorisation.
+OpenPour decode_open_pour(const pg::Row& row, bool has_price_time) {
+    OpenPour pour;
+    const auto decode = [&](auto&... last_columns) {
+        pg::decode_into(
+            row,
+            pour.pour_id,
+            pour.visit_id,
+            pour.tap_id,
+            pour.by_hand,
+            pour.short_id,
+            pour.price_cents_per_liter,
+            last_columns...
+        );
+    };
+    if (has_price_time) {
+        decode(pour.authorised_us, pour.priced_us);
+    } else {
+        decode(pour.authorised_us);
+        pour.priced_us = pour.authorised_us;
+    }
+    return pour;
 }
 
 }  // namespace
@@ -82,15 +107,7 @@ OpenPours open_pours(
         bar::refuse_text(rules.open_pours, "the query must return 7 or 8 columns");
     }
     for (const auto row : found) {
-        OpenPour& pour = pours.emplace_back();
-        pour.pour_id = row.text(0);
-        pour.visit_id = row.text(1);
-        pour.tap_id = row.integer(2);
-        pour.by_hand = row.boolean(3);
-        pour.short_id = row.text(4);
-        pour.price_cents_per_liter = row.integer(5);
-        pour.authorised_us = row.integer(6);
-        pour.priced_us = row.integer(found.columns() - 1);
+        pours.push_back(decode_open_pour(row, found.columns() == 8));
     }
     return OpenPours(std::move(pours));
 }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -17,8 +18,58 @@ namespace {
 /// A longer text is no card, and needn't travel.
 constexpr std::size_t max_card_bytes = 200;
 
-/// With the mark of the schema.
-constexpr int facts_columns = 17;
+/// A column that is converted only when it is used. A bar's rules may give any placeholder in the
+/// columns of a pour, payer or keg that they didn't find. The Row must outlive it.
+class LazyColumn {
+  public:
+    [[nodiscard]] bool is_null() const { return row_->is_null(column_); }
+
+    [[nodiscard]] std::int64_t integer() const { return row_->integer(column_); }
+
+    [[nodiscard]] bool boolean() const { return row_->boolean(column_); }
+
+    /// pg::decode calls this.
+    friend void read_column(const pg::Row& row, int column, LazyColumn& value) {
+        value.row_ = &row;
+        value.column_ = column;
+    }
+
+  private:
+    const pg::Row* row_ = nullptr;
+    int column_ = 0;
+};
+
+/// The columns of the section `keg`.
+struct KegRow {
+    std::optional<std::string_view> id;
+    std::string_view status;
+    LazyColumn volume_ml;
+    LazyColumn price_cents_per_liter;
+};
+
+/// The columns of the section `facts`.
+struct FactsRow {
+    LazyColumn ordinal;
+    std::optional<std::string_view> booked_id;
+    std::string_view booked_card_uid;
+    LazyColumn booked_tap_id;
+    LazyColumn booked_volume_ml;
+    std::optional<std::string_view> card_uid;
+    std::string_view card_status;
+    std::optional<std::string_view> payer_id;
+    LazyColumn payer_is_active;
+    LazyColumn balance_cents;
+    std::optional<std::string_view> tap_status;
+    KegRow keg;
+    std::optional<std::string_view> visit_id;
+    std::string_view schema_mark;
+
+    [[nodiscard]] std::size_t index() const {
+        return static_cast<std::size_t>(ordinal.integer() - 1);
+    }
+};
+
+constexpr int facts_columns = pg::column_count<FactsRow>;
 
 struct Wanted {
     std::size_t row = 0;
@@ -27,8 +78,8 @@ struct Wanted {
 
 /// A NULL in one guest's or keg's row is that pour's fault, so it goes to quarantine and the tap's
 /// later pours pass. Taking a balance as 0 would lose the charge, because NULL - amount is NULL.
-void require_value(const pg::Row& row, int column, std::string_view what, std::string_view key) {
-    if (row.is_null(column)) {
+void require_value(const LazyColumn& column, std::string_view what, std::string_view key) {
+    if (column.is_null()) {
         throw Error(
             ErrorKind::data,
             "null_fact",
@@ -38,45 +89,51 @@ void require_value(const pg::Row& row, int column, std::string_view what, std::s
     }
 }
 
-Keg read_keg(const pg::Row& row, int first) {
-    Keg keg;
-    keg.keg_id = row.text(first);
-    keg.status = row.text(first + 1);
-    require_value(row, first + 2, "volume left in the keg", keg.keg_id);
-    require_value(row, first + 3, "price of the keg", keg.keg_id);
-    keg.volume_ml = row.integer(first + 2);
-    keg.price_cents_per_liter = row.integer(first + 3);
-    return keg;
+Keg to_keg(const KegRow& row) {
+    const std::string_view id = row.id.value_or("");
+    require_value(row.volume_ml, "volume left in the keg", id);
+    require_value(row.price_cents_per_liter, "price of the keg", id);
+    return {
+        std::string(id),
+        std::string(row.status),
+        row.volume_ml.integer(),
+        row.price_cents_per_liter.integer()};
 }
 
-std::optional<ExistingPour> read_existing(const pg::Row& row) {
-    if (row.is_null(1)) {
+std::optional<ExistingPour> to_existing_pour(const FactsRow& row) {
+    if (!row.booked_id) {
         return std::nullopt;
     }
-    require_value(row, 3, "tap of the booked pour", row.text(1));
-    require_value(row, 4, "volume of the booked pour", row.text(1));
+    require_value(row.booked_tap_id, "tap of the booked pour", *row.booked_id);
+    require_value(row.booked_volume_ml, "volume of the booked pour", *row.booked_id);
     return ExistingPour{
-        std::string(row.text(1)), std::string(row.text(2)), row.integer(3), row.integer(4)};
+        std::string(*row.booked_id),
+        std::string(row.booked_card_uid),
+        row.booked_tap_id.integer(),
+        row.booked_volume_ml.integer()};
 }
 
-Facts read_facts(const pg::Row& row) {
+Facts to_facts(const FactsRow& row) {
     Facts facts;
-    facts.existing = read_existing(row);
+    facts.existing = to_existing_pour(row);
     // A pour that is booked already needs neither a balance nor a keg.
-    const auto wanted = [&](int column) { return !facts.existing || !row.is_null(column); };
-    facts.card_uid = row.optional_text(5);
-    facts.card_status = row.text(6);
-    if (!row.is_null(7) && wanted(8) && wanted(9)) {
-        require_value(row, 8, "state of the payer", row.text(7));
-        require_value(row, 9, "balance of the payer", row.text(7));
-        facts.holder = Holder{std::string(row.text(7)), row.boolean(8), row.integer(9)};
+    const auto wanted = [&](const LazyColumn& column) {
+        return !facts.existing || !column.is_null();
+    };
+    facts.card_uid = row.card_uid;
+    facts.card_status = row.card_status;
+    if (row.payer_id && wanted(row.payer_is_active) && wanted(row.balance_cents)) {
+        require_value(row.payer_is_active, "state of the payer", *row.payer_id);
+        require_value(row.balance_cents, "balance of the payer", *row.payer_id);
+        facts.holder = Holder{
+            std::string(*row.payer_id), row.payer_is_active.boolean(), row.balance_cents.integer()};
     }
-    facts.tap_status = row.optional_text(10);
-    if (!row.is_null(11) && !row.is_null(14) && wanted(13)) {
-        facts.keg = read_keg(row, 11);
+    facts.tap_status = row.tap_status;
+    facts.keg_has_no_price = row.keg.id && row.keg.price_cents_per_liter.is_null();
+    if (row.keg.id && !facts.keg_has_no_price && wanted(row.keg.volume_ml)) {
+        facts.keg = to_keg(row.keg);
     }
-    facts.keg_has_no_price = !row.is_null(11) && row.is_null(14);
-    facts.visit_id = row.optional_text(15);
+    facts.visit_id = row.visit_id;
     return facts;
 }
 
@@ -113,7 +170,8 @@ bool look_up(
     std::vector<bool> told(wanted.size());
     try {
         for (const auto row : found) {
-            const auto place = static_cast<std::size_t>(row.integer(0) - 1);
+            const auto columns = pg::decode<FactsRow>(row);
+            const auto place = columns.index();
             if (place >= wanted.size()) {
                 bar::refuse_text(text, "the query's first column isn't the position of a pour");
             }
@@ -125,7 +183,7 @@ bool look_up(
                 );
             }
             told[place] = true;
-            facts[wanted[place].row] = read_facts(row);
+            facts[wanted[place].row] = to_facts(columns);
         }
     } catch (const Error& error) {
         if (error.code() == "result_type") {
@@ -133,7 +191,7 @@ bool look_up(
         }
         throw;
     }
-    return found.empty() || found[0].text(facts_columns - 1) == chosen.schema_mark;
+    return found.empty() || pg::decode<FactsRow>(found[0]).schema_mark == chosen.schema_mark;
 }
 
 /// Rows whose card isn't spelled as in `cards`, looked up again under the one card that reads
@@ -226,8 +284,9 @@ std::unordered_map<std::string_view, ExistingPour> find_pours(
     std::unordered_map<std::string_view, ExistingPour> found;
     for (const auto row :
          bar::ask(session, rules.facts, facts_columns, wanted, cards, taps, times)) {
-        if (auto pour = read_existing(row)) {
-            found.emplace(ids[static_cast<std::size_t>(row.integer(0) - 1)], std::move(*pour));
+        const auto columns = pg::decode<FactsRow>(row);
+        if (auto pour = to_existing_pour(columns)) {
+            found.emplace(ids[columns.index()], std::move(*pour));
         }
     }
     return found;
@@ -272,8 +331,9 @@ FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows) 
         }
         pg::ArrayBuilder at;
         at.timestamp_us(rows[i].time->assignment_us());
-        for (const auto row : bar::ask(session, chosen.rules->keg, 4, rows[i].keg_id, at)) {
-            facts[i].keg = read_keg(row, 0);
+        for (const auto row :
+             bar::ask(session, chosen.rules->keg, pg::column_count<KegRow>, rows[i].keg_id, at)) {
+            facts[i].keg = to_keg(pg::decode<KegRow>(row));
         }
     }
     return {chosen.rules, std::move(facts)};

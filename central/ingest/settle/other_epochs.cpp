@@ -1,8 +1,21 @@
 #include "central/ingest/settle/other_epochs.hpp"
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/statements.hpp"
 
 namespace tapline::settle {
+
+namespace {
+
+struct EarlierOutcomeRow {
+    std::size_t ordinal = 0;
+    std::optional<std::string_view> pour_id;
+    std::optional<std::string_view> quarantine_code;
+    std::string_view detail;
+    bool settled_by_operator = false;
+};
+
+}  // namespace
 
 std::vector<std::optional<Decision>> find_settled_before(
     pg::Session& session, const std::vector<SettleRow>& rows
@@ -23,11 +36,13 @@ std::vector<std::optional<Decision>> find_settled_before(
     }
     session.exec(sql::lock_journals, journals);
     for (const auto row : session.exec(sql::find_settled_before, journals, seqs, hashes)) {
-        auto& decision = known[places[static_cast<std::size_t>(row.integer(0) - 1)]];
-        if (!row.is_null(1) || row.is_null(2)) {
-            decision = Duplicate{std::string(row.text(1))};
+        const auto earlier = pg::decode<EarlierOutcomeRow>(row);
+        auto& decision = known[places[earlier.ordinal - 1]];
+        if (earlier.pour_id || !earlier.quarantine_code) {
+            decision = Duplicate{std::string(earlier.pour_id.value_or(""))};
         } else {
-            decision = Rejection{std::string(row.text(2)), std::string(row.text(3))};
+            decision =
+                Rejection{std::string(*earlier.quarantine_code), std::string(earlier.detail)};
         }
     }
     return known;

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/shape_gate.hpp"
 #include "central/ingest/settle/statements.hpp"
@@ -30,15 +31,10 @@ std::map<JournalKey, Cursor> lock_cursors(
     }
     std::map<JournalKey, Cursor> cursors;
     for (const auto row : session.exec(sql::lock_cursors, journals, epochs)) {
-        Cursor& cursor = cursors[{std::string(row.text(0)), row.integer(1)}];
-        cursor.controller = row.text(2);
-        cursor.cursor = row.integer(3);
-        cursor.hash = hash_in(row, 4);
-        cursor.prunable_through = row.integer(5);
-        cursor.last_release = row.integer(6);
-        cursor.contested = row.boolean(7);
-        cursor.closed = row.boolean(8);
-        cursor.many_epochs = row.boolean(9);
+        JournalKey key;
+        Cursor cursor;
+        pg::decode_into(row, key.first, key.second, cursor);
+        cursors[std::move(key)] = std::move(cursor);
     }
     return cursors;
 }
@@ -48,26 +44,21 @@ void add_released(pg::Session& session, const Part& part, wire::Ack& ack) {
     if (part.cursor.last_release <= batch.released_through) {
         return;
     }
-    for (const auto row :
-         session.exec(sql::find_released, batch.journal_id, batch.epoch, batch.released_through)) {
-        ack.released.push_back({row.integer(0), row.integer(1), std::string(row.text(2))});
-    }
+    ack.released = pg::decode_all<wire::Released>(
+        session.exec(sql::find_released, batch.journal_id, batch.epoch, batch.released_through)
+    );
 }
 
 /// Rows settled earlier: an agent that lost our answer asks what became of them.
 void add_quarantined(pg::Session& session, const Part& part, wire::Ack& ack) {
     const auto& batch = part.batch->batch;
-    for (const auto row : session.exec(
-             sql::find_quarantined,
-             batch.journal_id,
-             batch.epoch,
-             batch.first_seq,
-             batch.rows[part.first - 1].seq
-         )) {
-        ack.quarantined.push_back(
-            {row.integer(0), std::string(row.text(1)), std::string(row.text(2))}
-        );
-    }
+    ack.quarantined = pg::decode_all<wire::Quarantined>(session.exec(
+        sql::find_quarantined,
+        batch.journal_id,
+        batch.epoch,
+        batch.first_seq,
+        batch.rows[part.first - 1].seq
+    ));
 }
 
 /// A batch that ends behind the cursor is acked only if its last row is known to be the one that

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/ladder.hpp"
 #include "central/ingest/settle/pour_time.hpp"
@@ -59,7 +60,7 @@ constexpr pg::Statement find_decided{
 
 constexpr pg::Statement lock_item{
     "quar_lock",
-    "SELECT q.journal_id, q.epoch, q.seq, q.row_hash, q.revision, q.raw, q.code, q.state,"
+    "SELECT q.journal_id, q.epoch, q.row_hash, q.revision, q.raw, q.code, q.state,"
     " q.time_quality, (extract(epoch FROM q.recorded_at) * 1000000)::bigint,"
     " (extract(epoch FROM q.corrected_at) * 1000000)::bigint,"
     " (extract(epoch FROM q.created_at) * 1000000)::bigint"
@@ -100,7 +101,7 @@ struct Item {
     std::int64_t epoch = 0;
     std::string revision;
     RowHash hash{};
-    std::string raw_bytes;
+    pg::Bytes raw_bytes;
     RawPour raw;
     std::string code;
     PourTime time;
@@ -115,18 +116,44 @@ bool is_salvage_report(const Item& item) {
            item.raw.find("volume_ml") == nullptr;
 }
 
+/// `more` receives the columns that follow those of list_items.
+QuarantineItem decode_item(const pg::Row& row, auto&... more) {
+    QuarantineItem item;
+    pg::Bytes raw;
+    pg::decode_into(
+        row,
+        item.id,
+        item.controller,
+        item.journal_id,
+        item.epoch,
+        item.seq,
+        item.revision,
+        item.code,
+        item.detail,
+        item.state,
+        item.client_tx_id,
+        item.created_at,
+        raw,
+        more...
+    );
+    item.raw = std::move(raw.value);
+    return item;
+}
+
 [[noreturn]] void not_there(pg::Session& session, std::int64_t id) {
     const auto decided = session.exec(find_decided, id);
     if (!decided.empty()) {
+        std::string who;
+        const QuarantineItem item = decode_item(decided[0], who);
         throw Error(
             ErrorKind::refused,
             "decided",
             fmt::format(
                 "pour {} has left the quarantine: {} by {} at {}",
                 id,
-                decided[0].text(8),
-                decided[0].text(12),
-                decided[0].text(10)
+                item.state,
+                who,
+                item.created_at
             ),
             fmt::format(
                 "nothing was changed; `tapline-central quarantine show {}` shows the details", id
@@ -154,22 +181,29 @@ void begin_move(pg::Session& session) {
     }
 }
 
-PourTime stored_time(const pg::Row& row) {
-    PourTime time;
-    time.quality = time_quality(row.text(8));
-    time.recorded_us = row.optional_integer(9);
-    time.corrected_us = row.optional_integer(10);
-    time.poured_us = time.corrected_us.value_or(row.integer(11));
-    return time;
-}
-
 Item lock(pg::Session& session, std::int64_t id) {
     const auto found = session.exec(lock_item, id);
     if (found.empty()) {
         not_there(session, id);
     }
-    const auto row = found[0];
-    if (row.text(7) != "waiting") {
+    Item item;
+    std::string_view state;
+    std::string_view quality;
+    pg::decode_into(
+        found[0],
+        item.journal_id,
+        item.epoch,
+        item.hash,
+        item.revision,
+        item.raw_bytes,
+        item.code,
+        state,
+        quality,
+        item.time.recorded_us,
+        item.time.corrected_us,
+        item.received_us
+    );
+    if (state != "waiting") {
         throw Error(
             ErrorKind::refused,
             "dismissed",
@@ -177,17 +211,10 @@ Item lock(pg::Session& session, std::int64_t id) {
             "`tapline-central quarantine show` shows who dismissed it and why"
         );
     }
-    Item item;
     item.id = id;
-    item.journal_id = row.text(0);
-    item.epoch = row.integer(1);
-    item.hash = hash_in(row, 3);
-    item.revision = row.text(4);
-    item.raw_bytes = row.bytes(5);
-    item.raw = wire::decode_row(item.raw_bytes);
-    item.code = row.text(6);
-    item.time = stored_time(row);
-    item.received_us = row.integer(11);
+    item.raw = wire::decode_row(item.raw_bytes.value);
+    item.time.quality = time_quality(quality);
+    item.time.poured_us = item.time.corrected_us.value_or(item.received_us);
     return item;
 }
 
@@ -209,7 +236,7 @@ void log(
         item.epoch,
         item.raw.seq,
         bytea_of(item.hash),
-        "\\x" + hex_of(item.raw_bytes),
+        "\\x" + hex_of(item.raw_bytes.value),
         item.code,
         action,
         word.who,
@@ -350,23 +377,6 @@ Preview resolve_in_transaction(
     return {result, "", ""};
 }
 
-QuarantineItem read_item(const pg::Row& row) {
-    QuarantineItem item;
-    item.id = row.integer(0);
-    item.controller = row.text(1);
-    item.journal_id = row.text(2);
-    item.epoch = row.integer(3);
-    item.seq = row.integer(4);
-    item.revision = row.text(5);
-    item.code = row.text(6);
-    item.detail = row.text(7);
-    item.state = row.text(8);
-    item.client_tx_id = row.optional_text(9);
-    item.created_at = row.text(10);
-    item.raw = row.bytes(11);
-    return item;
-}
-
 }  // namespace
 
 std::vector<QuarantineItem> list_quarantine(pg::Session& session, const QuarantineFilter& filter) {
@@ -385,7 +395,7 @@ std::vector<QuarantineItem> list_quarantine(pg::Session& session, const Quaranti
              filter.after_id,
              std::clamp<std::int64_t>(filter.limit, 0, max_listed)
          )) {
-        items.push_back(read_item(row));
+        items.push_back(decode_item(row));
     }
     return items;
 }
@@ -403,21 +413,12 @@ QuarantineItem find_quarantined(pg::Session& session, std::int64_t id) {
     if (decided.empty()) {
         not_there(session, id);
     }
-    return read_item(decided[0]);
+    std::string who;
+    return decode_item(decided[0], who);
 }
 
 std::vector<PastDecision> decisions_on(pg::Session& session, std::int64_t id) {
-    std::vector<PastDecision> decisions;
-    for (const auto row : session.exec(list_decisions, id)) {
-        decisions.push_back(
-            {std::string(row.text(0)),
-             std::string(row.text(1)),
-             std::string(row.text(2)),
-             std::string(row.text(3)),
-             std::string(row.text(4))}
-        );
-    }
-    return decisions;
+    return pg::decode_all<PastDecision>(session.exec(list_decisions, id));
 }
 
 MoveResult retry_quarantined(pg::Session& session, std::int64_t id, const OperatorWord& word) {

@@ -2,47 +2,46 @@
 
 #include "central/db/compat/verdict.hpp"
 #include "central/db/compat/words.hpp"
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/statements.hpp"
 
 namespace tapline::settle {
 
 namespace {
 
-compat::Shape shape_of(const pg::Row& row) {
+void apply_verdict(const pg::Row& row, const std::vector<Part*>& parts) {
+    std::size_t ordinal = 0;
     compat::Shape shape;
-    shape.retired = row.boolean(1);
-    shape.now = row.optional_integer(2);
-    shape.rows = row.optional_integer(3);
-    shape.minimum = row.integer(4);
-    shape.wire_spoken = row.boolean(5);
-    return shape;
-}
-
-compat::Terms terms_of(const pg::Row& row, const Part& part) {
     compat::Terms terms;
+    pg::decode_into(
+        row,
+        ordinal,
+        shape.retired,
+        shape.now,
+        shape.rows,
+        shape.minimum,
+        shape.wire_spoken,
+        terms.minimum,
+        terms.minimum_agent,
+        terms.newest,
+        terms.window_min,
+        terms.window_max,
+        terms.window_agent
+    );
+    Part& part = *parts[ordinal - 1];
     terms.revision = part.batch->batch.revision;
-    terms.minimum = row.text(6);
-    terms.minimum_agent = row.text(7);
-    terms.newest = row.text(8);
-    terms.window_min = row.integer(9);
-    terms.window_max = row.integer(10);
-    terms.window_agent = row.text(11);
-    return terms;
-}
-
-void apply(const pg::Row& row, Part& part) {
-    const compat::Verdict verdict = compat::judge_batch(shape_of(row));
+    const compat::Verdict verdict = compat::judge_batch(shape);
     switch (verdict) {
         case compat::Verdict::serve:
             break;
         case compat::Verdict::refuse_wire:
         case compat::Verdict::refuse_too_old:
         case compat::Verdict::refuse_too_new:
-            part.refused = compat::refusal(verdict, terms_of(row, part));
+            part.refused = compat::refusal(verdict, terms);
             break;
         case compat::Verdict::keep_too_old:
         case compat::Verdict::keep_retired:
-            part.kept = compat::reason_to_keep(verdict, terms_of(row, part));
+            part.kept = compat::reason_to_keep(verdict, terms);
             break;
     }
 }
@@ -67,7 +66,7 @@ void judge_shapes(pg::Session& session, std::vector<Part>& parts) {
     }
     const std::int64_t version = wire::protocol_version;
     for (const auto row : session.exec(sql::find_shapes, journals, revisions, version, epochs)) {
-        apply(row, *asked[static_cast<std::size_t>(row.integer(0) - 1)]);
+        apply_verdict(row, asked);
     }
 }
 

@@ -29,6 +29,7 @@ struct TapSession {
 };
 
 /// Flow that a tap reported to the backend, and whose journal row central hasn't seen.
+/// The members are the columns of the section `reported flow`, in order.
 struct ReportedFlow {
     std::int64_t tap_id = 0;
     std::string card;
