@@ -337,9 +337,10 @@ void show_row(pg::Session& session, const bar::Rules& rules, const CleanPour& po
 std::string fault_of_pours(const reconcile::Books& books, const SettleRow& row) {
     const auto& charge = std::get<Charge>(*row.decision);
     const pg::Result found = books.query(
-        "SELECT p.tap_id IS NOT DISTINCT FROM $2::int AND p.guest_id IS NOT DISTINCT FROM $3::key"
-        " AND coalesce(p.keg_id, $4::key) = $4::key AND p.volume_ml = $5::int"
-        " AND p.amount * 100 = $6::bigint FROM bar_pours p WHERE p.pour_id = $1::key",
+        "WITH {bar} SELECT p.tap_id IS NOT DISTINCT FROM $2::int"
+        " AND p.guest_id IS NOT DISTINCT FROM $3::{key}"
+        " AND coalesce(p.keg_id, $4::{key}) = $4::{key} AND p.volume_ml = $5::int"
+        " AND p.amount * 100 = $6::bigint FROM bar_pours p WHERE p.pour_id = $1::{key}",
         row.pour_id,
         std::get<CleanPour>(*row.pour).tap_id,
         charge.guest_id,

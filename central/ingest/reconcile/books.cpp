@@ -1,12 +1,9 @@
 #include "central/ingest/reconcile/books.hpp"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::reconcile {
 
@@ -26,21 +23,23 @@ struct Table {
 constexpr Table tables[] = {
     {&bar::Rules::accounts,
      "bar_accounts (subject, id, name, value)",
-     "f.a::text, f.b::key, f.c::text, f.d::bigint FROM ({}\n) AS f (a, b, c, d)"},
+     "f.a::text, f.b::{key}, f.c::text, f.d::bigint FROM ({section}\n) AS f (a, b, c, d)"},
     {&bar::Rules::pours,
      "bar_pours (pour_id, tap_id, guest_id, keg_id, volume_ml, amount, poured_at, created_at)",
-     "f.a::key, f.b::int, f.c::key, f.d::key, f.e::int, f.f::numeric, f.g::timestamptz, "
-     "f.h::timestamptz FROM ({}\n) AS f (a, b, c, d, e, f, g, h)"},
+     "f.a::{key}, f.b::int, f.c::{key}, f.d::{key}, f.e::int, f.f::numeric, f.g::timestamptz, "
+     "f.h::timestamptz FROM ({section}\n) AS f (a, b, c, d, e, f, g, h)"},
     {&bar::Rules::changes,
      "bar_changes (subject, account, id, kind, changed_at, effect)",
-     "f.a::text, f.b::key, f.c::key, f.d::text, f.e::timestamptz, f.f::bigint FROM ({}\n) AS f (a, "
+     "f.a::text, f.b::{key}, f.c::{key}, f.d::text, f.e::timestamptz, f.f::bigint FROM "
+     "({section}\n) AS f (a, "
      "b, c, d, e, f)"},
     {&bar::Rules::beers,
      "bar_beers (keg_id, beverage_id, name, price_per_liter)",
-     "f.a::key, f.b::key, f.c::text, f.d::numeric FROM ({}\n) AS f (a, b, c, d)"},
+     "f.a::{key}, f.b::{key}, f.c::text, f.d::numeric FROM ({section}\n) AS f (a, b, c, d)"},
     {&bar::Rules::shifts,
      "bar_shifts (shift_id, opened_at, closed_at, reported_at)",
-     "f.a::text, f.b::timestamptz, f.c::timestamptz, f.d::timestamptz FROM ({}\n) AS f (a, b, c, "
+     "f.a::text, f.b::timestamptz, f.c::timestamptz, f.d::timestamptz FROM ({section}\n) AS f (a, "
+     "b, c, "
      "d)"},
 };
 
@@ -70,15 +69,6 @@ const bar::Rules& rules_of(pg::Session& session) {
     return *rules;
 }
 
-/// `key` stands for the type of the bar's keys.
-std::string typed(std::string text, const std::string& key) {
-    constexpr std::string_view cast = "::key";
-    for (auto at = text.find(cast); at != std::string::npos; at = text.find(cast, at)) {
-        text.replace(at, cast.size(), "::" + key);
-    }
-    return text;
-}
-
 }  // namespace
 
 Books::Books(pg::Session& session)
@@ -90,18 +80,20 @@ Books::Books(pg::Session& session)
         if (const bar::Text& text = rules_->*(table.text); !text.empty()) {
             tables_ += fmt::format(
                 "{}{} AS NOT MATERIALIZED (SELECT {})",
-                tables_.empty() ? "WITH " : ",\n",
+                tables_.empty() ? "" : ",\n",
                 table.name,
-                fmt::format(fmt::runtime(typed(std::string(table.columns), key_)), text.sql)
+                fmt::format(
+                    fmt::runtime(table.columns),
+                    fmt::arg("key", key_),
+                    fmt::arg("section", text.sql)
+                )
             );
         }
     }
 }
 
-std::string Books::with_tables(std::string_view sql) const {
-    sql.remove_prefix(std::min(sql.find_first_not_of(" \n"), sql.size()));
-    const bool has_with = take_prefix(sql, "WITH ");
-    return fmt::format("{}{}{}", tables_, has_with ? ",\n" : "\n", typed(std::string(sql), key_));
+std::string Books::expand(std::string_view sql) const {
+    return fmt::format(fmt::runtime(sql), fmt::arg("bar", tables_), fmt::arg("key", key_));
 }
 
 }  // namespace tapline::reconcile

@@ -8,7 +8,8 @@
 //     bar_beers    (keg_id, beverage_id, name, price_per_liter)
 //     bar_shifts   (shift_id, opened_at, closed_at, reported_at)    closed ones; time of Z report
 //
-// and writes the type of the bar's keys as `key`: $1::key.
+// A query is a format string. `WITH {bar}` defines these tables, and `$1::{key}` casts to the type
+// of the bar's keys.
 #pragma once
 
 #include <string>
@@ -28,7 +29,7 @@ class Books {
 
     template <typename... Args>
     [[nodiscard]] pg::Result query(std::string_view sql, Args&&... args) const {
-        return session_->query(with_tables(sql), std::forward<Args>(args)...);
+        return session_->query(expand(sql), std::forward<Args>(args)...);
     }
 
     /// False: the bar's own tables, of which nobody writes down what changes a balance.
@@ -39,12 +40,12 @@ class Books {
     [[nodiscard]] pg::Session& session() const noexcept { return *session_; }
 
   private:
-    [[nodiscard]] std::string with_tables(std::string_view sql) const;
+    [[nodiscard]] std::string expand(std::string_view sql) const;
 
     pg::Session* session_;
     const bar::Rules* rules_ = nullptr;
     std::string key_;     ///< "uuid"
-    std::string tables_;  ///< the beginning of each query
+    std::string tables_;  ///< what {bar} stands for
     bool has_accounts_ = false;
 };
 

@@ -13,7 +13,8 @@ namespace {
 constexpr std::string_view has_prices_sql =
     "SELECT to_regclass('tapline.price_history') IS NOT NULL";
 constexpr std::string_view beverage_sql =
-    "SELECT b.beverage_id FROM bar_beers b WHERE b.name = $1 OR b.beverage_id::text = $1 LIMIT 1";
+    "WITH {bar} SELECT b.beverage_id FROM bar_beers b"
+    " WHERE b.name = $1 OR b.beverage_id::text = $1 LIMIT 1";
 
 // $1 guest_id or NULL; $2 beverage_id or NULL, $3 its price per litre, $4 from or NULL, $5 until:
 // then only these pours are judged, else those since prices are kept. 32 and 2048:
@@ -22,7 +23,7 @@ constexpr std::string_view beverage_sql =
 // is right. The rules' section `correct` makes the key of the row that corrects a pour from the
 // pour's own. $6: whether the bar charges a rounded price, as settle::rounded_price computes it.
 constexpr std::string_view wrong_sql = R"sql(
-WITH kept AS (
+WITH {bar}, kept AS (
     SELECT max(l.finished_at) AS since FROM tapline.revision_log l
     WHERE l.lineage = 'tapline' AND l.revision_id = 't0008_rules' AND l.action = 'upgrade' AND l.outcome = 'done')
 SELECT w.pour_id, w.guest_id, w.guest, w.beverage, to_char(w.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
@@ -44,15 +45,15 @@ FROM (
     CROSS JOIN LATERAL (
         SELECT CASE WHEN NOT $6::boolean OR t.price <= 0.05 THEN t.price
             WHEN t.price % 0.2 = 0.05 THEN trunc(t.price, 1) ELSE round(t.price, 1) END AS price) c
-    WHERE CASE WHEN $2::key IS NULL THEN r.corrected_at >= kept.since
-        ELSE b.beverage_id = $2::key AND r.corrected_at < $5::timestamptz
+    WHERE CASE WHEN $2::{key} IS NULL THEN r.corrected_at >= kept.since
+        ELSE b.beverage_id = $2::{key} AND r.corrected_at < $5::timestamptz
             AND ($4::timestamptz IS NULL OR r.corrected_at >= $4::timestamptz) END
     AND r.time_quality IN ('exact', 'corrected') AND r.flags & 2080 = 0
     AND r.price_per_liter <> t.price AND substr(r.pour_id::text, 15, 1) = '7'
-    AND ($1::key IS NULL OR r.guest_id = $1::key)) w
+    AND ($1::{key} IS NULL OR r.guest_id = $1::{key})) w
 WHERE w.amount <> w.right_amount
 AND NOT EXISTS (SELECT FROM bar_changes c
-    WHERE c.subject = 'guest' AND c.id = md5('tapline correction of ' || w.pour_id)::key)
+    WHERE c.subject = 'guest' AND c.id = md5('tapline correction of ' || w.pour_id)::{key})
 ORDER BY w.guest, w.guest_id, w.at, w.pour_id
 )sql";
 

@@ -29,6 +29,7 @@ constexpr std::string_view named_sql =
 // $1 from, $2 to, $3 tap_id or NULL. From 0009 on poured_at is the time of settling; the receipt
 // knows the pour's own.
 constexpr std::string_view sums_sql = R"sql(
+WITH {bar}
 SELECT p.tap_id, count(*), coalesce(sum(p.volume_ml), 0)::bigint, coalesce(sum(p.amount) * 100, 0)::bigint,
     count(r.pour_id), coalesce(sum(r.volume_ml), 0)::bigint,
     coalesce(sum(r.amount) * 100, 0)::bigint,
@@ -46,6 +47,7 @@ GROUP BY p.tap_id ORDER BY p.tap_id
 )sql";
 
 constexpr std::string_view day_faults_sql = R"sql(
+WITH {bar}
 SELECT p.tap_id, p.pour_id, format('the table pours has %s ml, amount %s, guest %s, but the receipt has %s ml, amount %s, guest %s',
     p.volume_ml, p.amount, p.guest_id, r.volume_ml, r.amount, r.guest_id)
 FROM bar_pours p JOIN tapline.receipt r ON r.pour_id = p.pour_id

@@ -71,7 +71,7 @@ ORDER BY h.journal_id, h.epoch, h.first
 )sql";
 
 constexpr std::string_view journal_faults_sql = R"sql(
-WITH fault AS (
+WITH {bar}, fault AS (
     SELECT r.journal_id, r.epoch, r.seq, 'pour_gone' AS code, r.pour_id::text AS detail
     FROM tapline.receipt r
     WHERE ($1::uuid IS NULL OR r.journal_id = $1::uuid)

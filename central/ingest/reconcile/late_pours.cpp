@@ -9,7 +9,7 @@ namespace {
 // $1 limit, $2 days. width_bucket finds each pour's shift by binary search. A row that
 // existed when its shift closed, and that an operator settled later, is a corrected booking.
 constexpr std::string_view late_pours_sql = R"sql(
-WITH shift AS (SELECT s.*, row_number() OVER (ORDER BY s.opened_at) AS ordinal FROM bar_shifts s),
+WITH {bar}, shift AS (SELECT s.*, row_number() OVER (ORDER BY s.opened_at) AS ordinal FROM bar_shifts s),
 pour AS (
     SELECT r.pour_id, r.volume_ml, r.amount, r.settled_at, p.poured_at, p.created_at,
         CASE WHEN r.time_quality IN ('exact', 'corrected') THEN least(r.corrected_at, p.poured_at) ELSE p.poured_at END AS at

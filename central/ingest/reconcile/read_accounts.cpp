@@ -15,10 +15,10 @@ constexpr std::string_view has_balances_sql =
 // $1 the account's key or NULL, $2 'guest' or 'keg'. A pour of ours is one with a receipt; where it
 // stands now doesn't matter.
 constexpr std::string_view accounts_sql = R"sql(
-WITH opening AS (
+WITH {bar}, opening AS (
     SELECT DISTINCT ON (b.subject_id) b.subject_id, b.new_value, b.began_at
     FROM tapline.balance_change b
-    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::key IS NULL OR b.subject_id = $1::key)
+    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::{key} IS NULL OR b.subject_id = $1::{key})
     ORDER BY b.subject_id, b.change_id DESC),
 change AS (
     SELECT c.account, sum(c.effect) AS value, count(*) AS many
@@ -47,17 +47,17 @@ LEFT JOIN opening o ON o.subject_id = a.id
 LEFT JOIN change c ON c.account = a.id
 LEFT JOIN settled s ON s.account = a.id
 LEFT JOIN own w ON w.account = a.id
-WHERE a.subject = $2::text AND ($1::key IS NULL OR a.id = $1::key)
+WHERE a.subject = $2::text AND ($1::{key} IS NULL OR a.id = $1::{key})
 ORDER BY a.id
 )sql";
 
 // $1 the account's key or NULL, $2 'guest' or 'keg'. The documents of transactions that inserted an
 // account and then updated it, each with the opening and the sum of those updates.
 constexpr std::string_view first_documents_sql = R"sql(
-WITH opening AS (
+WITH {bar}, opening AS (
     SELECT DISTINCT ON (b.subject_id) b.subject_id, b.change_id, b.new_value, b.began_at
     FROM tapline.balance_change b
-    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::key IS NULL OR b.subject_id = $1::key)
+    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::{key} IS NULL OR b.subject_id = $1::{key})
     ORDER BY b.subject_id, b.change_id DESC),
 updated AS (
     SELECT o.subject_id, o.began_at, o.new_value, sum(b.new_value - b.old_value) AS moved
@@ -93,22 +93,23 @@ SELECT b.change_id, to_char(b.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI
     to_char(b.changed_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
     b.role, b.application, (b.old_value * $2::int)::bigint, (b.new_value * $2::int)::bigint
 FROM tapline.balance_change b
-WHERE b.subject_id = $1::key AND b.kind = 'update' AND b.change_id > (
+WHERE b.subject_id = $1::{key} AND b.kind = 'update' AND b.change_id > (
     SELECT max(o.change_id) FROM tapline.balance_change o
-    WHERE o.subject_id = $1::key AND o.kind = 'opening')
+    WHERE o.subject_id = $1::{key} AND o.kind = 'opening')
 ORDER BY b.change_id
 )sql";
 
 // $1 the account's key, $2 'guest' or 'keg', $3 the opening
 constexpr std::string_view documents_sql = R"sql(
+WITH {bar}
 SELECT d.id, d.kind, to_char(d.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'), d.effect
 FROM (
     SELECT c.id, c.kind, c.changed_at AS at, c.effect FROM bar_changes c
-    WHERE c.subject = $2::text AND c.account = $1::key
+    WHERE c.subject = $2::text AND c.account = $1::{key}
     UNION ALL
     SELECT p.pour_id, 'pour', p.created_at, CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
     FROM bar_pours p
-    WHERE CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END = $1::key
+    WHERE CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END = $1::{key}
     AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)) AS d
 WHERE d.at > $3::timestamptz ORDER BY d.at, d.id
 )sql";
@@ -117,9 +118,9 @@ WHERE d.at > $3::timestamptz ORDER BY d.at, d.id
 constexpr std::string_view receipts_sql = R"sql(
 SELECT r.pour_id, r.journal_id, r.epoch, r.seq,
     to_char(r.settled_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
-    CASE WHEN $1::key IS NULL THEN r.volume_ml ELSE (r.amount * 100)::bigint END
+    CASE WHEN $1::{key} IS NULL THEN r.volume_ml ELSE (r.amount * 100)::bigint END
 FROM tapline.receipt r
-WHERE (r.guest_id = $1::key OR r.keg_id = $2::key) AND r.settled_at > $3::timestamptz
+WHERE (r.guest_id = $1::{key} OR r.keg_id = $2::{key}) AND r.settled_at > $3::timestamptz
 ORDER BY r.settled_at, r.journal_id, r.epoch, r.seq
 )sql";
 

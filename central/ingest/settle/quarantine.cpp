@@ -30,8 +30,8 @@ namespace {
 
 constexpr const char* lock_timeout = "2s";
 
-constexpr pg::Statement list_items{
-    "quar_list",
+// {} is the direction of the order.
+constexpr std::string_view list_items =
     "SELECT q.quarantine_id, j.controller, q.journal_id, q.epoch, q.seq, q.revision, q.code,"
     " q.detail, q.state, q.client_tx_id,"
     " to_char(q.created_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"'), q.raw"
@@ -39,7 +39,7 @@ constexpr pg::Statement list_items{
     " WHERE ($1::text IN ('', q.code, split_part(q.code, '/', 1)))"
     " AND ($2::text = '' OR q.journal_id::text = $2::text)"
     " AND (q.state = 'waiting' OR $3::boolean) AND q.quarantine_id > $4::bigint"
-    " ORDER BY q.quarantine_id LIMIT $5::bigint"};
+    " ORDER BY q.quarantine_id {} LIMIT $5::bigint";
 
 constexpr pg::Statement list_decisions{
     "quar_decisions",
@@ -380,15 +380,9 @@ Preview resolve_in_transaction(
 }  // namespace
 
 std::vector<QuarantineItem> list_quarantine(pg::Session& session, const QuarantineFilter& filter) {
-    constexpr std::string_view by_id = "ORDER BY q.quarantine_id";
-    static const std::string newest_sql = [&] {
-        std::string sql(list_items.sql);
-        return sql.insert(sql.find(by_id) + by_id.size(), " DESC");
-    }();
-    const pg::Statement list_newest{"quar_newest", newest_sql};
     std::vector<QuarantineItem> items;
-    for (const auto row : session.exec(
-             filter.newest_first ? list_newest : list_items,
+    for (const auto row : session.query(
+             fmt::format(list_items, filter.newest_first ? "DESC" : "ASC"),
              filter.code,
              filter.journal_id,
              filter.dismissed,
