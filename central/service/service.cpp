@@ -95,9 +95,7 @@ void wait_for_database(const std::string& url) {
 
 /// Those that concern this database.
 revision::LineageSet load_lineages_for(const std::string& url) {
-    pg::ConnectOptions options;
-    options.url = url;
-    pg::Session session(options);
+    pg::Session session({.url = url});
     return revision::without_foreign_app(revision::load_lineages({}), session);
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/wire/make_problem.hpp"
 
 namespace tapline::compat {
 
@@ -14,13 +15,7 @@ namespace {
 constexpr const char* kept = "pours are kept until then";
 
 wire::Problem upgrade(const char* code, const char* title, std::string detail) {
-    wire::Problem problem;
-    problem.status = 426;
-    problem.code = code;
-    problem.title = title;
-    problem.detail = std::move(detail);
-    problem.action = "upgrade";
-    return problem;
+    return wire::make_problem(426, code, title, "upgrade", std::move(detail));
 }
 
 std::string versions(std::int64_t from, std::int64_t to) {

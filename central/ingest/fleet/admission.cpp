@@ -3,6 +3,7 @@
 #include <chrono>
 #include <string>
 
+#include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
 
@@ -38,11 +39,6 @@ constexpr pg::Statement add_certificate{
     " FROM tapline.certificate k WHERE k.controller = $2::text AND k.key_hash = $4::bytea"
     " ON CONFLICT (fingerprint) DO NOTHING"};
 
-constexpr pg::Statement note_seen{
-    "admit_event",
-    "INSERT INTO tapline.controller_event (controller, action, who, detail)"
-    " VALUES ($1::text, 'seen', 'central', $2::text)"};
-
 Standing standing_of(const pg::Row& row) {
     const auto state = row.text(0);
     const auto status = row.text(1);
@@ -74,7 +70,7 @@ Standing admit(pg::Session& session, const Caller& caller) {
         settle::bytea_of(caller.key_hash),
         until_ms
     );
-    session.exec(note_seen, caller.name, "certificate " + caller.serial);
+    session.exec(insert_event, caller.name, "seen", "central", "certificate " + caller.serial);
     const auto made = session.exec(find_standing, fingerprint, caller.name);
     TAPLINE_CHECK(!made.empty());
     const Standing standing = standing_of(made[0]);

@@ -1,4 +1,4 @@
-// What the operator's actions on a controller have in common.
+// Statements on a controller's rows that commands and the gateway share.
 #pragma once
 
 #include <string>
@@ -12,9 +12,19 @@ namespace tapline::fleet {
 
 inline constexpr std::string_view lock_controller_sql =
     "SELECT status FROM tapline.controller WHERE name = $1 FOR UPDATE";
-inline constexpr std::string_view note_event_sql =
+inline constexpr std::string_view set_status_sql =
+    "UPDATE tapline.controller SET status = $2, status_reason = $3, status_by = $4, "
+    "status_at = now() WHERE name = $1";
+inline constexpr std::string_view cancel_all_codes_sql =
+    "UPDATE tapline.enrollment SET cancelled_at = now() "
+    "WHERE controller = $1 AND cancelled_at IS NULL";
+inline constexpr pg::Statement insert_event{
+    "controller_event",
     "INSERT INTO tapline.controller_event (controller, action, who, detail) "
-    "VALUES ($1, $2, $3, $4)";
+    "VALUES ($1, $2, $3, $4)"};
+inline constexpr pg::Statement select_taps{
+    "controller_taps",
+    "SELECT tap_id FROM tapline.controller_tap WHERE controller = $1 ORDER BY tap_id"};
 
 /// The controller's status. `sql` selects it by name and locks the row.
 /// Error{usage, "unknown_controller"}.
@@ -40,7 +50,7 @@ inline void note_controller_event(
     const std::string& who,
     const std::string& detail
 ) {
-    session.query(note_event_sql, name, action, who, printable(detail, 1'000));
+    session.query(insert_event.sql, name, action, who, printable(detail, 1'000));
 }
 
 }  // namespace tapline::fleet

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/fleet/caller.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
@@ -18,17 +19,12 @@ namespace tapline::fleet {
 
 namespace {
 
-constexpr std::size_t max_name_chars = 64;
-
 constexpr std::string_view add_controller_sql =
     "INSERT INTO tapline.controller (name, status, status_reason, status_by, status_at) "
     "VALUES ($1, 'pending', 'invited', $2, now()) ON CONFLICT (name) DO NOTHING";
 constexpr std::string_view cancel_codes_sql =
     "UPDATE tapline.enrollment SET cancelled_at = now() "
     "WHERE controller = $1 AND used_at IS NULL AND cancelled_at IS NULL";
-constexpr std::string_view cancel_all_codes_sql =
-    "UPDATE tapline.enrollment SET cancelled_at = now() "
-    "WHERE controller = $1 AND cancelled_at IS NULL";
 constexpr std::string_view add_code_sql =
     "INSERT INTO tapline.enrollment (code_id, code_hash, controller, created_by, expires_at, "
     "max_attempts) VALUES ($1, $2::bytea, $3, $4, now() + make_interval(secs => $5::bigint), $6) "
@@ -38,16 +34,11 @@ constexpr std::string_view clear_taps_sql =
 constexpr std::string_view add_taps_sql =
     "INSERT INTO tapline.controller_tap (controller, tap_id) SELECT $1, unnest($2::int[]) "
     "ON CONFLICT DO NOTHING";
-constexpr std::string_view own_taps_sql =
-    "SELECT tap_id FROM tapline.controller_tap WHERE controller = $1 ORDER BY tap_id";
 constexpr std::string_view revoke_certificates_sql =
     "UPDATE tapline.certificate SET state = 'revoked', revoked_at = now(), revoked_reason = $2 "
     "WHERE controller = $1 AND state <> 'revoked'";
 constexpr std::string_view approve_certificates_sql =
     "UPDATE tapline.certificate SET state = 'valid' WHERE controller = $1 AND state = 'pending'";
-constexpr std::string_view set_status_sql =
-    "UPDATE tapline.controller SET status = $2, status_reason = $3, status_by = $4, "
-    "status_at = now() WHERE name = $1";
 constexpr std::string_view list_controllers_sql = R"sql(
 SELECT c.name, c.status, coalesce(c.status_reason, ''), coalesce(c.status_by, ''),
     coalesce(c.agent_version, ''),
@@ -66,12 +57,7 @@ constexpr std::string_view list_taps_sql =
     "SELECT controller, tap_id FROM tapline.controller_tap ORDER BY controller, tap_id";
 
 void check_name(const std::string& name) {
-    const auto fits = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               c == '.' || c == '_' || c == '-';
-    };
-    if (name.empty() || name.size() > max_name_chars ||
-        !std::all_of(name.begin(), name.end(), fits)) {
+    if (!is_controller_name(name)) {
         throw Error(
             ErrorKind::usage,
             "bad_controller_name",
@@ -133,7 +119,7 @@ Invitation invite(
         write_taps(session, name, taps);
     }
     Invitation made;
-    for (const auto row : session.query(own_taps_sql, name)) {
+    for (const auto row : session.query(select_taps.sql, name)) {
         made.taps.push_back(row.integer(0));
     }
     made.code = pki::random_code(code_chars);

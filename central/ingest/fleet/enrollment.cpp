@@ -8,6 +8,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/admission.hpp"
 #include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/problems.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
@@ -67,16 +68,6 @@ constexpr pg::Statement set_enrolled{
     " status_by = $2::text, status_at = now(), agent_version = $3::text, last_seen = now()"
     " WHERE name = $1::text"};
 
-constexpr pg::Statement note_enrollment{
-    "enroll_event",
-    "INSERT INTO tapline.controller_event (controller, action, who, detail)"
-    " VALUES ($1::text, $2::text, $3::text, $4::text)"};
-
-constexpr pg::Statement find_taps{
-    "enroll_taps",
-    "SELECT tap_id FROM tapline.controller_tap WHERE controller = $1::text ORDER BY tap_id"
-    " LIMIT 500"};
-
 std::optional<pki::Request> read_request(const std::string& pem) {
     try {
         return pki::Request::from_pem(pem);
@@ -95,7 +86,7 @@ wire::Enrolled answer(
     enrolled.name = name;
     enrolled.certificate = std::move(pem);
     enrolled.roots = issuer.roots;
-    for (const auto row : session.exec(find_taps, name)) {
+    for (const auto row : session.exec(select_taps, name)) {
         enrolled.taps.push_back(row.integer(0));
     }
     const SystemClock clock;
@@ -137,7 +128,7 @@ wire::Problem refuse(
     wire::Problem problem
 ) {
     session.exec(count_failure, code_id);
-    session.exec(note_enrollment, controller, "refused", from, problem.code);
+    session.exec(insert_event, controller, "refused", from, problem.code);
     transaction.commit();
     spdlog::warn("enrolling {} from {}: {}", printable(controller), from, problem.code);
     return problem;
@@ -190,7 +181,7 @@ EnrollOutcome enroll(
         if (!repeated) {
             return no(problems::code_used());
         }
-        session.exec(note_enrollment, name, "repeated", from, "");
+        session.exec(insert_event, name, "repeated", from, "");
         auto enrolled = answer(session, issuer, name, row.certificate_pem);
         transaction.commit();
         return enrolled;
@@ -199,7 +190,7 @@ EnrollOutcome enroll(
     session.exec(supersede, name, settle::bytea_of(key));
     session.exec(use_code, id, settle::bytea_of(key), settle::bytea_of(made.fingerprint()));
     session.exec(set_enrolled, name, from, printable(request.agent_version, 200));
-    session.exec(note_enrollment, name, "enrolled", from, "certificate " + made.serial());
+    session.exec(insert_event, name, "enrolled", from, "certificate " + made.serial());
     auto enrolled = answer(session, issuer, name, made.pem());
     transaction.commit();
     spdlog::info("enrolled {} from {}: certificate {}", name, from, made.serial());
@@ -234,7 +225,7 @@ EnrollOutcome renew(
     pg::Transaction transaction(session);
     session.set_local_timeouts(enrollment_lock_timeout, enrollment_statement_timeout);
     const auto made = issue(session, issuer, *csr, caller.name, "renewed");
-    session.exec(note_enrollment, caller.name, "renewed", "device", "certificate " + made.serial());
+    session.exec(insert_event, caller.name, "renewed", "device", "certificate " + made.serial());
     auto enrolled = answer(session, issuer, caller.name, made.pem());
     transaction.commit();
     return enrolled;

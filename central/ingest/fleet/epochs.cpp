@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/problems.hpp"
 #include "central/ingest/fleet/sides.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -95,11 +96,6 @@ constexpr pg::Statement add_grant{
     "  ORDER BY s.verdict_at DESC LIMIT 1),"
     " CASE WHEN $11::boolean THEN 'operator' ELSE 'policy' END))"};
 
-constexpr pg::Statement note_epoch{
-    "epoch_event",
-    "INSERT INTO tapline.controller_event (controller, action, who, detail)"
-    " VALUES ($1::text, 'epoch', 'central', $2::text)"};
-
 bool is_well_formed(const std::string& journal_id, const wire::EpochRequest& request) {
     return is_uuid(journal_id) && (request.reason == "fork" || request.reason == "restored" ||
                                    request.reason == "salvage");
@@ -182,8 +178,10 @@ wire::EpochGrant grant_new(
         by_operator
     );
     session.exec(
-        note_epoch,
+        insert_event,
         controller,
+        "epoch",
+        "central",
         fmt::format(
             "journal {} moves from epoch {} to epoch {} after pour {} (reason: {}); the journal's "
             "last pour is {}",

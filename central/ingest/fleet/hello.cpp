@@ -9,6 +9,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/fleet/compat.hpp"
+#include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/fleet/showing.hpp"
 #include "central/ingest/fleet/silence.hpp"
@@ -19,6 +20,7 @@
 #include "common/hex.hpp"
 #include "common/log.hpp"
 #include "common/system/clock.hpp"
+#include "common/wire/make_problem.hpp"
 
 namespace tapline::fleet {
 
@@ -66,19 +68,11 @@ constexpr pg::Statement find_cursor{
     "  ELSE t.reltuples::bigint END FROM pg_class t WHERE t.oid = 'tapline.journal'::regclass)"
     " FROM tapline.cursor c WHERE c.journal_id = $1::uuid AND c.epoch = $2::bigint"};
 
-constexpr pg::Statement find_own_taps{
-    "hello_taps",
-    "SELECT t.tap_id FROM tapline.controller_tap t WHERE t.controller = $1::text ORDER BY "
-    "t.tap_id"};
-
 wire::Problem unknown_epoch(const wire::Hello& hello) {
-    wire::Problem problem;
-    problem.status = 409;
-    problem.code = "unknown_epoch";
-    problem.title = "Central never granted this epoch";
-    problem.detail = fmt::format("journal {}, epoch {}", hello.journal_id, hello.epoch);
-    problem.action = "fork";
-    return problem;
+    const auto detail = fmt::format("journal {}, epoch {}", hello.journal_id, hello.epoch);
+    return wire::make_problem(
+        409, "unknown_epoch", "Central never granted this epoch", "fork", detail
+    );
 }
 
 std::optional<wire::Problem> check_hello(const std::string& controller, const wire::Hello& hello) {
@@ -219,7 +213,7 @@ HelloOutcome hello(
         refused ? HelloOutcome(std::move(*refused)) : reply_to(session, hello, journals_per_s);
     if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
         reply->journal_minimum = std::move(compatible.journal_minimum);
-        for (const auto row : session.exec(find_own_taps, controller)) {
+        for (const auto row : session.exec(select_taps, controller)) {
             reply->taps.push_back(row.integer(0));
         }
     }

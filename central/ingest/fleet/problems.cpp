@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "common/wire/make_problem.hpp"
+
 namespace tapline::fleet::problems {
 
 namespace {
@@ -15,13 +17,7 @@ constexpr const char* new_code =
     "ask an operator for a new code: tapline-central controllers enroll";
 
 wire::Problem refusal(const char* code, const char* title, std::string detail, int status = 403) {
-    wire::Problem made;
-    made.status = status;
-    made.code = code;
-    made.title = title;
-    made.detail = std::move(detail);
-    made.action = "wait";
-    return made;
+    return wire::make_problem(status, code, title, "wait", std::move(detail));
 }
 
 }  // namespace

@@ -12,15 +12,6 @@ namespace {
 
 constexpr std::size_t max_reason_bytes = 1'000;
 
-constexpr std::string_view retire_sql =
-    "UPDATE tapline.controller SET status = 'retired', status_reason = $2, status_by = $3, "
-    "status_at = now() WHERE name = $1";
-constexpr std::string_view cancel_retired_codes_sql =
-    "UPDATE tapline.enrollment SET cancelled_at = now() "
-    "WHERE controller = $1 AND cancelled_at IS NULL";
-constexpr std::string_view note_retired_sql =
-    "INSERT INTO tapline.controller_event (controller, action, who, detail) "
-    "VALUES ($1, 'retired', $2, $3)";
 constexpr std::string_view retire_journal_sql =
     "UPDATE tapline.journal SET retired_at = now() "
     "WHERE controller = $1 AND journal_id::text = lower($2)";
@@ -41,9 +32,9 @@ void retire(
         );
     }
     const std::string why = printable(reason, max_reason_bytes);
-    session.query(retire_sql, name, why, who);
-    session.query(cancel_retired_codes_sql, name);
-    session.query(note_retired_sql, name, who, why);
+    session.query(set_status_sql, name, "retired", why, who);
+    session.query(cancel_all_codes_sql, name);
+    session.query(insert_event.sql, name, "retired", who, why);
     transaction.commit();
 }
 
@@ -64,7 +55,9 @@ void retire_journal(
         );
     }
     const std::string why = printable(reason, max_reason_bytes);
-    session.query(note_retired_sql, name, who, fmt::format("journal {}: {}", journal_id, why));
+    session.query(
+        insert_event.sql, name, "retired", who, fmt::format("journal {}: {}", journal_id, why)
+    );
     transaction.commit();
 }
 

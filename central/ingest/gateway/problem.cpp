@@ -3,24 +3,14 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/wire/make_problem.hpp"
 
 namespace tapline::gateway {
 
 namespace {
 
 using namespace std::chrono_literals;
-
-wire::Problem make(
-    int status, const char* code, const char* title, const char* action, std::string detail
-) {
-    wire::Problem problem;
-    problem.status = status;
-    problem.code = code;
-    problem.title = title;
-    problem.action = action;
-    problem.detail = std::move(detail);
-    return problem;
-}
+using wire::make_problem;
 
 wire::Problem retry_problem(
     int status,
@@ -29,7 +19,7 @@ wire::Problem retry_problem(
     std::chrono::seconds after,
     std::string detail = {}
 ) {
-    auto problem = make(status, code, title, "retry", std::move(detail));
+    auto problem = make_problem(status, code, title, "retry", std::move(detail));
     problem.retry_after = after;
     return problem;
 }
@@ -48,17 +38,17 @@ http::Response to_response(const wire::Problem& problem) {
 }
 
 wire::Problem malformed(const std::string& detail) {
-    return make(
+    return make_problem(
         400, "malformed", "the request doesn't follow docs/wire.md", "wait", printable(detail)
     );
 }
 
 wire::Problem bad_http(const std::string& detail) {
-    return make(400, "bad_http", "this isn't HTTP/1.1", "wait", printable(detail));
+    return make_problem(400, "bad_http", "this isn't HTTP/1.1", "wait", printable(detail));
 }
 
 wire::Problem no_controller() {
-    return make(
+    return make_problem(
         400,
         "no_controller",
         "the request doesn't say which controller sent it",
@@ -68,11 +58,13 @@ wire::Problem no_controller() {
 }
 
 wire::Problem not_found(const std::string& target) {
-    return make(404, "not_found", "there is nothing at this path", "wait", printable(target, 100));
+    return make_problem(
+        404, "not_found", "there is nothing at this path", "wait", printable(target, 100)
+    );
 }
 
 wire::Problem method_not_allowed(const std::string& allowed) {
-    return make(
+    return make_problem(
         405,
         "method_not_allowed",
         "this path doesn't take that method",
@@ -82,7 +74,7 @@ wire::Problem method_not_allowed(const std::string& allowed) {
 }
 
 wire::Problem oversized(std::size_t limit_bytes) {
-    return make(
+    return make_problem(
         413,
         "oversized",
         "the body is too large",
@@ -92,7 +84,7 @@ wire::Problem oversized(std::size_t limit_bytes) {
 }
 
 wire::Problem unsupported_media_type() {
-    return make(
+    return make_problem(
         415,
         "unsupported_media_type",
         "the body must be JSON",
@@ -102,7 +94,7 @@ wire::Problem unsupported_media_type() {
 }
 
 wire::Problem header_too_large(std::size_t limit_bytes) {
-    return make(
+    return make_problem(
         431,
         "header_too_large",
         "the header is too large",
@@ -112,7 +104,7 @@ wire::Problem header_too_large(std::size_t limit_bytes) {
 }
 
 wire::Problem no_certificate() {
-    return make(
+    return make_problem(
         403,
         "no_certificate",
         "this device presented no certificate",
@@ -122,7 +114,7 @@ wire::Problem no_certificate() {
 }
 
 wire::Problem wrong_authority() {
-    return make(
+    return make_problem(
         403,
         "wrong_authority",
         "this certificate wasn't issued by central's authority",
@@ -132,7 +124,7 @@ wire::Problem wrong_authority() {
 }
 
 wire::Problem certificate_expired() {
-    return make(
+    return make_problem(
         403,
         "certificate_expired",
         "the device's certificate has expired",
@@ -142,7 +134,7 @@ wire::Problem certificate_expired() {
 }
 
 wire::Problem tls_required() {
-    return make(
+    return make_problem(
         403,
         "tls_required",
         "certificates are issued over TLS only",
@@ -158,7 +150,7 @@ wire::Problem too_many_attempts() {
 }
 
 wire::Problem no_authority() {
-    return make(
+    return make_problem(
         501,
         "no_authority",
         "this central can't issue certificates",

@@ -20,7 +20,6 @@ namespace tapline::gateway {
 
 namespace {
 
-constexpr std::size_t max_controller_chars = 64;
 constexpr std::size_t journal_id_chars = 36;  ///< of a UUID
 
 http::Response json(std::string body) {
@@ -54,15 +53,6 @@ http::Response refuse_method(const std::string& allowed) {
     return response;
 }
 
-bool is_name(std::string_view name) {
-    const auto fits = [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               c == '.' || c == '_' || c == '-';
-    };
-    return !name.empty() && name.size() <= max_controller_chars &&
-           std::all_of(name.begin(), name.end(), fits);
-}
-
 std::optional<std::int64_t> positive(std::string_view text) {
     std::int64_t value = 0;
     const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);
@@ -94,7 +84,7 @@ std::optional<wire::Problem> check_certificate(const http::Peer& peer, UtcTime n
         case http::Peer::Certificate::ours:
             break;
     }
-    if (!is_name(peer.name)) {
+    if (!fleet::is_controller_name(peer.name)) {
         return wrong_authority();
     }
     const UtcTime until{std::chrono::milliseconds(peer.not_after_ms)};
@@ -119,11 +109,12 @@ http::Request head_of(const http::Request& request) {
     return head;
 }
 
-http::Response answer_of(const EnrollOutcome& outcome) {
+template <typename Reply>
+http::Response answer_of(const std::variant<Reply, wire::Problem>& outcome) {
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         return to_response(*problem);
     }
-    return json(wire::encode(std::get<wire::Enrolled>(outcome)));
+    return json(wire::encode(std::get<Reply>(outcome)));
 }
 
 /// The decoded body, or the problem that it has.
@@ -227,7 +218,7 @@ asio::awaitable<Routes::Admission> Routes::admit(http::Request request, bool fre
     Admitted admitted;
     if (!request.peer.tls) {
         admitted.controller = http::find(request.headers, "Tapline-Controller");
-        if (!is_name(admitted.controller)) {
+        if (!fleet::is_controller_name(admitted.controller)) {
             co_return no_controller();
         }
         co_return admitted;
@@ -245,6 +236,10 @@ asio::awaitable<Routes::Admission> Routes::admit(http::Request request, bool fre
         co_return fleet::problems::revoked(admitted.controller);
     }
     admitted.pending = standing == fleet::Standing::pending;
+    // A pending device may only say hello; the reply puts it on hold.
+    if (admitted.pending && route_of(request.target) != "hello") {
+        co_return fleet::problems::pending(admitted.controller);
+    }
     co_return admitted;
 }
 
@@ -296,9 +291,6 @@ asio::awaitable<http::Response> Routes::findings(http::Request request) {
         co_return to_response(*problem);
     }
     const auto& admitted = std::get<Admitted>(admission);
-    if (admitted.pending) {
-        co_return to_response(fleet::problems::pending(admitted.controller));
-    }
     std::string controller = admitted.controller;
     auto decoded = co_await decode_on<wire::Findings>(
         parsers_, std::move(request.body), &wire::decode_findings
@@ -366,9 +358,6 @@ asio::awaitable<http::Response> Routes::pours(
         co_return to_response(*problem);
     }
     const auto& admitted = std::get<Admitted>(admission);
-    if (admitted.pending) {
-        co_return to_response(fleet::problems::pending(admitted.controller));
-    }
     const OneBatch only(settling_, journal_id);
     if (!only) {
         co_return to_response(journal_busy());
@@ -405,9 +394,6 @@ asio::awaitable<http::Response> Routes::epoch(http::Request request, std::string
         co_return to_response(*problem);
     }
     const auto& admitted = std::get<Admitted>(admission);
-    if (admitted.pending) {
-        co_return to_response(fleet::problems::pending(admitted.controller));
-    }
     if (!is_uuid(journal_id)) {
         co_return to_response(malformed("the path must hold the journal's UUID in lower case"));
     }
@@ -421,10 +407,7 @@ asio::awaitable<http::Response> Routes::epoch(http::Request request, std::string
     auto message = std::get<wire::EpochRequest>(std::move(decoded));
     const EpochOutcome outcome =
         co_await backend_.epoch(std::move(controller), std::move(journal_id), std::move(message));
-    if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
-        co_return to_response(*problem);
-    }
-    co_return json(wire::encode(std::get<wire::EpochGrant>(outcome)));
+    co_return answer_of(outcome);
 }
 
 }  // namespace tapline::gateway

@@ -15,13 +15,13 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/rows.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "central/ingest/settle/statements.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
 
 namespace asio = boost::asio;
@@ -58,11 +58,6 @@ constexpr pg::Statement count_waiting{
     "SELECT q.code, count(*) FROM tapline.quarantine q"
     " WHERE q.journal_id = $1::uuid AND q.row_hash = ANY($2::bytea[]) AND q.state = 'waiting'"
     " GROUP BY q.code"};
-
-constexpr pg::Statement note_import{
-    "import_note",
-    "INSERT INTO tapline.controller_event (controller, action, who, detail)"
-    " VALUES ($1::text, 'imported', $2::text, $3::text)"};
 
 /// Where central stands with the journal of the file.
 struct Place {
@@ -277,8 +272,9 @@ void begin(
         fleet::register_journal(session, place.controller, header.journal_id, header.epoch);
     }
     session.exec(
-        note_import,
+        fleet::insert_event,
         place.controller,
+        "imported",
         options.who,
         fmt::format(
             "journal {} epoch {}, pours {} to {}, sha256 {}",
@@ -331,10 +327,7 @@ void settle_rest(
 ImportResult import_pours(const std::filesystem::path& file, const ImportOptions& options) {
     ImportResult result;
     result.file = verify_export(file);
-    pg::ConnectOptions connect;
-    connect.url = options.database_url;
-    connect.application_name = "tapline import";
-    pg::Session session(connect);
+    pg::Session session({.url = options.database_url, .application_name = "tapline import"});
     const auto place = find(session, options, result.file);
     check_gap(place, result.file);
     result.controller = place.controller;

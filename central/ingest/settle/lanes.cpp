@@ -110,8 +110,7 @@ void Sampler::offer(pg::Session& session, const Prepared& prepared) {
     }
     // Any slot: two instances that write one at the same moment would wait for each other.
     const auto slot = std::hash<std::string>{}(raw) % sample_slots;
-    std::string literal = "\\x";
-    append_hex(literal, raw);
+    const std::string literal = "\\x" + hex_of(raw);
     // A sample is worth no wait, neither for a standby nor for a lock.
     pg::Transaction transaction(session, sample_limits_sql);
     session.exec(sql::keep_sample, batch.revision, static_cast<std::int64_t>(slot), literal);

@@ -11,7 +11,6 @@
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/shape_gate.hpp"
 #include "central/ingest/settle/statements.hpp"
-#include "central/ingest/settle/stored_hash.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::settle {

@@ -4,34 +4,30 @@
 
 #include <fmt/format.h>
 
+#include "common/wire/make_problem.hpp"
+
 namespace tapline::settle::problems {
 
 namespace {
+
+using wire::make_problem;
 
 constexpr std::chrono::seconds retry_soon{2};
 constexpr std::chrono::seconds retry_after_hold{10};
 /// Often enough that a device that waits still counts as alive.
 constexpr std::chrono::seconds retry_contested{15};
 
-wire::Problem problem(int status, std::string code, std::string title, std::string action) {
-    wire::Problem made;
-    made.status = status;
-    made.code = std::move(code);
-    made.title = std::move(title);
-    made.action = std::move(action);
-    return made;
-}
-
 }  // namespace
 
 wire::Problem bad_request(std::string code, std::string detail) {
-    auto made = problem(400, std::move(code), "The batch contradicts itself", "resync");
+    auto made = make_problem(400, std::move(code), "The batch contradicts itself", "resync");
     made.detail = std::move(detail);
     return made;
 }
 
 wire::Problem foreign_journal(const std::string& journal_id) {
-    auto made = problem(403, "not_yours", "This journal belongs to another controller", "wait");
+    auto made =
+        make_problem(403, "not_yours", "This journal belongs to another controller", "wait");
     made.detail = fmt::format(
         "journal {} was registered by another controller; an operator can move it if that is "
         "intended",
@@ -41,20 +37,21 @@ wire::Problem foreign_journal(const std::string& journal_id) {
 }
 
 wire::Problem unknown_journal(const std::string& journal_id) {
-    auto made = problem(409, "unknown_journal", "Central doesn't know this journal", "resync");
+    auto made = make_problem(409, "unknown_journal", "Central doesn't know this journal", "resync");
     made.detail = fmt::format("the agent must say hello for journal {} first", journal_id);
     return made;
 }
 
 wire::Problem gap(Seq expected_seq) {
-    auto made = problem(409, "gap", "Pours before this batch are missing", "resync");
+    auto made = make_problem(409, "gap", "Pours before this batch are missing", "resync");
     made.detail = fmt::format("the next pour that central needs is {}", expected_seq);
     made.expected_seq = expected_seq;
     return made;
 }
 
 wire::Problem fork(Seq cursor) {
-    auto made = problem(409, "fork", "The journal's history differs from central's record", "fork");
+    auto made =
+        make_problem(409, "fork", "The journal's history differs from central's record", "fork");
     made.detail = fmt::format(
         "the journal's pours up to seq {} differ from the pours that central has settled", cursor
     );
@@ -62,13 +59,13 @@ wire::Problem fork(Seq cursor) {
 }
 
 wire::Problem epoch_closed(std::int64_t epoch) {
-    auto made = problem(409, "epoch_closed", "This epoch has ended", "fork");
+    auto made = make_problem(409, "epoch_closed", "This epoch has ended", "fork");
     made.detail = fmt::format("an operator decided on a fork; epoch {} takes no more pours", epoch);
     return made;
 }
 
 wire::Problem two_alive(const std::string& journal_id) {
-    auto made = problem(409, "two_alive", "Two devices report this journal at once", "wait");
+    auto made = make_problem(409, "two_alive", "Two devices report this journal at once", "wait");
     made.detail = fmt::format(
         "journal {}: keep the pours. Switch one of the two devices off, or ask an operator to "
         "choose one with `tapline-central controllers forks`",
@@ -79,14 +76,15 @@ wire::Problem two_alive(const std::string& journal_id) {
 }
 
 wire::Problem hold(std::string reason) {
-    auto made = problem(503, "hold", "Central asks agents to keep their pours for a while", "hold");
+    auto made =
+        make_problem(503, "hold", "Central asks agents to keep their pours for a while", "hold");
     made.detail = std::move(reason);
     made.retry_after = retry_after_hold;
     return made;
 }
 
 wire::Problem try_later(std::string code, std::string detail) {
-    auto made = problem(503, std::move(code), "Central can't settle this batch now", "retry");
+    auto made = make_problem(503, std::move(code), "Central can't settle this batch now", "retry");
     made.detail = std::move(detail);
     made.retry_after = retry_soon;
     return made;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 
@@ -23,7 +24,7 @@ namespace {
 }
 
 std::string must_read(const std::filesystem::path& path) {
-    auto text = read_small_file(path);
+    auto text = read_file_if_exists(path);
     if (!text) {
         throw Error(
             ErrorKind::usage,
@@ -58,10 +59,10 @@ Authority open_authority(const std::filesystem::path& key, const std::filesystem
 
 /// The key is written first: without it a root is worth nothing, and with it a root is made anew.
 Authority find_or_make_authority(const Paths& paths, UtcTime now) {
-    if (read_small_file(paths.ca)) {
+    if (read_file_if_exists(paths.ca)) {
         return open_authority(paths.ca_key, paths.ca);
     }
-    auto kept = read_small_file(paths.ca_key);
+    auto kept = read_file_if_exists(paths.ca_key);
     if (!kept) {
         const bool made = create_secret_file(paths.ca_key, pki::Key::generate().pem());
         static_cast<void>(made);  // taken meanwhile: what is there counts
@@ -102,7 +103,7 @@ Material init(
     check_server_names(names, now);
     make_secret_directory(directory);
     const Paths paths = paths_in(directory);
-    const bool there = read_small_file(paths.certificate).has_value();
+    const bool there = read_file_if_exists(paths.certificate).has_value();
     const Authority authority = find_or_make_authority(paths, now);
     if (there || !create_secret_file(paths.certificate, server_text(authority, names, now))) {
         throw Error(
@@ -151,7 +152,7 @@ Material begin_rotation(const std::filesystem::path& directory, UtcTime now) {
 Material finish_rotation(const std::filesystem::path& directory, UtcTime now) {
     const Paths paths = paths_in(directory);
     const auto next = directory / "next.key";
-    if (read_small_file(next)) {
+    if (read_file_if_exists(next)) {
         // The root must be believed before its key signs.
         static_cast<void>(open_authority(next, paths.ca));
         std::error_code failure;
