@@ -1,17 +1,31 @@
 #include "central/cli/ingest/reconcile_output.hpp"
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/ingest/settle/decide.hpp"
 #include "common/counted.hpp"
+#include "common/json_mapping.hpp"
 #include "common/log.hpp"
+
+namespace tapline::reconcile {
+
+TAPLINE_TO_JSON(ReceiptLine, pour_id, journal_id, epoch, seq, settled_at, value)
+TAPLINE_TO_JSON(JournalFault, seq, code, detail)
+TAPLINE_TO_JSON(DayFault, pour_id, detail)
+TAPLINE_TO_JSON(LatePour, pour_id, shift_id, poured_at, volume_ml, amount_cents, cause)
+TAPLINE_TO_JSON(LatePours, count, recent, listed)
+TAPLINE_TO_JSON(
+    MispricedPour, pour_id, guest_id, beverage, poured_at, volume_ml, charged_cents, right_cents
+)
+
+}  // namespace tapline::reconcile
 
 namespace tapline::cli {
 
 namespace {
 
 using Json = nlohmann::ordered_json;
+using reconcile::AccountReport;
 using reconcile::Cause;
 using reconcile::Subject;
 
@@ -112,17 +126,10 @@ std::string cause_text(Subject subject, const Cause& cause) {
     );
 }
 
-Json receipts_json(const std::vector<reconcile::ReceiptLine>& receipts) {
+Json json_array_of(const auto& items, auto convert) {
     Json list = Json::array();
-    for (const auto& line : receipts) {
-        list.push_back(
-            {{"pour_id", line.pour_id},
-             {"journal_id", line.journal_id},
-             {"epoch", line.epoch},
-             {"seq", line.seq},
-             {"settled_at", line.settled_at},
-             {"value", line.value}}
-        );
+    for (const auto& item : items) {
+        list.push_back(convert(item));
     }
     return list;
 }
@@ -136,7 +143,7 @@ Json cause_json(const Cause& cause) {
             {"application", printable(cause.update->application, 63)},
             {"old", cause.update->old_value},
             {"new", cause.update->new_value}};
-        json["receipts"] = receipts_json(cause.receipts);
+        json["receipts"] = cause.receipts;
     }
     if (cause.document) {
         json["document"] = {
@@ -148,15 +155,13 @@ Json cause_json(const Cause& cause) {
     return json;
 }
 
-}  // namespace
-
 std::string account_text(const AccountReport& report) {
     const auto& account = report.account;
     const auto value = [&](std::int64_t number) { return value_text(account.subject, number); };
     const bool guest = account.subject == Subject::guest;
     std::string text = fmt::format(
         "{} {} ({}): {}\n",
-        guest ? "guest" : "keg",
+        to_string(account.subject),
         account.id,
         printable(account.name, 60),
         value(account.actual)
@@ -198,16 +203,12 @@ std::string account_text(const AccountReport& report) {
 Json account_json(const AccountReport& report) {
     const auto& account = report.account;
     const bool guest = account.subject == Subject::guest;
-    Json causes = Json::array();
-    for (const auto& cause : report.causes) {
-        causes.push_back(cause_json(cause));
-    }
     return {
-        {"subject", guest ? "guest" : "keg"},
+        {"subject", to_string(account.subject)},
         {"id", account.id},
         {"name", printable(account.name, 120)},
         {"unit", unit_of(account.subject)},
-        {"opening", account.opening ? Json(*account.opening) : Json(nullptr)},
+        {"opening", account.opening},
         {"opened_at", account.opening ? Json(account.opened_at) : Json(nullptr)},
         {"top_ups", guest ? account.changes : 0},
         {"flow_without_sale", guest ? 0 : -account.changes},
@@ -219,7 +220,7 @@ Json account_json(const AccountReport& report) {
         {"actual", account.actual},
         {"difference", account.difference()},
         {"balanced", account.balanced()},
-        {"causes", causes}};
+        {"causes", json_array_of(report.causes, cause_json)}};
 }
 
 std::string journal_text(const reconcile::JournalState& state) {
@@ -271,17 +272,13 @@ Json journal_json(const reconcile::JournalState& state) {
     for (const auto& hole : state.holes) {
         holes.push_back({hole.first, hole.last});
     }
-    Json faults = Json::array();
-    for (const auto& fault : state.faults) {
-        faults.push_back({{"seq", fault.seq}, {"code", fault.code}, {"detail", fault.detail}});
-    }
     return {
         {"journal_id", state.journal_id},
         {"epoch", state.epoch},
         {"controller", printable(state.controller, 64)},
         {"complete_through", state.complete_through},
         {"hash", state.hash},
-        {"max_seq", state.max_seq ? Json(*state.max_seq) : Json(nullptr)},
+        {"max_seq", state.max_seq},
         {"rows", state.rows},
         {"volume_ml", state.volume_ml},
         {"amount_cents", state.amount_cents},
@@ -290,7 +287,7 @@ Json journal_json(const reconcile::JournalState& state) {
         {"hole_count", state.hole_count},
         {"holes", holes},
         {"difference_count", state.fault_count},
-        {"differences", faults}};
+        {"differences", state.faults}};
 }
 
 std::string day_text(const reconcile::TapDay& day) {
@@ -321,10 +318,6 @@ std::string day_text(const reconcile::TapDay& day) {
 }
 
 Json day_json(const reconcile::TapDay& day) {
-    Json faults = Json::array();
-    for (const auto& fault : day.faults) {
-        faults.push_back({{"pour_id", fault.pour_id}, {"detail", fault.detail}});
-    }
     return {
         {"tap_id", day.tap_id},
         {"rows", day.rows},
@@ -340,7 +333,142 @@ Json day_json(const reconcile::TapDay& day) {
         {"waiting", day.waiting},
         {"waiting_ml", day.waiting_ml},
         {"balanced", day.balanced()},
-        {"differences", faults}};
+        {"differences", day.faults}};
+}
+
+std::string accounts_text(
+    const reconcile::AccountSummary& summary, const reconcile::ReportRequest& request
+) {
+    std::string text;
+    for (const AccountReport& report : summary.listed) {
+        text += account_text(report);
+    }
+    if (summary.differing > request.limit) {
+        text += fmt::format("(the first {}; --limit N shows more)\n", request.limit);
+    }
+    if (!request.id) {
+        const std::string checked = counted(summary.checked, to_string(summary.subject));
+        text += fmt::format("{}, {} with a difference\n", checked, summary.differing);
+    }
+    return text;
+}
+
+std::string late_pours_text(const reconcile::LatePours& late, std::int64_t limit) {
+    std::string text;
+    for (const auto& pour : late.listed) {
+        text += fmt::format(
+            "Z report of shift {} {} pour {} of {}: {} ml, {} ({})\n",
+            pour.shift_id,
+            pour.cause == "booking_corrected" ? "has a booking by hand in place of" : "lacks",
+            pour.pour_id,
+            pour.poured_at,
+            pour.volume_ml,
+            settle::money_text(pour.amount_cents),
+            pour.cause
+        );
+    }
+    if (late.count > limit) {
+        text += fmt::format("(the newest {}; --limit N shows more)\n", limit);
+    }
+    if (late.count > 0) {
+        text += fmt::format(
+            "{} missing from Z reports, {} settled in the last {} days\n",
+            counted(late.count, "pour"),
+            late.recent,
+            reconcile::late_pour_alert_days
+        );
+    }
+    return text;
+}
+
+}  // namespace
+
+std::string reconcile_text(
+    const reconcile::Report& report, const reconcile::ReportRequest& request
+) {
+    std::string text;
+    if (request.scope == reconcile::Scope::everything && report.accounts.empty()) {
+        text += "Guests and kegs: not compared, because this database has tables of its own\n";
+    }
+    for (const auto& summary : report.accounts) {
+        text += accounts_text(summary, request);
+    }
+    if (report.journals) {
+        for (const auto& journal : *report.journals) {
+            text += journal_text(journal);
+        }
+    }
+    if (report.late_pours) {
+        text += late_pours_text(*report.late_pours, request.limit);
+    }
+    if (report.taps) {
+        for (const auto& tap : *report.taps) {
+            text += day_text(tap);
+        }
+        text += report.taps->empty() ? "No pour on that day.\n" : "";
+    }
+    return text;
+}
+
+Json reconcile_json(const reconcile::Report& report, const reconcile::ReportRequest& request) {
+    Json json{{"balanced", report.balanced()}};
+    for (const auto& summary : report.accounts) {
+        json[summary.subject == Subject::guest ? "guests" : "kegs"] = {
+            {"checked", summary.checked},
+            {"differing", summary.differing},
+            {"listed", json_array_of(summary.listed, account_json)}};
+    }
+    if (report.journals) {
+        json["journals"] = json_array_of(*report.journals, journal_json);
+    }
+    if (report.late_pours) {
+        json["missing_from_z_reports"] = *report.late_pours;
+    }
+    if (report.taps) {
+        json["day"] = request.day;
+        json["zone"] = request.zone;
+        json["taps"] = json_array_of(*report.taps, day_json);
+    }
+    return json;
+}
+
+std::string mispriced_pours_text(
+    const std::vector<reconcile::MispricedPour>& pours, std::int64_t limit
+) {
+    std::string text;
+    std::int64_t difference = 0;
+    std::int64_t shown = 0;
+    for (const auto& pour : pours) {
+        difference += pour.difference();
+        if (shown++ < limit) {
+            text += fmt::format(
+                "{}  {}  {} ml {}: charged {}, should be {}\n",
+                pour.poured_at,
+                printable(pour.guest, 40),
+                pour.volume_ml,
+                printable(pour.beverage, 40),
+                settle::money_text(pour.charged_cents),
+                settle::money_text(pour.right_cents)
+            );
+        }
+    }
+    if (shown > limit) {
+        text += fmt::format("(the first {}; --limit N shows more)\n", limit);
+    }
+    return text + fmt::format(
+                      "{} charged at the price in effect when poured; guests {} {}\n",
+                      counted(pours.size(), "pour wasn't", "pours weren't"),
+                      difference < 0 ? "owe" : "get back",
+                      settle::money_text(difference < 0 ? -difference : difference)
+                  );
+}
+
+Json mispriced_pours_json(const std::vector<reconcile::MispricedPour>& pours, bool booked) {
+    std::int64_t difference = 0;
+    for (const auto& pour : pours) {
+        difference += pour.difference();
+    }
+    return {{"pours", pours}, {"difference_cents", difference}, {"booked", booked}};
 }
 
 }  // namespace tapline::cli

@@ -6,24 +6,23 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/ingest/reconcile/account.hpp"
-#include "central/ingest/reconcile/days.hpp"
-#include "central/ingest/reconcile/journals.hpp"
+#include "central/ingest/reconcile/correct.hpp"
+#include "central/ingest/reconcile/report.hpp"
 
 namespace tapline::cli {
 
-/// One account with the causes of its difference.
-struct AccountReport {
-    reconcile::Account account;
-    std::vector<reconcile::Cause> causes;
-};
+[[nodiscard]] std::string reconcile_text(
+    const reconcile::Report& report, const reconcile::ReportRequest& request
+);
+[[nodiscard]] nlohmann::ordered_json reconcile_json(
+    const reconcile::Report& report, const reconcile::ReportRequest& request
+);
 
-[[nodiscard]] std::string account_text(const AccountReport& report);
-[[nodiscard]] std::string journal_text(const reconcile::JournalState& state);
-[[nodiscard]] std::string day_text(const reconcile::TapDay& day);
-
-[[nodiscard]] nlohmann::ordered_json account_json(const AccountReport& report);
-[[nodiscard]] nlohmann::ordered_json journal_json(const reconcile::JournalState& state);
-[[nodiscard]] nlohmann::ordered_json day_json(const reconcile::TapDay& day);
+[[nodiscard]] std::string mispriced_pours_text(
+    const std::vector<reconcile::MispricedPour>& pours, std::int64_t limit
+);
+[[nodiscard]] nlohmann::ordered_json mispriced_pours_json(
+    const std::vector<reconcile::MispricedPour>& pours, bool booked
+);
 
 }  // namespace tapline::cli

@@ -18,6 +18,10 @@ namespace tapline::reconcile {
 
 enum class Subject { guest, keg };
 
+[[nodiscard]] constexpr const char* to_string(Subject subject) noexcept {
+    return subject == Subject::guest ? "guest" : "keg";
+}
+
 /// Sums over everything since the opening.
 struct Account {
     Subject subject = Subject::guest;

@@ -92,6 +92,21 @@ Books::Books(pg::Session& session)
     }
 }
 
+void Books::require_accounts(std::string_view what) const {
+    if (!has_accounts_) {
+        throw Error(
+            ErrorKind::refused,
+            "own_tables",
+            fmt::format(
+                "{}, because this database has tables of its own and doesn't record other balance "
+                "changes",
+                what
+            ),
+            "`reconcile --journal all` and `--day` compare your pours with their receipts"
+        );
+    }
+}
+
 std::string Books::expand(std::string_view sql) const {
     return fmt::format(fmt::runtime(sql), fmt::arg("bar", tables_), fmt::arg("key", key_));
 }

@@ -35,6 +35,9 @@ class Books {
     /// False: the bar's own tables, of which nobody writes down what changes a balance.
     [[nodiscard]] bool has_accounts() const noexcept { return has_accounts_; }
 
+    /// Throws Error{refused, "own_tables"} unless has_accounts(). `what` begins the message.
+    void require_accounts(std::string_view what) const;
+
     [[nodiscard]] const bar::Rules& rules() const noexcept { return *rules_; }
 
     [[nodiscard]] pg::Session& session() const noexcept { return *session_; }

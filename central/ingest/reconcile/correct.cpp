@@ -1,5 +1,7 @@
 #include "central/ingest/reconcile/correct.hpp"
 
+#include <chrono>
+
 #include <fmt/format.h>
 
 #include "central/db/pg/array.hpp"
@@ -17,12 +19,12 @@ constexpr std::string_view beverage_sql =
     " WHERE b.name = $1 OR b.beverage_id::text = $1 LIMIT 1";
 
 // $1 guest_id or NULL; $2 beverage_id or NULL, $3 its price per litre, $4 from or NULL, $5 until:
-// then only these pours are judged, else those since prices are kept. 32 and 2048:
+// then only these pours are checked, else those since prices are kept. 32 and 2048:
 // assignment_uncertain and price_from_journal (central/ingest/settle/flags.hpp). The ids that
 // settling makes are UUIDs of version 7; a row with another one was an authorisation, whose price
 // is right. The rules' section `correct` makes the key of the row that corrects a pour from the
 // pour's own. $6: whether the bar charges a rounded price, as settle::rounded_price computes it.
-constexpr std::string_view wrong_sql = R"sql(
+constexpr std::string_view mispriced_sql = R"sql(
 WITH {bar}, kept AS (
     SELECT max(l.finished_at) AS since FROM tapline.revision_log l
     WHERE l.lineage = 'tapline' AND l.revision_id = 't0008_rules' AND l.action = 'upgrade' AND l.outcome = 'done')
@@ -59,11 +61,12 @@ ORDER BY w.guest, w.guest_id, w.at, w.pour_id
 
 }  // namespace
 
-std::vector<WrongPour> find_wrong(
+std::vector<MispricedPour> find_mispriced(
     const Books& books,
     const std::optional<std::string>& guest_id,
     const std::optional<KnownPrice>& price
 ) {
+    books.require_accounts("prices can't be corrected");
     if (!books.session().run(has_prices_sql)[0].boolean(0)) {
         throw Error(
             ErrorKind::refused,
@@ -75,8 +78,8 @@ std::vector<WrongPour> find_wrong(
     }
     std::optional<std::string> beverage_id, per_liter, from, until;
     if (price) {
-        const pg::Result found = books.query(beverage_sql, price->beverage);
-        if (found.empty()) {
+        const pg::Result beverages = books.query(beverage_sql, price->beverage);
+        if (beverages.empty()) {
             throw Error(
                 ErrorKind::usage,
                 "no_beverage",
@@ -84,32 +87,39 @@ std::vector<WrongPour> find_wrong(
                 "give the beverage's name or key exactly as in the table `beverages`"
             );
         }
-        beverage_id = found[0].text(0);
+        beverage_id = beverages[0].text(0);
         per_liter = price->per_liter;
         until = price->until;
         if (!price->from.empty()) {
             from = price->from;
         }
     }
-    return pg::decode_all<WrongPour>(books.query(
-        wrong_sql, guest_id, beverage_id, per_liter, from, until, books.rules().price_is_rounded
+    return pg::decode_all<MispricedPour>(books.query(
+        mispriced_sql, guest_id, beverage_id, per_liter, from, until, books.rules().price_is_rounded
     ));
 }
 
 void book_differences(
     const Books& books,
-    const std::vector<WrongPour>& pours,
+    const std::vector<MispricedPour>& pours,
     const std::string& who,
     const std::string& reason
 ) {
-    pg::ArrayBuilder ids, guests, charged, right;
-    for (const WrongPour& pour : pours) {
-        ids.plain(pour.pour_id);
-        guests.plain(pour.guest_id);
-        charged.integer(pour.charged_cents);
-        right.integer(pour.right_cents);
+    pg::Session& session = books.session();
+    for (auto pour = pours.begin(); pour != pours.end();) {
+        const std::string& guest_id = pour->guest_id;
+        pg::ArrayBuilder ids, guests, charged, right;
+        for (; pour != pours.end() && pour->guest_id == guest_id; ++pour) {
+            ids.plain(pour->pour_id);
+            guests.plain(guest_id);
+            charged.integer(pour->charged_cents);
+            right.integer(pour->right_cents);
+        }
+        pg::Transaction transaction(session);
+        session.set_local_timeouts(std::chrono::seconds(10), std::chrono::minutes(1));
+        session.exec(books.rules().correct, ids, guests, charged, right, who, reason);
+        transaction.commit();
     }
-    books.session().exec(books.rules().correct, ids, guests, charged, right, who, reason);
 }
 
 }  // namespace tapline::reconcile

@@ -20,7 +20,7 @@ struct KnownPrice {
     std::string until;
 };
 
-struct WrongPour {
+struct MispricedPour {
     std::string pour_id;
     std::string guest_id;
     std::string guest;
@@ -34,21 +34,21 @@ struct WrongPour {
     [[nodiscard]] std::int64_t difference() const noexcept { return charged_cents - right_cents; }
 };
 
-/// Those that haven't been corrected yet, by guest and time. Without `price` only pours since t0008
-/// are judged, with it only those that it speaks of. A price that was authorised is right whatever
-/// the beverage cost, and a pour of uncertain time isn't judged. Throws Error{refused,
-/// "behind_head"} before t0008; Error{usage, "no_beverage"}.
-[[nodiscard]] std::vector<WrongPour> find_wrong(
+/// Returns those that haven't been corrected yet, by guest and time. It checks the pours that
+/// `price` covers, or else all since t0008, and skips those with an authorised price or an
+/// uncertain time. Throws Error{refused, "own_tables" | "behind_head"} and Error{usage,
+/// "no_beverage"}.
+[[nodiscard]] std::vector<MispricedPour> find_mispriced(
     const Books& books,
     const std::optional<std::string>& guest_id,
     const std::optional<KnownPrice>& price
 );
 
-/// Of one guest, in a transaction that the caller holds: settling waits for his row meanwhile. A
-/// pour that somebody else corrects at the same moment fails all of it. who, reason: for the owner.
+/// Commits after each guest, because settling waits for that guest's row; a repeated run books the
+/// rest. A guest's transaction fails if somebody else corrects one of the pours at the same moment.
 void book_differences(
     const Books& books,
-    const std::vector<WrongPour>& pours,
+    const std::vector<MispricedPour>& pours,
     const std::string& who,
     const std::string& reason
 );

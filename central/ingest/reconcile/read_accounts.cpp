@@ -124,10 +124,6 @@ WHERE (r.guest_id = $1::{key} OR r.keg_id = $2::{key}) AND r.settled_at > $3::ti
 ORDER BY r.settled_at, r.journal_id, r.epoch, r.seq
 )sql";
 
-const char* word(Subject subject) {
-    return subject == Subject::guest ? "guest" : "keg";
-}
-
 Account read_account(Subject subject, const pg::Row& row) {
     Account account;
     account.subject = subject;
@@ -188,7 +184,7 @@ std::map<std::string, FirstTransaction> read_first_transactions(
     const Books& books, Subject subject, const std::optional<std::string>& id
 ) {
     std::map<std::string, FirstTransaction> all;
-    for (const pg::Row row : books.query(first_documents_sql, id, word(subject))) {
+    for (const pg::Row row : books.query(first_documents_sql, id, to_string(subject))) {
         const auto [account_id, opening, moved, document] = pg::decode<FirstDocumentRow>(row);
         FirstTransaction& first = all[account_id];
         first.opening = opening;
@@ -227,7 +223,7 @@ std::vector<Account> read_accounts(
 ) {
     std::vector<Account> accounts;
     auto first = read_first_transactions(books, subject, id);
-    for (const pg::Row row : books.query(accounts_sql, id, word(subject))) {
+    for (const pg::Row row : books.query(accounts_sql, id, to_string(subject))) {
         Account& account = accounts.emplace_back(read_account(subject, row));
         for (const Document& document : first[account.id].booked()) {
             add_document(account, document);
@@ -243,7 +239,7 @@ Trail read_trail(const Books& books, const Account& account) {
     trail.documents =
         read_first_transactions(books, account.subject, account.id)[account.id].booked();
     for (const pg::Row row :
-         books.query(documents_sql, account.id, word(account.subject), account.opened_at)) {
+         books.query(documents_sql, account.id, to_string(account.subject), account.opened_at)) {
         trail.documents.push_back(pg::decode<Document>(row));
     }
     std::optional<std::string> guest_id;

@@ -362,7 +362,7 @@ TEST_CASE("Prices are rounded as the backend of each revision does", "[outage]")
     price.beverage = "beer 1";
     price.per_liter = "8.85";
     price.until = evening(100);
-    CHECK(reconcile::find_wrong(reconcile::Books(f.session), std::nullopt, price).empty());
+    CHECK(reconcile::find_mispriced(reconcile::Books(f.session), std::nullopt, price).empty());
 }
 
 TEST_CASE("Empty sessions are rejected from revision 0014 on", "[outage]") {

@@ -1,0 +1,54 @@
+// Runs the checks of `reconcile` on one snapshot of the database.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/ingest/reconcile/account.hpp"
+#include "central/ingest/reconcile/days.hpp"
+#include "central/ingest/reconcile/journals.hpp"
+#include "central/ingest/reconcile/late_pours.hpp"
+
+namespace tapline::reconcile {
+
+enum class Scope { everything, guests, kegs, journals, day };
+
+struct ReportRequest {
+    Scope scope = Scope::everything;
+    std::optional<std::string> id;  ///< of a single guest, keg or journal
+    std::string day;
+    std::string zone = "UTC";
+    std::optional<std::int64_t> tap_id;  ///< with Scope::day
+    std::int64_t limit = 50;             ///< of listed guests, kegs and late pours, each
+};
+
+/// One account with the causes of its difference.
+struct AccountReport {
+    Account account;
+    std::vector<Cause> causes;
+};
+
+struct AccountSummary {
+    Subject subject = Subject::guest;
+    std::size_t checked = 0;
+    std::int64_t differing = 0;
+    std::vector<AccountReport> listed{};  ///< the first that differ, or the requested account
+};
+
+/// A part that wasn't checked is absent.
+struct Report {
+    std::vector<AccountSummary> accounts;
+    std::optional<std::vector<JournalState>> journals;
+    std::optional<LatePours> late_pours;
+    std::optional<std::vector<TapDay>> taps;
+
+    [[nodiscard]] bool balanced() const;
+};
+
+/// Throws Error{usage, "not_there"} for an unknown id, and what must_have_balances, Books and
+/// read_days throw.
+[[nodiscard]] Report build_report(pg::Session& session, const ReportRequest& request);
+
+}  // namespace tapline::reconcile
