@@ -5,7 +5,9 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/settling_heads.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -73,6 +75,16 @@ void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads
             "repeat this command"
         );
     }
+}
+
+void check_before_import(const std::string& url) {
+    revision::RunOptions options;
+    options.connect.url = url;
+    pg::Session session(options.connect);
+    const auto set = revision::without_foreign_app(revision::load_lineages({}), session);
+    revision::Runner runner(set, options);
+    check_at_head(set, runner.applied());
+    static_cast<void>(bar::choose_rules(runner.session()));
 }
 
 std::optional<std::string> obstacle_in_schema(

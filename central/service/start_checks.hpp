@@ -11,7 +11,8 @@ namespace tapline::cli {
 
 /// Throws Error{refused, "behind_head"} naming `tapline-central upgrade`, or "unknown_revision"
 /// when the lineage tapline is at a revision that this program has no file for. The lineage app may
-/// be at one: those are the bar's own, and settling finds its rules for them (central/db/settling_rules).
+/// be at one: those are the bar's own, and settling finds its rules for them
+/// (central/db/settling_rules).
 void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads& applied);
 
 /// The same while serving, with settling's rules: why pours can't be settled any more, nullopt
@@ -20,5 +21,8 @@ void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads
 [[nodiscard]] std::optional<std::string> obstacle_in_schema(
     const revision::LineageSet& set, pg::Session& session
 );
+
+/// Runs check_at_head on that database, and throws if no settling rules fit it.
+void check_before_import(const std::string& url);
 
 }  // namespace tapline::cli

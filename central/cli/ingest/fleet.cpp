@@ -15,8 +15,6 @@
 #include "central/schema/revision/fleet_gate.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
-#include "common/error.hpp"
-#include "common/log.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::cli {
@@ -206,50 +204,13 @@ void list_fleet(const Context& context) {
     );
 }
 
-/// What REV asks of journals: itself, or what the contract of that name requires.
-std::string required_by(const fleet::JournalTerms& terms, const CompatOptions& options) {
-    const auto& known = terms.known;
-    if (has_item(known, options.revision)) {
-        return options.revision;
-    }
-    for (const revision::DatabaseLineage& one : options.files.load()) {
-        for (const revision::Revision& each : one.lineage.revisions()) {
-            const auto contract = revision::contract_of(one.name, each);
-            if (!contract || each.id != options.revision) {
-                continue;
-            }
-            if (!has_item(known, contract->journal)) {
-                throw Error(
-                    ErrorKind::refused,
-                    "journal_unknown",
-                    fmt::format(
-                        "{} requires journals at {}, which this central can't settle",
-                        each.id,
-                        contract->journal
-                    ),
-                    fmt::format("this central can settle journals at: {}", joined(known))
-                );
-            }
-            return contract->journal;
-        }
-    }
-    throw Error(
-        ErrorKind::usage,
-        "not_found",
-        fmt::format(
-            "{} is not a journal revision that this central supports, nor a revision with a "
-            "`Requires Journal` line",
-            printable(options.revision, 80)
-        ),
-        fmt::format(
-            "journal revisions: {}; to use your own revision files, add --dir", joined(known)
-        )
-    );
-}
-
 void compat_of(Context& context, const CompatOptions& options) {
     pg::Session session(context.connect_options());
-    const std::string required = required_by(fleet::journal_terms(session), options);
+    const auto known = fleet::journal_terms(session).known;
+    const std::string required =
+        has_item(known, options.revision)
+            ? options.revision
+            : revision::required_journal(options.files.load(), options.revision, known);
     const auto found = compat::blockers(session, required);
     print(
         context,

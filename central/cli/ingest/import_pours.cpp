@@ -8,10 +8,7 @@
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/offline/import.hpp"
-#include "central/schema/revision/execute.hpp"
-#include "central/schema/revision/own_tables.hpp"
 #include "central/service/start_checks.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -30,17 +27,6 @@ struct ImportFlags {
     std::string controller;
     bool dry_run = false;
 };
-
-/// As `serve` asks before it takes in pours.
-void check_pours_database(const std::string& url) {
-    revision::RunOptions options;
-    options.connect.url = url;
-    pg::Session session(options.connect);
-    const auto set = revision::without_foreign_app(revision::load_lineages({}), session);
-    revision::Runner runner(set, options);
-    check_at_head(set, runner.applied());
-    static_cast<void>(bar::choose_rules(runner.session()));
-}
 
 Json import_json(const offline::ImportResult& result, bool dry_run) {
     const auto& header = result.file.header;
@@ -99,7 +85,7 @@ void run_import(const Context& context, const ImportFlags& flags) {
     options.who = operator_name();
     options.price_from_journal = settings.price_from_journal;
     options.dry_run = flags.dry_run;
-    check_pours_database(options.database_url);
+    check_before_import(options.database_url);
     const auto result = offline::import_pours(flags.file, options);
     if (context.json) {
         std::cout << json_text(import_json(result, flags.dry_run)) << '\n';

@@ -10,7 +10,6 @@
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/ingest/settle/prepare.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -104,20 +103,9 @@ std::string result_line(const settle::MoveResult& result) {
     return fmt::format("{}: {}", result.id, result.outcome);
 }
 
-constexpr std::string_view has_quarantine_sql =
-    "SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL";
-
 pg::Session connect(const Context& context) {
     pg::Session session(context.connect_options());
-    if (!session.run(has_quarantine_sql)[0].boolean(0)) {
-        throw Error(
-            ErrorKind::refused,
-            "behind_head",
-            "this database has no quarantine, because the schema tapline is missing",
-            "check which database DATABASE_URL names; if it is the right one, run "
-            "`tapline-central upgrade`"
-        );
-    }
+    settle::require_quarantine(session);
     return session;
 }
 

@@ -30,6 +30,9 @@ namespace {
 
 constexpr const char* lock_timeout = "2s";
 
+constexpr std::string_view has_quarantine_sql =
+    "SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL";
+
 // {} is the direction of the order.
 constexpr std::string_view list_items =
     "SELECT q.quarantine_id, j.controller, q.journal_id, q.epoch, q.seq, q.revision, q.code,"
@@ -378,6 +381,18 @@ Preview resolve_in_transaction(
 }
 
 }  // namespace
+
+void require_quarantine(pg::Session& session) {
+    if (!session.run(has_quarantine_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "behind_head",
+            "this database has no quarantine, because the schema tapline is missing",
+            "check which database DATABASE_URL names; if it is the right one, run "
+            "`tapline-central upgrade`"
+        );
+    }
+}
 
 std::vector<QuarantineItem> list_quarantine(pg::Session& session, const QuarantineFilter& filter) {
     std::vector<QuarantineItem> items;

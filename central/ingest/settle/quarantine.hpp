@@ -38,6 +38,9 @@ struct QuarantineFilter {
     std::int64_t limit = 100;  ///< at most max_listed
 };
 
+/// Throws Error{refused, "behind_head"} if the database lacks the quarantine's tables.
+void require_quarantine(pg::Session& session);
+
 /// Ascending by id unless the newest come first.
 [[nodiscard]] std::vector<QuarantineItem> list_quarantine(
     pg::Session& session, const QuarantineFilter& filter

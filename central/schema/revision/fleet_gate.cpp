@@ -8,6 +8,8 @@
 #include "central/schema/revision/known_heads.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::revision {
 
@@ -17,6 +19,44 @@ std::optional<compat::Contract> contract_of(LineageName lineage, const Revision&
     }
     return compat::Contract{
         std::string(to_string(lineage)), revision.id, revision.requires_journal};
+}
+
+std::string required_journal(
+    const LineageSet& set, const std::string& id, const std::vector<std::string>& known
+) {
+    for (const DatabaseLineage& member : set) {
+        for (const Revision& revision : member.lineage.revisions()) {
+            const auto contract = contract_of(member.name, revision);
+            if (!contract || revision.id != id) {
+                continue;
+            }
+            if (!has_item(known, contract->journal)) {
+                throw Error(
+                    ErrorKind::refused,
+                    "journal_unknown",
+                    fmt::format(
+                        "{} requires journals at {}, which this central can't settle",
+                        revision.id,
+                        contract->journal
+                    ),
+                    fmt::format("this central can settle journals at: {}", joined(known))
+                );
+            }
+            return contract->journal;
+        }
+    }
+    throw Error(
+        ErrorKind::usage,
+        "not_found",
+        fmt::format(
+            "{} is not a journal revision that this central supports, nor a revision with a "
+            "`Requires Journal` line",
+            printable(id, 80)
+        ),
+        fmt::format(
+            "journal revisions: {}; to use your own revision files, add --dir", joined(known)
+        )
+    );
 }
 
 void check_contracts(

@@ -16,6 +16,12 @@ namespace tapline::revision {
     LineageName lineage, const Revision& revision
 );
 
+/// Returns the journal revision that the contract `id` requires. Throws Error{usage, "not_found"},
+/// or Error{refused, "journal_unknown"} if that revision isn't among the `known` ones.
+[[nodiscard]] std::string required_journal(
+    const LineageSet& set, const std::string& id, const std::vector<std::string>& known
+);
+
 /// Before the first step, so that a fleet that is behind stops everything and not half of it. Asked
 /// again, under the lock, in the contract's own transaction.
 void check_contracts(
