@@ -4,7 +4,6 @@
 #include <memory>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/code.hpp"
@@ -12,14 +11,32 @@
 #include "central/ingest/trust/files.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
+#include "common/json_mapping.hpp"
 #include "common/strings.hpp"
-#include "common/system/secret_file.hpp"
+#include "common/system/files.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::fleet {
+
+TAPLINE_TO_JSON(
+    ListedController,
+    name,
+    status,
+    reason,
+    by,
+    taps,
+    agent_version,
+    last_seen,
+    certificate_until,
+    pending_certificates,
+    code_until
+)
+
+}  // namespace tapline::fleet
 
 namespace tapline::cli {
 
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 constexpr std::int64_t default_minutes = 60;
 constexpr std::int64_t max_minutes = 7 * 24 * 60;
@@ -42,7 +59,7 @@ std::string taps_text(const std::vector<std::int64_t>& taps) {
 pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
     const TlsSettings tls = context.settings().tls;
     if (!flags.ca.empty()) {
-        const auto text = read_small_file(flags.ca);
+        const auto text = read_file_if_exists(flags.ca);
         return pki::Certificate::from_pem(text.value_or(""));
     }
     trust::Paths paths{tls.certificate, tls.key, tls.ca, {}};
@@ -80,35 +97,24 @@ void enroll(const Context& context, const ControllerFlags& flags) {
 
 void print_controllers(const Context& context) {
     pg::Session session(context.connect_options());
-    Json json = Json::array();
+    const auto controllers = fleet::list_controllers(session);
+    const TextTable table({{"name", 20}, {"status", 9}, {"taps", 17}, {"notes"}});
     std::string text;
-    for (const auto& one : fleet::list_controllers(session)) {
-        json.push_back(
-            {{"name", one.name},
-             {"status", one.status},
-             {"reason", one.reason},
-             {"by", one.by},
-             {"taps", one.taps},
-             {"agent_version", one.agent_version},
-             {"last_seen", one.last_seen ? Json(*one.last_seen) : Json()},
-             {"certificate_until", one.certificate_until ? Json(*one.certificate_until) : Json()},
-             {"pending_certificates", one.pending_certificates},
-             {"code_until", one.code_until ? Json(*one.code_until) : Json()}}
-        );
-        text += fmt::format(
-            "{:<20} {:<9} taps {:<12} last seen {}{}{}{}\n",
-            one.name,
-            one.status,
-            one.taps.empty() ? "all" : joined(one.taps, ","),
-            one.last_seen.value_or("never"),
-            one.certificate_until ? "  certificate until " + *one.certificate_until : "",
-            one.code_until ? "  code until " + *one.code_until : "",
-            one.pending_certificates > 0
-                ? "  a device waits for approval: run `controllers approve`"
-                : ""
-        );
+    for (const auto& controller : controllers) {
+        std::string notes = "last seen " + controller.last_seen.value_or("never");
+        if (controller.certificate_until) {
+            notes += "  certificate until " + *controller.certificate_until;
+        }
+        if (controller.code_until) {
+            notes += "  code until " + *controller.code_until;
+        }
+        if (controller.pending_certificates > 0) {
+            notes += "  a device waits for approval: run `controllers approve`";
+        }
+        const std::string taps = controller.taps.empty() ? "all" : joined(controller.taps, ",");
+        text += table.row(controller.name, controller.status, "taps " + taps, notes);
     }
-    print(context, {{"controllers", json}}, text.empty() ? "no controllers\n" : text);
+    print(context, {{"controllers", controllers}}, text.empty() ? "no controllers\n" : text);
 }
 
 void revoke_controller(const Context& context, const ControllerFlags& flags) {

@@ -2,12 +2,18 @@
 #include <memory>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/forks.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
+#include "common/json_mapping.hpp"
+
+namespace tapline::fleet {
+
+TAPLINE_TO_JSON(ListedEpoch, epoch, start_seq, cursor, closed, granted_by, granted_at, reason)
+
+}  // namespace tapline::fleet
 
 namespace tapline::cli {
 
@@ -92,17 +98,6 @@ std::string side_text(const fleet::ListedSide& side) {
     );
 }
 
-Json epoch_json(const fleet::ListedEpoch& epoch) {
-    return {
-        {"epoch", epoch.epoch},
-        {"start_seq", epoch.start_seq},
-        {"cursor", epoch.cursor},
-        {"closed", epoch.closed},
-        {"granted_by", epoch.granted_by},
-        {"granted_at", epoch.granted_at},
-        {"reason", epoch.reason}};
-}
-
 std::string epoch_text(const fleet::ListedEpoch& epoch) {
     return fmt::format(
         "  epoch {}: pours {} to {} settled{}{}\n",
@@ -124,7 +119,6 @@ void print_forks(Context& context, const ForkFlags& flags) {
     std::string text;
     for (const auto& fork : fleet::list_forks(session, flags.all)) {
         Json sides = Json::array();
-        Json epochs = Json::array();
         text +=
             fmt::format("journal {} of {}: {}\n", fork.journal_id, fork.controller, what_now(fork));
         for (const auto& side : fork.sides) {
@@ -132,7 +126,6 @@ void print_forks(Context& context, const ForkFlags& flags) {
             text += side_text(side);
         }
         for (const auto& epoch : fork.epochs) {
-            epochs.push_back(epoch_json(epoch));
             text += epoch_text(epoch);
         }
         context.exit_code = fork.state == "repaired" ? context.exit_code : 1;
@@ -142,7 +135,7 @@ void print_forks(Context& context, const ForkFlags& flags) {
              {"state", fork.state},
              {"since", fork.since},
              {"sides", std::move(sides)},
-             {"epochs", std::move(epochs)}}
+             {"epochs", fork.epochs}}
         );
     }
     print(

@@ -1,9 +1,9 @@
 // fleet: the controllers as they last reported, and who a contract would wait for.
+#include <algorithm>
 #include <map>
 #include <memory>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
@@ -15,7 +15,9 @@
 #include "central/schema/revision/fleet_gate.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
+#include "common/json_mapping.hpp"
 #include "common/strings.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -49,18 +51,30 @@ Json line_json(const fleet::FleetLine& one, std::optional<std::int64_t> buffer_s
         {"controller", one.controller},
         {"status", one.status},
         {"agent_version", one.agent_version},
-        {"last_seen", one.last_seen ? Json(*one.last_seen) : Json(nullptr)},
+        {"last_seen", one.last_seen},
         {"journal", known(one.journal_id)},
         {"revision", known(one.revision)},
         {"oldest_unacked", known(one.oldest_unacked)},
         {"depth", known(one.depth)},
         {"waiting", known(one.waiting)},
         {"free_bytes", one.free_bytes > 0 ? Json(one.free_bytes) : Json(nullptr)},
-        {"buffer_s", buffer_s ? Json(*buffer_s) : Json(nullptr)}};
+        {"buffer_s", buffer_s}};
+}
+
+/// The version of a build between releases is longer than that of a release.
+std::size_t agent_column_width(const auto& controllers) {
+    std::size_t width = 10;
+    for (const auto& controller : controllers) {
+        width = std::max(width, controller.agent_version.size());
+    }
+    return width;
 }
 
 std::string line_text(
-    const fleet::FleetLine& one, std::optional<std::int64_t> buffer_s, bool one_of_several
+    const TextTable& table,
+    const fleet::FleetLine& one,
+    std::optional<std::int64_t> buffer_s,
+    bool one_of_several
 ) {
     const bool journal = !one.journal_id.empty();
     std::string room = one.free_bytes > 0 ? fmt::format("{} MiB", one.free_bytes / mib) : "-";
@@ -70,8 +84,7 @@ std::string line_text(
     if (one_of_several) {
         room += fmt::format("  (journal {:.8})", one.journal_id);
     }
-    return fmt::format(
-        "{:<20} {:<9} {:<10} {:<9} {:<9} {:>7}  {:<20}  {}\n",
+    return table.row(
         one.controller,
         one.status,
         one.agent_version.empty() ? "-" : one.agent_version,
@@ -106,13 +119,8 @@ Json silence_json(const fleet::Silence& silence) {
     return list;
 }
 
-std::string silent_line(const fleet::SilentController& one) {
-    std::string line = fmt::format(
-        "  {:<20} {:<10} last heard {}",
-        one.name,
-        one.agent_version.empty() ? "-" : one.agent_version,
-        one.last_heard
-    );
+std::string silent_line(const TextTable& table, const fleet::SilentController& one) {
+    std::string line = "last heard " + one.last_heard;
     if (one.change) {
         line += fmt::format(
             "; {} went from {} to {} at {}",
@@ -122,7 +130,7 @@ std::string silent_line(const fleet::SilentController& one) {
             one.change->at
         );
     }
-    return line + "\n";
+    return table.row(one.name, one.agent_version.empty() ? "-" : one.agent_version, line);
 }
 
 std::string silence_text(const fleet::Silence& silence) {
@@ -135,12 +143,15 @@ std::string silence_text(const fleet::Silence& silence) {
          silence.history_readable
              ? "silent with no upgrade reported; switched off, offline, or a new agent didn't start"
              : "silent; to see upgrades, use a role that may read tapline.controller_event"}};
+    const TextTable table(
+        {{"name", 20}, {"agent", agent_column_width(silence.controllers)}, {"notes"}}, 2
+    );
     std::string text;
     for (const auto& [evidence, heading] : groups) {
         std::string lines;
         for (const fleet::SilentController& one : silence.controllers) {
             if (one.evidence == evidence) {
-                lines += silent_line(one);
+                lines += silent_line(table, one);
             }
         }
         if (!lines.empty()) {
@@ -155,18 +166,18 @@ void list_fleet(const Context& context) {
     const auto terms = fleet::journal_terms(session);
     const auto buffers = buffer_seconds(session);
     Json lines = Json::array();
-    std::string text = fmt::format(
-        "{:<20} {:<9} {:<10} {:<9} {:<9} {:>7}  {:<20}  {}\n",
-        "CONTROLLER",
-        "STATUS",
-        "AGENT",
-        "JOURNAL",
-        "OLDEST",
-        "WAITING",
-        "LAST SEEN",
-        "ROOM"
-    );
     const auto overview = fleet::overview(session);
+    const TextTable table(
+        {{"CONTROLLER", 20},
+         {"STATUS", 9},
+         {"AGENT", agent_column_width(overview)},
+         {"JOURNAL", 9},
+         {"OLDEST", 9},
+         {"WAITING", 7, TextTable::right, 2},
+         {"LAST SEEN", 20, TextTable::left, 2},
+         {"ROOM"}}
+    );
+    std::string text = table.header();
     std::map<std::string, int> journals;
     for (const fleet::FleetLine& one : overview) {
         ++journals[one.controller];
@@ -176,7 +187,7 @@ void list_fleet(const Context& context) {
         const auto seconds =
             buffer == buffers.end() ? std::optional<std::int64_t>() : std::optional(buffer->second);
         lines.push_back(line_json(one, seconds));
-        text += line_text(one, seconds, journals[one.controller] > 1);
+        text += line_text(table, one, seconds, journals[one.controller] > 1);
     }
     if (journals.size() < overview.size()) {
         text +=

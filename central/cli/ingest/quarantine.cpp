@@ -5,7 +5,6 @@
 #include <memory>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
@@ -14,9 +13,11 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
+#include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/pour.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -59,7 +60,7 @@ Json item_json(const settle::QuarantineItem& item) {
         {"code", item.code},
         {"detail", item.detail},
         {"state", item.state},
-        {"client_tx_id", item.client_tx_id ? Json(*item.client_tx_id) : Json(nullptr)},
+        {"client_tx_id", item.client_tx_id},
         {"created_at", item.created_at},
     };
     json["row"] = raw.is_discarded() ? Json(nullptr) : std::move(raw);
@@ -130,18 +131,17 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         std::cout << "No pours are waiting.\n";
         return;
     }
-    std::cout << fmt::format(
-        "{:>8}  {:<26} {:<16} {:>8}  {}\n", "ID", "CODE", "CONTROLLER", "SEQ", "DETAIL"
+    const TextTable table(
+        {{"ID", 8, TextTable::right, 2},
+         {"CODE", 26},
+         {"CONTROLLER", 16},
+         {"SEQ", 8, TextTable::right, 2},
+         {"DETAIL"}}
     );
+    std::cout << table.header();
     for (const auto& item : items) {
-        std::cout << fmt::format(
-            "{:>8}  {:<26} {:<16} {:>8}  {}\n",
-            item.id,
-            item.code,
-            item.controller,
-            item.seq,
-            printable(item.detail, 100)
-        );
+        const std::string detail = printable(item.detail, 100);
+        std::cout << table.row(item.id, item.code, item.controller, item.seq, detail);
     }
     if (static_cast<std::int64_t>(items.size()) == options.limit) {
         std::cout << fmt::format("(the newest {}; --limit N shows more)\n", options.limit);
