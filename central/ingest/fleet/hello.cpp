@@ -16,6 +16,7 @@
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
@@ -139,19 +140,21 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
         return unknown_epoch(hello);
     }
     wire::HelloReply reply;
+    pg::Bytes hash;
     std::optional<std::string> hold_reason;
     std::optional<std::int64_t> release_wait_s;
     std::int64_t journals = 0;
     pg::decode_into(
         cursor[0],
         reply.cursor,
-        reply.hash_at_cursor,
+        hash,
         reply.prunable_through,
         reply.central_revision,
         hold_reason,
         release_wait_s,
         journals
     );
+    reply.hash_at_cursor = settle::stored_hash(hash.value);
     if (hold_reason) {
         reply.directives.hold = true;
         reply.directives.hold_reason = *hold_reason;

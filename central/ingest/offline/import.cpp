@@ -22,6 +22,7 @@
 #include "central/ingest/settle/rows.hpp"
 #include "central/ingest/settle/settler.hpp"
 #include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
 
 namespace asio = boost::asio;
@@ -37,7 +38,7 @@ constexpr std::chrono::milliseconds try_pause{500};
 struct JournalCursorRow {
     std::string controller;
     std::optional<Seq> cursor;
-    std::optional<RowHash> hash;
+    pg::Bytes hash;
     bool closed = false;
     bool contested = false;
 };
@@ -130,7 +131,7 @@ Place find(pg::Session& session, const ImportOptions& options, const Verified& f
             "decide with `tapline-central controllers forks` first"
         );
     }
-    return {row.controller, true, *row.cursor, row.hash.value_or(RowHash{})};
+    return {row.controller, true, *row.cursor, settle::stored_hash(row.hash.value)};
 }
 
 void check_gap(const Place& place, const Verified& file) {

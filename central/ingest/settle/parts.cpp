@@ -11,6 +11,7 @@
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/shape_gate.hpp"
 #include "central/ingest/settle/statements.hpp"
+#include "central/ingest/settle/stored_hash.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::settle {
@@ -32,7 +33,21 @@ std::map<JournalKey, Cursor> lock_cursors(
     for (const auto row : session.exec(sql::lock_cursors, journals, epochs)) {
         JournalKey key;
         Cursor cursor;
-        pg::decode_into(row, key.first, key.second, cursor);
+        pg::Bytes hash;
+        pg::decode_into(
+            row,
+            key.first,
+            key.second,
+            cursor.controller,
+            cursor.cursor,
+            hash,
+            cursor.prunable_through,
+            cursor.last_release,
+            cursor.contested,
+            cursor.closed,
+            cursor.many_epochs
+        );
+        cursor.hash = stored_hash(hash.value);
         cursors[std::move(key)] = std::move(cursor);
     }
     return cursors;

@@ -190,13 +190,14 @@ Item lock(pg::Session& session, std::int64_t id) {
         not_there(session, id);
     }
     Item item;
+    pg::Bytes hash;
     std::string_view state;
     std::string_view quality;
     pg::decode_into(
         found[0],
         item.journal_id,
         item.epoch,
-        item.hash,
+        hash,
         item.revision,
         item.raw_bytes,
         item.code,
@@ -215,6 +216,7 @@ Item lock(pg::Session& session, std::int64_t id) {
         );
     }
     item.id = id;
+    item.hash = stored_hash(hash.value);
     item.raw = wire::decode_row(item.raw_bytes.value);
     item.time.quality = time_quality(quality);
     item.time.poured_us = item.time.corrected_us.value_or(item.received_us);

@@ -438,6 +438,32 @@ TEST_CASE("beer that flowed without a sale is no difference of its keg") {
     CHECK(causes[0].amount == -7);
 }
 
+TEST_CASE("Stored rules may give any placeholder for a pour that they didn't find", "[rules]") {
+    RulesRoom room("0001");
+    std::string body(bar::built_in_text("bar_0001"));
+    const auto begin = body.find("-- tapline: facts");
+    body = body.substr(begin, body.find("-- tapline: keg") - begin);
+    const std::string volume = "p.volume_ml";
+    body.replace(body.find(volume), volume.size(), "coalesce(p.volume_ml, 0.0)");
+    room.session.query(
+        "INSERT INTO tapline.settling_rules (name, body) VALUES ('placeholders', $1)",
+        "-- placeholders\n-- Rules: placeholders\n-- Based On: bar_0001\n" + body
+    );
+    bar::forget_rules();
+    REQUIRE(bar::choose_rules(room.session).rules->name == "placeholders");
+    room.add(1, "pour-1");
+    CHECK(room.settle_all().quarantined.empty());
+    CHECK(room.bar.text("SELECT volume_ml FROM pours") == "1000");
+}
+
+TEST_CASE("A truncated hash in a cursor is answered as a fork", "[settle]") {
+    RulesRoom room("0001");
+    room.session.run("UPDATE tapline.cursor SET hash = 'short'");
+    room.add(1, "pour-1");
+    const auto outcome = send(room.settler, room.journal.controller(), room.journal.all());
+    CHECK(std::get<wire::Problem>(outcome).code == "fork");
+}
+
 TEST_CASE("a revision of the bar brings its own rules and takes them back, beside a settler") {
     RulesRoom room("0012");
     room.later.visit(1, 1, "8c5efc0c", an_hour_before);
