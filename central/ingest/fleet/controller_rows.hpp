@@ -31,8 +31,8 @@ inline constexpr pg::Statement select_taps{
 inline std::string lock_controller(
     pg::Session& session, const std::string& name, std::string_view sql = lock_controller_sql
 ) {
-    const auto found = session.query(sql, name);
-    if (found.empty()) {
+    const auto rows = session.query(sql, name);
+    if (rows.empty()) {
         throw Error(
             ErrorKind::usage,
             "unknown_controller",
@@ -40,10 +40,10 @@ inline std::string lock_controller(
             "`tapline-central controllers list` lists the controllers"
         );
     }
-    return std::string(found[0].text(0));
+    return std::string(rows[0].text(0));
 }
 
-inline void note_controller_event(
+inline void log_controller_event(
     pg::Session& session,
     const std::string& name,
     const char* action,

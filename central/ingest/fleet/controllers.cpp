@@ -134,7 +134,7 @@ Invitation invite(
         max_code_attempts
     );
     made.expires_at = row[0].text(0);
-    note_controller_event(
+    log_controller_event(
         session, name, "invited", who, "taps " + array_of(made.taps) + " until " + made.expires_at
     );
     transaction.commit();
@@ -185,7 +185,7 @@ bool revoke(
     const auto shut = session.query(revoke_certificates_sql, name, why).affected() +
                       session.query(cancel_all_codes_sql, name).affected();
     if (fresh || shut > 0) {
-        note_controller_event(session, name, "revoked", who, reason);
+        log_controller_event(session, name, "revoked", who, reason);
     }
     transaction.commit();
     return fresh;
@@ -205,7 +205,7 @@ void approve(pg::Session& session, const std::string& name, const std::string& w
         );
     }
     session.query(set_status_sql, name, "enrolled", "approved", who);
-    note_controller_event(
+    log_controller_event(
         session, name, "approved", who, counted(changed.affected(), "certificate")
     );
     transaction.commit();
@@ -220,7 +220,7 @@ void set_taps(
     pg::Transaction transaction(session);
     lock_controller(session, name);
     write_taps(session, name, taps);
-    note_controller_event(session, name, "taps", who, array_of(taps));
+    log_controller_event(session, name, "taps", who, array_of(taps));
     transaction.commit();
 }
 

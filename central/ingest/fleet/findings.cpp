@@ -9,11 +9,11 @@ namespace {
 constexpr std::chrono::milliseconds findings_lock_timeout{200};
 constexpr std::chrono::milliseconds findings_statement_timeout{2'000};
 
-constexpr std::string_view keeps_findings_sql =
+constexpr std::string_view has_findings_sql =
     "SELECT to_regclass('tapline.page_account') IS NOT NULL";
 
 // A check that failed last time too keeps its `since`, although its figures may have changed.
-constexpr std::string_view note_findings_sql = R"sql(
+constexpr std::string_view store_findings_sql = R"sql(
 UPDATE tapline.controller c SET examined_at = now(), findings = (
     SELECT jsonb_agg(n || jsonb_build_object('since', coalesce((
         SELECT o -> 'since' FROM jsonb_array_elements(c.findings) o
@@ -24,15 +24,15 @@ WHERE c.name = $1 RETURNING true
 
 }  // namespace
 
-bool note_findings(
+bool store_findings(
     pg::Session& session, const std::string& controller, const wire::Findings& findings
 ) {
     // The next report replaces a lost one, so this waits for neither disk nor standby.
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = off");
     session.set_local_timeouts(findings_lock_timeout, findings_statement_timeout);
     const bool stored =
-        session.run(keeps_findings_sql)[0].boolean(0) &&
-        !session.query(note_findings_sql, controller, wire::encode(findings)).empty();
+        session.run(has_findings_sql)[0].boolean(0) &&
+        !session.query(store_findings_sql, controller, wire::encode(findings)).empty();
     transaction.commit();
     return stored;
 }

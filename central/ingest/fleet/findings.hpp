@@ -1,4 +1,4 @@
-// Keeps what a device last found wrong with itself, for the page.
+// Stores the latest findings of a controller's doctor, for the web page.
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 namespace tapline::fleet {
 
 /// Replaces the earlier ones. false: the controller is unknown, or the database lacks t0009_page.
-[[nodiscard]] bool note_findings(
+[[nodiscard]] bool store_findings(
     pg::Session& session, const std::string& controller, const wire::Findings& findings
 );
 

@@ -210,7 +210,7 @@ Decided decide_fork(
         decided.closed_epochs = session.query(close_epochs_sql, journal_id).affected();
         session.query(end_contest_sql, journal_id);
     }
-    note_controller_event(
+    log_controller_event(
         session,
         controller,
         "fork_decided",
@@ -256,10 +256,10 @@ std::string move_journal(
     }
     session.query(move_journal_sql, journal_id, to);
     session.query(forget_sides_sql, journal_id);
-    note_controller_event(
+    log_controller_event(
         session, from, "journal_moved", who, fmt::format("{} to {}: {}", journal_id, to, reason)
     );
-    note_controller_event(
+    log_controller_event(
         session, to, "journal_moved", who, fmt::format("{} from {}: {}", journal_id, from, reason)
     );
     transaction.commit();

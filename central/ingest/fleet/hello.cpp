@@ -104,7 +104,7 @@ void note_agent(pg::Session& session, const std::string& controller, const wire:
     const auto noted = session.exec(note_controller, controller, reported);
     const auto before = noted[0].optional_text(0);
     if (before && !before->empty() && !reported.empty() && *before != reported) {
-        note_agent_change(session, controller, *before, reported);
+        log_agent_change(session, controller, *before, reported);
     }
 }
 

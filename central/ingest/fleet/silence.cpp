@@ -94,7 +94,7 @@ class AgentHistory {
 
 }  // namespace
 
-void note_agent_change(
+void log_agent_change(
     pg::Session& session, std::string_view controller, std::string_view from, std::string_view to
 ) {
     session.exec(insert_agent_change, controller, from, to);

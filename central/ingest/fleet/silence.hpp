@@ -42,7 +42,7 @@ struct Silence {
 };
 
 /// Records the change as a controller event, in the caller's transaction.
-void note_agent_change(
+void log_agent_change(
     pg::Session& session, std::string_view controller, std::string_view from, std::string_view to
 );
 

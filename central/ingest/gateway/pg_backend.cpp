@@ -168,7 +168,7 @@ asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::Rene
 asio::awaitable<FindingsOutcome> PgBackend::findings(std::string controller, wire::Findings found) {
     const std::string what = "findings of " + controller;
     auto work = [controller = std::move(controller), found = std::move(found)](pg::Session& session
-                ) -> FindingsOutcome { return fleet::note_findings(session, controller, found); };
+                ) -> FindingsOutcome { return fleet::store_findings(session, controller, found); };
     co_return co_await ask<FindingsOutcome>(what, std::move(work));
 }
 

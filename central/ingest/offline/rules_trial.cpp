@@ -90,8 +90,8 @@ std::vector<SettleRow> rows_of(const settle::Prepared& prepared) {
     return rows;
 }
 
-/// Each alone, so that a mistake is told with its section.
-void check_texts(pg::Session& session, const bar::Rules& rules, Trial& trial) {
+/// Prepares each section separately, so that an error can name it.
+void check_sections(pg::Session& session, const bar::Rules& rules, Trial& trial) {
     for (const bar::Text* text : bar::texts_of(rules)) {
         const auto section = text->section;
         pg::Savepoint savepoint(session);
@@ -139,7 +139,7 @@ void check_empty_keg(
 }
 
 /// How `facts` gives a pour back that `book` has just written.
-std::string mixed_up(const CleanPour& pour, const settle::ExistingPour& existing) {
+std::string describe_mismatch(const CleanPour& pour, const settle::ExistingPour& existing) {
     if (existing.volume_ml != pour.volume_ml) {
         return fmt::format(
             "the pour has {} ml, but is read back with {}: volumes must be kept to the millilitre",
@@ -157,7 +157,7 @@ std::string mixed_up(const CleanPour& pour, const settle::ExistingPour& existing
     );
 }
 
-void tell_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
+void report_facts(const TrialPour& pour, const Facts& facts, Trial& trial) {
     if (!facts.card_uid) {
         trial.faults.push_back(fmt::format("`facts` finds no card {}", pour.card_uid));
     } else if (!facts.holder) {
@@ -216,7 +216,7 @@ void compare(
         if (std::holds_alternative<Rejection>(same)) {
             trial.faults.push_back(
                 "`book` or `facts` mixes up columns: " +
-                mixed_up(std::get<CleanPour>(*rows[i].pour), *after[i].existing)
+                describe_mismatch(std::get<CleanPour>(*rows[i].pour), *after[i].existing)
             );
         } else if (after[i].existing->pour_id != rows[i].pour_id) {
             trial.faults.push_back(fmt::format(
@@ -262,7 +262,7 @@ void compare(
 }
 
 /// A join that finds two would let the order of the rows say who pays.
-void check_one_row_each(
+void check_one_row_per_pour(
     pg::Session& session, const bar::Rules& rules, const std::vector<SettleRow>& rows, Trial& trial
 ) {
     pg::ArrayBuilder ids, cards, taps, times;
@@ -285,7 +285,7 @@ void check_one_row_each(
 }
 
 /// A row that an inner JOIN drops would blame the card, also when the tap or its keg is missing.
-void check_unknown_ones(
+void check_unknown_card_and_tap(
     pg::Session& session, const bar::Rules& rules, const TrialPour& pour, Trial& trial
 ) {
     pg::ArrayBuilder ids, cards, taps, times;
@@ -366,7 +366,7 @@ std::string fault_of_pours(const reconcile::Books& books, const SettleRow& row) 
     );
 }
 
-/// What `reconcile` would say of them.
+/// Checks that `reconcile` would read the pours correctly.
 void check_pours_section(
     pg::Session& session, const bar::Rules& rules, const std::vector<SettleRow>& rows, Trial& trial
 ) {
@@ -410,13 +410,13 @@ void settle_twice(
     pg::Session& session, const TrialPour& pour, const settle::Prepared& prepared, Trial& trial
 ) {
     const std::vector<SettleRow> all = rows_of(prepared);
-    check_one_row_each(session, *bar::choose_rules(session).rules, all, trial);
+    check_one_row_per_pour(session, *bar::choose_rules(session).rules, all, trial);
     if (!trial.faults.empty()) {
         return;
     }
     const Facts before = settle::find_facts(session, all).facts.back();
-    tell_facts(pour, before, trial);
-    check_unknown_ones(session, *bar::choose_rules(session).rules, pour, trial);
+    report_facts(pour, before, trial);
+    check_unknown_card_and_tap(session, *bar::choose_rules(session).rules, pour, trial);
     if (!trial.faults.empty()) {
         return;
     }
@@ -458,7 +458,7 @@ Trial try_rules(pg::Session& session, const TrialPour& pour) {
         bar::forget_rules();
         const bar::Rules& rules = *bar::choose_rules(session).rules;
         trial.rules = rules.name;
-        check_texts(session, rules, trial);
+        check_sections(session, rules, trial);
         if (!trial.faults.empty()) {
             return trial;
         }

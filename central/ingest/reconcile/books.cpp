@@ -30,22 +30,20 @@ constexpr Table tables[] = {
      "f.h::timestamptz FROM ({section}\n) AS f (a, b, c, d, e, f, g, h)"},
     {&bar::Rules::changes,
      "bar_changes (subject, account, id, kind, changed_at, effect)",
-     "f.a::text, f.b::{key}, f.c::{key}, f.d::text, f.e::timestamptz, f.f::bigint FROM "
-     "({section}\n) AS f (a, "
-     "b, c, d, e, f)"},
+     "f.a::text, f.b::{key}, f.c::{key}, f.d::text, f.e::timestamptz, f.f::bigint "
+     "FROM ({section}\n) AS f (a, b, c, d, e, f)"},
     {&bar::Rules::beers,
      "bar_beers (keg_id, beverage_id, name, price_per_liter)",
      "f.a::{key}, f.b::{key}, f.c::text, f.d::numeric FROM ({section}\n) AS f (a, b, c, d)"},
     {&bar::Rules::shifts,
      "bar_shifts (shift_id, opened_at, closed_at, reported_at)",
-     "f.a::text, f.b::timestamptz, f.c::timestamptz, f.d::timestamptz FROM ({section}\n) AS f (a, "
-     "b, c, "
-     "d)"},
+     "f.a::text, f.b::timestamptz, f.c::timestamptz, f.d::timestamptz "
+     "FROM ({section}\n) AS f (a, b, c, d)"},
 };
 
 const bar::Rules& rules_of(pg::Session& session) {
-    const bar::Situation there = bar::look(session);
-    const bar::Rules* rules = bar::readable(there.rules, there.schema);
+    const bar::Situation database = bar::look(session);
+    const bar::Rules* rules = bar::readable(database.rules, database.schema);
     if (rules == nullptr) {
         throw Error(
             ErrorKind::refused,

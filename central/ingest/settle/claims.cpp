@@ -74,11 +74,11 @@ std::optional<std::int64_t> OpenPours::authorised_price(
 OpenPour* OpenPours::waiting(
     std::string_view visit_id, std::int64_t tap_id, std::int64_t ended_us
 ) {
-    const auto found = std::find_if(pours_.begin(), pours_.end(), [&](const OpenPour& pour) {
+    const auto match = std::find_if(pours_.begin(), pours_.end(), [&](const OpenPour& pour) {
         return !pour.by_hand && !pour.taken && pour.visit_id == visit_id && pour.tap_id == tap_id &&
                pour.authorised_us <= ended_us + clocks_differ_us;
     });
-    return found == pours_.end() ? nullptr : &*found;
+    return match == pours_.end() ? nullptr : &*match;
 }
 
 OpenPours open_pours(
@@ -102,12 +102,12 @@ OpenPours open_pours(
         return {};
     }
     std::vector<OpenPour> pours;
-    const pg::Result found = session.exec(rules.open_pours, visits);
-    if (found.columns() != 7 && found.columns() != 8) {
+    const pg::Result rows = session.exec(rules.open_pours, visits);
+    if (rows.columns() != 7 && rows.columns() != 8) {
         bar::refuse_text(rules.open_pours, "the query must return 7 or 8 columns");
     }
-    for (const auto row : found) {
-        pours.push_back(decode_open_pour(row, found.columns() == 8));
+    for (const auto row : rows) {
+        pours.push_back(decode_open_pour(row, rows.columns() == 8));
     }
     return OpenPours(std::move(pours));
 }

@@ -11,6 +11,7 @@
 #include "central/ingest/reconcile/read_accounts.hpp"
 #include "central/ingest/settle/quarantine.hpp"
 #include "central/ingest/settle/release.hpp"
+#include "common/error.hpp"
 #include "common/system/clock.hpp"
 #include "tests/pg/ingest/later_bar.hpp"
 #include "tests/support/pg_cluster.hpp"
