@@ -1,5 +1,6 @@
 #include "central/ingest/fleet/compat.hpp"
 
+#include "central/db/compat/lock.hpp"
 #include "central/db/compat/verdict.hpp"
 #include "central/db/compat/words.hpp"
 #include "central/db/pg/decode.hpp"
@@ -9,7 +10,7 @@ namespace tapline::fleet {
 namespace {
 
 constexpr pg::Statement share_lock{
-    "hello_lock", "SELECT pg_try_advisory_xact_lock_shared(8386107590299353090)"};
+    "hello_lock", "SELECT pg_try_advisory_xact_lock_shared($1::bigint)"};
 
 // $1 controller, $2 journal revision
 constexpr pg::Statement find_terms{
@@ -34,7 +35,7 @@ bool spoken(std::int64_t from, std::int64_t to) {
 }  // namespace
 
 bool share_contract_lock(pg::Session& session) {
-    return session.exec(share_lock)[0].boolean(0);
+    return session.exec(share_lock, compat::lock_key)[0].boolean(0);
 }
 
 Compatible judge(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
