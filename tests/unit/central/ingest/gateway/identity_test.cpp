@@ -14,6 +14,7 @@
 #include "agent/identity/token.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "common/error.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "tests/support/fake_clock.hpp"
 
@@ -123,18 +124,18 @@ TEST_CASE("Secret files: 0600, and create never replaces") {
     const auto file = folder.path / "key";
     CHECK(tapline::create_secret_file(file, "first"));
     CHECK_FALSE(tapline::create_secret_file(file, "second"));
-    CHECK(tapline::read_small_file(file) == "first");
+    CHECK(tapline::read_file_if_exists(file) == "first");
     CHECK(mode_of(file) == 0600);
     // What a power cut left behind is in nobody's way.
     std::ofstream(folder.path / "key.new") << "half";
     tapline::write_secret_file(file, "third");
-    CHECK(tapline::read_small_file(file) == "third");
+    CHECK(tapline::read_file_if_exists(file) == "third");
     CHECK(mode_of(file) == 0600);
     CHECK_FALSE(fs::exists(folder.path / "key.new"));
-    CHECK(tapline::read_small_file(folder.path / "absent") == std::nullopt);
+    CHECK(tapline::read_file_if_exists(folder.path / "absent") == std::nullopt);
     std::ofstream(folder.path / "huge") << std::string(1'100'000, 'x');
     CHECK(code_of([&] {
-              static_cast<void>(tapline::read_small_file(folder.path / "huge"));
+              static_cast<void>(tapline::read_file_if_exists(folder.path / "huge"));
           }) == "read_file");
 }
 
@@ -149,8 +150,8 @@ TEST_CASE("Authority files: whole or not there, and a run that was cut off goes 
     CHECK_FALSE(fs::exists(directory));
     const auto first = tapline::trust::init(directory, names, time);
     CHECK(tapline::pki::Certificate::from_pem(first.server_chain).names().size() == 3);
-    const auto root = tapline::read_small_file(directory / "ca.pem");
-    const auto key = tapline::read_small_file(directory / "ca.key");
+    const auto root = tapline::read_file_if_exists(directory / "ca.pem");
+    const auto key = tapline::read_file_if_exists(directory / "ca.key");
     for (const auto* file : {"ca.key", "ca.pem", "server.pem"}) {
         CHECK(mode_of(directory / file) == 0600);
     }
@@ -159,11 +160,11 @@ TEST_CASE("Authority files: whole or not there, and a run that was cut off goes 
           }) == "tls_exists");
     fs::remove(directory / "server.pem");
     static_cast<void>(tapline::trust::init(directory, names, time));
-    CHECK(tapline::read_small_file(directory / "ca.pem") == root);
+    CHECK(tapline::read_file_if_exists(directory / "ca.pem") == root);
     fs::remove(directory / "server.pem");
     fs::remove(directory / "ca.pem");
     static_cast<void>(tapline::trust::init(directory, names, time));
-    CHECK(tapline::read_small_file(directory / "ca.key") == key);
+    CHECK(tapline::read_file_if_exists(directory / "ca.key") == key);
     // Files of the operator's own work the same, without the authority's key too.
     auto paths = tapline::trust::paths_in(directory);
     paths.ca_key.clear();
