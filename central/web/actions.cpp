@@ -41,7 +41,7 @@ http::Response approve_change(Action& action) {
     change::Record record(
         settings.directory, id, {action.who(), action.visit.request.peer.address}
     );
-    const change::Change found = change::fold(id, record.events());
+    const change::Change found = change::fold(record);
     if (found.planned().digest != action.fields.text("plan")) {
         refuse("other_plan");
     }

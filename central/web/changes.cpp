@@ -5,19 +5,33 @@
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/standing.hpp"
+#include "central/ops/plan/legacy_record.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/system/plain_io.hpp"
 
+namespace tapline::change {
+TAPLINE_JSON_WITH_DEFAULTS(LockWarnings, unusable, read_only, rows_locked, grows_with)
+}  // namespace tapline::change
+
 namespace tapline::page {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(
-    ChangeSummary, id, title, state, at, window_from, window_until, origin
-)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(
-    ChangeDetails, digest, way_back, failure, next, review, sql, report, clipped, people, events
+TAPLINE_JSON_WITH_DEFAULTS(ChangeSummary, id, title, state, at, window_from, window_until, origin)
+TAPLINE_JSON_WITH_DEFAULTS(
+    ChangeDetails,
+    digest,
+    way_back,
+    failure,
+    next,
+    review,
+    locks,
+    sql,
+    report,
+    clipped,
+    people,
+    events
 )
 
 namespace {
@@ -56,15 +70,14 @@ std::optional<ChangeSummary> summary_of(
 ) {
     try {
         const change::Record record(directory, id, {});
-        const change::Change found = change::fold(id, record.events());
+        const change::Change found = change::fold(record);
         const change::Plan& plan = found.planned();
         if (plan.database != database) {
             return std::nullopt;
         }
         // Asking takes the lock for a moment, so it is done only where the answer matters.
-        const bool begun =
-            found.state == change::State::running || found.state == change::State::verifying;
-        const bool turned = !found.taken_back_by.who.empty();
+        const bool begun = found.is_running();
+        const bool turned = found.is_rolling_back();
         std::string state(to_string(found.state));
         if ((begun || turned) && !change::Lock::is_at_work(directory, id)) {
             state = "cut";
@@ -127,10 +140,11 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
                        : found.rehearsal->way_back_proven ? "downgrade"
                                                           : "restore";
     const bool recovering = summary.state == "recovering";
-    details.failure = recovering ? "" : found.failure;
+    details.failure = recovering ? "" : found.failure.message;
     details.next =
         recovering ? "wait: it is being rolled back" : change::next_among(directory, found, cut);
     details.review = change::review_text(record, found);
+    details.locks = change::lock_warnings(record);
     details.report = change::report_markdown(found, events, cut, details.next, recovering) +
                      change::review_sections(record, found);
     details.sql = file_text(record.directory() / "plan.sql");
@@ -142,11 +156,20 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
         details.people[std::string(role)] = person == found.people.end() ? "" : person->second.who;
     }
     for (auto i = events.size() - std::min(events.size(), rows_per_page); i < events.size(); ++i) {
-        const bool in_vain =
-            events[i].kind == "rehearsed" && !events[i].data.value("passed", false);
+        const bool in_vain = events[i].kind() == change::EventKind::rehearsed &&
+                             !events[i].data.value("passed", false);
         details.events.push_back(
-            {events[i].at, in_vain ? "rehearsal_failed" : events[i].kind, events[i].who}
+            {events[i].at, in_vain ? "rehearsal_failed" : events[i].event, events[i].who}
         );
+    }
+    return details;
+}
+
+ChangeDetails read_copied_details(pg::Session& session, const ChangeSummary& summary) {
+    const auto json = parse_json(session.query(details_sql, summary.id, summary.origin)[0].text(0));
+    auto details = json.get<ChangeDetails>();
+    if (!json.contains("locks")) {
+        details.locks = change::legacy::lock_warnings(details.review);
     }
     return details;
 }
@@ -189,10 +212,7 @@ std::pair<ChangeSummary, ChangeDetails> read_change(
         );
     }
     ChangeDetails details =
-        summary->here
-            ? details_of(directory, *summary)
-            : parse_json(session.query(details_sql, summary->id, summary->origin)[0].text(0))
-                  .get<ChangeDetails>();
+        summary->here ? details_of(directory, *summary) : read_copied_details(session, *summary);
     summary->window_from = in_zone(session, summary->window_from);
     summary->window_until = in_zone(session, summary->window_until);
     for (auto& event : details.events) {

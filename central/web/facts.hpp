@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "central/ops/plan/lock_warnings.hpp"
 #include "central/web/when.hpp"
 
 namespace tapline::page {
@@ -157,6 +158,7 @@ struct ChangeDetails {
     std::string failure;
     std::string next;
     std::string review;
+    change::LockWarnings locks;
     std::string sql;
     std::string report;  ///< Markdown
     bool clipped = false;

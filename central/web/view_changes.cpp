@@ -2,7 +2,6 @@
 #include <set>
 
 #include "central/web/views.hpp"
-#include "common/strings.hpp"
 
 namespace tapline::page {
 
@@ -39,27 +38,16 @@ Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetai
                  : list;
 }
 
-/// The review is the verb's English text, and other centrals have only that. So its warnings are
-/// picked from it, and said again above it.
+/// The review is in English, so its warnings are repeated above it in the reader's language.
 Html review_warnings(const View& view, const ChangeDetails& details) {
-    constexpr std::pair<std::string_view, std::string_view> locks[] = {
-        {"    meanwhile nobody can use ", "lock.use"},
-        {"    meanwhile nobody can write to ", "lock.write"},
-        {"    meanwhile only the rows being written are locked in ", "lock.rows"},
-        {"    it takes longer with a larger ", "lock.grows"},
+    const std::pair<std::string_view, const std::set<std::string>&> locks[] = {
+        {"lock.use", details.locks.unusable},
+        {"lock.write", details.locks.read_only},
+        {"lock.rows", details.locks.rows_locked},
+        {"lock.grows", details.locks.grows_with},
     };
     Html warnings;
-    for (const auto& [start, key] : locks) {
-        std::set<std::string_view> tables;
-        for (std::string_view rest = details.review; !rest.empty();) {
-            std::string_view line = rest.substr(0, rest.find('\n'));
-            rest.remove_prefix(std::min(line.size() + 1, rest.size()));
-            if (take_prefix(line, start)) {
-                while (!line.empty()) {
-                    tables.insert(take_until(line, ','));
-                }
-            }
-        }
+    for (const auto& [key, tables] : locks) {
         Html names;
         for (const std::string_view table : tables) {
             names += html("{}<code>{}</code>", {names.empty() ? "" : ", ", table});

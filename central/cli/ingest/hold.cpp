@@ -3,15 +3,15 @@
 
 #include <iostream>
 #include <memory>
-#include <regex>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/context.hpp"
 #include "central/cli/support/duration.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ops/plan/held_taps.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -144,27 +144,10 @@ void run_status(Context& context) {
     context.exit_code = open ? 1 : 0;
 }
 
-/// A hold of a change that is at work: the taps' pours would run into its steps.
-void refuse_under_a_change(pg::Session& session) {
-    // As ChangeHold names it; a person's own may begin with the same word.
-    static const std::regex of_a_change("change c[0-9]{4,}");
-    const std::optional<hold::Hold> open = hold::current(session);
-    if (open && std::regex_match(open->reason, of_a_change) &&
-        change::DatabaseLock::is_held(session)) {
-        throw Error(
-            ErrorKind::refused,
-            "change_at_work",
-            fmt::format("{} is running and will close its own hold", open->reason),
-            "wait for it: `tapline-central change status` shows its progress. Only if its process "
-            "hangs, use `hold close --despite-change`"
-        );
-    }
-}
-
 void run_close(Context& context, bool despite_change) {
     pg::Session session(context.connect_options());
     if (!despite_change) {
-        refuse_under_a_change(session);
+        change::refuse_hold_of_running_change(session);
     }
     const hold::Hold closed = hold::close(session, revision::who());
     print(

@@ -165,7 +165,7 @@ void restore(const Context& context, const BackupFileOptions& options) {
     // Of the change that the backup was taken in: it would keep taps and tills out.
     pg::ConnectOptions made = work.connect;
     made.url = pg::with_database(work.connect.url, name);
-    change::end_hold(made, "");
+    change::end_hold(made, std::nullopt);
     print(
         context,
         {{"backup", manifest.id}, {"database", name}},

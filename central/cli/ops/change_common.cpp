@@ -29,7 +29,7 @@ std::string newest_of(
     Newest any;
     for (const std::string& id : all) {
         const change::Record record(directory, id, {}, change::Record::Trust::any);
-        const change::Change found = change::fold(id, record.events());
+        const change::Change found = change::fold(record);
         const bool over = !found.plan || change::is_over(found.state);
         Newest of_none;
         Newest& of_database =

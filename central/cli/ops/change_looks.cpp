@@ -48,12 +48,12 @@ void approve_change(const Context& context, const LookOptions& options) {
         options.common.changes(context), "approve", change::change_author().who
     );
     change::Record record = options.common.record(context);
-    change::Change found = change::fold(record.id(), record.events());
+    change::Change found = change::fold(record);
     const change::Author me = change::change_author();
     change::check_approval(found, options.role, me.who, context.settings().change);
     std::cerr << change::review_text(record, found);
     change::approve(record, found, options.role);
-    found = change::fold(record.id(), record.events());
+    found = change::fold(record);
     const auto missing = found.missing_roles();
     print(
         context,
@@ -73,9 +73,9 @@ void abandon(const Context& context, const LookOptions& options) {
         options.common.changes(context), "abandon", change::change_author().who
     );
     change::Record record = options.common.record(context, change::Record::Trust::any);
-    const change::Change found = change::fold(record.id(), record.events());
+    const change::Change found = change::fold(record);
     change::require_waiting(found);
-    record.add("abandoned", {{"reason", printable(options.reason)}});
+    record.add(change::EventKind::abandoned, {{"reason", printable(options.reason)}});
     change::announce(context.connect_options(), record);
     print(
         context,
@@ -93,7 +93,7 @@ void remind(const Context& context, const LookOptions& options) {
         return;
     }
     change::Record record = options.common.record(context);
-    const change::Change found = change::fold(record.id(), record.events());
+    const change::Change found = change::fold(record);
     const std::string& from = found.planned().window.from;
     // Both are ISO 8601 in UTC, which sorts by time.
     const auto opens_within = [&from](int hours) {
@@ -103,10 +103,10 @@ void remind(const Context& context, const LookOptions& options) {
     if (found.state > change::State::approved || opens_within(0) || !opens_within(lead_hours)) {
         return;
     }
-    const std::string event = opens_within(24) ? "soon" : "ahead";
+    const auto event = opens_within(24) ? change::EventKind::soon : change::EventKind::ahead;
     if (std::ranges::count(record.events(), event, &change::Event::kind) == 0) {
         record.add(event, {{"from", from}});
-        change::notify(context.settings().change, record, event, "At " + from + ".");
+        change::notify(context.settings().change, record, to_string(event), "At " + from + ".");
     }
 }
 
@@ -122,7 +122,7 @@ void status(Context& context, const LookOptions& options) {
     print(
         context,
         standing.json,
-        standing.text + too_few_people(context, change::fold(record.id(), record.events())) +
+        standing.text + too_few_people(context, change::fold(record)) +
             (standing.attention ? change::contacts_text(context.settings().change) : "")
     );
     context.exit_code = standing.attention ? 1 : 0;
@@ -134,23 +134,23 @@ void print_changes(const Context& context, const LookOptions& options) {
     std::string text;
     for (const std::string& id : change::list_changes(directory)) {
         const change::Record record(directory, id, {}, change::Record::Trust::any);
-        const change::Change found = change::fold(id, record.events());
+        const change::Change found = change::fold(record);
         if (!found.plan) {
             json.push_back({{"change", id}, {"state", "damaged"}});
             text += fmt::format("{}  damaged: run `tapline-central audit verify`\n", id);
             continue;
         }
         const bool at_work = change::Lock::is_at_work(directory, id);
-        const bool turned = !found.taken_back_by.who.empty();
+        const bool turned = found.is_rolling_back();
         std::string_view remark;
         if (turned) {
             remark = at_work ? " (it is being rolled back)"
                              : " (the rollback was interrupted: see `change status`)";
-        } else if (!at_work && (found.state == change::State::running || found.state == change::State::verifying)) {
+        } else if (!at_work && found.is_running()) {
             remark = " (the run was interrupted: see `change status`)";
         } else if (found.is_stopped_by_rehearsal()) {
             remark = " (the rehearsal failed: see `change status`)";
-        } else if (!found.interrupted.is_null()) {
+        } else if (found.interrupted) {
             remark = " (its rollback is unfinished: see `change status`)";
         }
         json.push_back(
@@ -176,15 +176,10 @@ void print_changes(const Context& context, const LookOptions& options) {
 
 void report_change(const Context& context, const LookOptions& options) {
     const change::Record record = options.common.record(context);
-    Json events = Json::array();
-    for (const change::Event& event : record.events()) {
-        events.push_back(change::event_json(event));
-    }
-    const change::Change found = change::fold(record.id(), record.events());
+    const change::Change found = change::fold(record);
     const bool busy = change::Lock::is_at_work(options.common.changes(context), record.id());
-    const bool turned = !found.taken_back_by.who.empty();
-    const bool cut = !busy && (turned || found.state == change::State::running ||
-                               found.state == change::State::verifying);
+    const bool turned = found.is_rolling_back();
+    const bool cut = !busy && (turned || found.is_running());
     const std::string next = busy && turned
                                  ? "wait: it is being rolled back"
                                  : change::next_among(options.common.changes(context), found, cut);
@@ -193,7 +188,7 @@ void report_change(const Context& context, const LookOptions& options) {
     if (options.html) {
         text = change::report_html(found.id + ": " + found.planned().title, text);
     }
-    print(context, {{"change", record.id()}, {"events", events}}, text);
+    print(context, {{"change", record.id()}, {"events", record.events()}}, text);
 }
 
 void audit(Context& context, const LookOptions& options) {

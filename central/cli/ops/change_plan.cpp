@@ -67,7 +67,7 @@ void run_plan(const Context& context, const PlanOptions& options) {
         plan_text(
             record.id(),
             plan,
-            change::review_text(record, change::fold(record.id(), record.events())),
+            change::review_text(record, change::fold(record)),
             change::lacks_backup(context.settings().backup.directory, plan)
         )
     );

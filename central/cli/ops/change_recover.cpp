@@ -117,19 +117,18 @@ change::Restored take_back(
     const change::WayBack& choice
 ) {
     change::withdraw_cut_restore(context.connect_options(), record);
-    Json begun{{"way", change::name_of(choice.way)}, {"why", choice.why}};
-    if (options.charge_again) {
-        begun["charge_again"] = true;
-    }
-    if (!options.lose.empty()) {
-        begun["lose"] = options.lose;
-    }
-    record.add("recovering", begun);
+    const auto option =
+        options.by_restore ? change::RollbackOption::restore : change::RollbackOption::none;
+    record.add(
+        change::EventKind::recovering,
+        change::RollbackStarted{
+            choice.way, choice.why, option, std::nullopt, options.charge_again, options.lose}
+    );
     const std::string heads = backup::heads_of(session);
     // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
     const std::string half_done =
         choice.way == change::Way::restore ? change::half_done_step(session) : "";
-    const change::Change change = change::fold(record.id(), record.events());
+    const change::Change change = change::fold(record);
     try {
         change::Restored restored;
         change::Losses losses(change, record, options.lose);
@@ -152,7 +151,7 @@ change::Restored take_back(
         return restored;
     } catch (const Error& error) {
         if (change::is_untouched(context.connect_options(), heads, half_done)) {
-            record.add("stays", {{"why", change::without_rows(error.what())}});
+            record.add(change::EventKind::stays, {{"why", change::without_rows(error.what())}});
         }
         tell_of_copy(session, change::copy_name(change));
         throw;
@@ -166,34 +165,33 @@ void recover_phases(
     change::Record& record,
     change::Lock& lock
 ) {
-    const std::string why = std::string(change::asked_for_phases) + options.phases;
-    const auto back =
-        change::find_phases(session, record, options.phases == "current" ? 1 : 2, why);
+    const auto option = options.phases == "current" ? change::RollbackOption::current_phase
+                                                    : change::RollbackOption::two_phases;
+    const auto back = change::find_phases(session, record, option);
+    const std::string& target = back.rollback.target.value();
     const std::string database = change::identify(session).name;
-    require_word(
-        database, options.common.confirm, database + " will be rolled back to " + back.target
-    );
+    require_word(database, options.common.confirm, database + " will be rolled back to " + target);
     const change::Site site = options.common.site(context);
     lock.work_on(record.id());
     if (back.earlier_change.empty()) {
-        change::take_phases_back(site, record, back.target, why);
+        change::take_phases_back(site, record, back.rollback);
     } else {
         ChangeOptions earlier = options.common;
         earlier.id = back.earlier_change;
         change::Record other = earlier.record(context, change::Record::Trust::any);
-        change::take_phases_back(site, record, other, lock, back.target, why);
+        change::take_phases_back(site, record, other, lock, back.rollback);
     }
     print(
         context,
         {{"change", record.id()},
          {"way", "downgrade"},
-         {"why", why},
-         {"revision", back.target},
+         {"why", back.rollback.why},
+         {"revision", target},
          {"settled_from_quarantine", settle_refused(context, record.id())}},
         fmt::format(
             "{} is at {}; next: tapline-central change status {}\n",
             database,
-            back.target,
+            target,
             back.earlier_change.empty() ? record.id() : back.earlier_change
         )
     );
@@ -203,7 +201,7 @@ void recover(const Context& context, const RecoverOptions& options) {
     const std::string directory = options.common.changes(context);
     change::Lock lock(directory, "recover", change::change_author().who);
     change::Record record = options.common.record(context, change::Record::Trust::any);
-    const change::Change found = change::fold(record.id(), record.events());
+    const change::Change found = change::fold(record);
     change::require_recoverable(directory, found, options.phases);
     const change::Plan& plan = found.planned();
     pg::Session session(context.connect_options());
@@ -214,7 +212,7 @@ void recover(const Context& context, const RecoverOptions& options) {
         return recover_phases(context, options, session, record, lock);
     }
     const change::WayBack choice = change::choose_way_back(session, record, options.by_restore);
-    const std::string way = change::name_of(choice.way);
+    const std::string way = to_string(choice.way);
     std::cerr << fmt::format("{}: {} ({})\n", found.id, way, choice.why);
     change::Restored restored;
     if (choice.way != change::Way::nothing) {
@@ -232,7 +230,7 @@ void recover(const Context& context, const RecoverOptions& options) {
         restored = take_back(context, options, session, record, choice);
     } else {
         change::withdraw_cut_restore(context.connect_options(), record);
-        change::end_hold(context.connect_options(), "change " + found.id);
+        change::end_hold(context.connect_options(), found.id);
         if (choice.swapped) {
             restored = change::restored_before(record);
         }
@@ -240,7 +238,7 @@ void recover(const Context& context, const RecoverOptions& options) {
     const auto lost_files = change::lost_files_of(record);
     const std::int64_t settled = settle_refused(context, found.id);
     record.add(
-        "recovered",
+        change::EventKind::recovered,
         {{"way", way},
          {"failed_is_kept_as", restored.kept},
          {"settings_left", restored.settings_left},

@@ -59,7 +59,7 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
 void run_rehearsal(Context& context, const ChangeOptions& options) {
     const change::Lock lock(options.changes(context), "rehearse", change::change_author().who);
     change::Record record = options.record(context);
-    const change::Change found = change::fold(record.id(), record.events());
+    const change::Change found = change::fold(record);
     refuse_finished_change(found, "rehearsed");
     const change::Plan& plan = found.planned();
     const change::Rehearsal result =

@@ -66,14 +66,13 @@ void check_options(const change::Change& found, const RunOptions& options) {
 }
 
 std::string hold_text(
-    const change::Plan& plan, const RunOptions& options, const std::vector<change::Gate>& gates
+    const change::Plan& plan, const RunOptions& options, const pg::ConnectOptions& connect
 ) {
-    const bool has_no_holds =
-        std::ranges::count(gates, std::string(change::no_holds_yet), &change::Gate::measured) > 0;
+    pg::Session session(connect);
     const bool converts_online = !plan.conversion.empty() && !options.hold_all &&
                                  plan.backup_outside_hold && !plan.outside_hold.empty() &&
                                  plan.kept_in_hold.empty();
-    return has_no_holds || converts_online
+    return !change::has_holds(session) || converts_online
                ? "without a hold"
                : fmt::format(
                      "with taps on hold for up to {} min (longer if the steps need it)",
@@ -84,7 +83,7 @@ std::string hold_text(
 void run_change(Context& context, const RunOptions& options) {
     change::Lock lock(options.common.changes(context), "run", change::change_author().who);
     change::Record record = options.common.record(context);
-    change::Change found = change::fold(record.id(), record.events());
+    change::Change found = change::fold(record);
     refuse_finished_change(found, "run");
     const change::MigrateOptions how = options.read();
     check_options(found, options);
@@ -116,17 +115,17 @@ void run_change(Context& context, const RunOptions& options) {
             found.id,
             counted(plan.steps.size(), "step"),
             plan.database,
-            hold_text(plan, options, gates)
+            hold_text(plan, options, site.connect)
         )
     );
     const auto [good, final_gates] = change::run_confirmed(site, how, record, set, lock);
-    found = change::fold(record.id(), record.events());
+    found = change::fold(record);
     context.exit_code = good ? 0 : 5;
     print(
         context,
         {{"change", found.id},
          {"state", change::to_string(found.state)},
-         {"failure", found.failure},
+         {"failure", found.failure.message},
          {"backup", found.backup},
          {"gates", change::gates_json(final_gates)}},
         good ? fmt::format("{} is closed: every step ran, and the checks passed\n", found.id)
@@ -136,7 +135,7 @@ void run_change(Context& context, const RunOptions& options) {
                    found.id,
                    *site.run.stop ? "was interrupted" : "FAILED",
                    found.state == change::State::recovered ? "the watch rolled it back"
-                                                           : found.failure,
+                                                           : found.failure.message,
                    *site.run.stop ? "you stopped the run. The open transaction was rolled back, "
                                     "and earlier commits stay. `change run` resumes there\n"
                                   : "",

@@ -75,7 +75,7 @@ void throw_unless_closed(const change::ApplyResult& result) {
             throw Error(
                 ErrorKind::data,
                 "change_failed",
-                fmt::format("{} failed: {}", id, result.change.failure),
+                fmt::format("{} failed: {}", id, result.change.failure.message),
                 fmt::format(
                     "run setup again to resume, or roll back with `tapline-central change recover "
                     "{}`",

@@ -1,1 +1,1 @@
-tapline_library(tapline_hold SOURCES buffer.cpp hold.cpp LINK tapline_pg)
+tapline_library(tapline_hold SOURCES buffer.cpp hold.cpp owner.cpp LINK tapline_pg)

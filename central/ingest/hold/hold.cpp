@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/hold/buffer.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -115,17 +116,30 @@ std::string freeze_statement(
     );
 }
 
-Hold read(const pg::Row& row) {
+struct HoldRow {
     Hold hold;
-    hold.id = row.integer(0);
-    hold.reason = row.text(1);
-    hold.opened_by = row.text(2);
-    hold.opened_at = row.text(3);
-    hold.ends_at = row.text(4);
-    hold.left_seconds = row.integer(5);
-    hold.drained = row.boolean(6);
-    hold.frozen_role = row.text(7);
-    return hold;
+    bool expired = false;
+};
+
+HoldRow decode_hold(const pg::Row& row) {
+    HoldRow result;
+    Hold& hold = result.hold;
+    pg::decode_into(
+        row,
+        hold.id,
+        hold.reason,
+        hold.opened_by,
+        hold.opened_at,
+        hold.ends_at,
+        hold.left_seconds,
+        hold.drained,
+        hold.frozen_role,
+        result.expired
+    );
+    const DecodedReason decoded = decode_reason(hold.reason);
+    hold.owner = decoded.owner;
+    hold.reason = decoded.reason;
+    return result;
 }
 
 /// Gives back what holds that are over have frozen: these roles.
@@ -155,11 +169,12 @@ Tidied tidy(pg::Session& session) {
     Tidied tidied;
     const pg::Result rows = session.run(find_sql);
     if (!rows.empty()) {
-        if (rows[0].boolean(8)) {
-            session.query(close_sql, rows[0].integer(0), "its time was over");
-            tidied.ended = read(rows[0]);
+        const auto [hold, expired] = decode_hold(rows[0]);
+        if (expired) {
+            session.query(close_sql, hold.id, "its time was over");
+            tidied.ended = hold;
         } else {
-            tidied.open = read(rows[0]);
+            tidied.open = hold;
         }
     }
     tidied.thawed = thaw(session);
@@ -220,14 +235,21 @@ std::vector<Keeper> read_keepers(pg::Session& session, const char* only = nullpt
     std::vector<Keeper> keepers;
     for (const pg::Row row : session.query(keepers_sql, only)) {
         Keeper one;
-        one.controller = row.text(0);
-        one.journal = row.text(1);
-        one.depth = row.integer(2);
-        if (const auto free_bytes = row.optional_integer(3)) {
-            one.buffer_seconds = buffer_seconds(*free_bytes, row.integer(6));
+        std::optional<std::int64_t> free_bytes;
+        std::int64_t pours_per_hour = 0;
+        pg::decode_into(
+            row,
+            one.controller,
+            one.journal,
+            one.depth,
+            free_bytes,
+            one.seen_seconds,
+            one.told,
+            pours_per_hour
+        );
+        if (free_bytes) {
+            one.buffer_seconds = buffer_seconds(*free_bytes, pours_per_hour);
         }
-        one.seen_seconds = row.integer(4);
-        one.told = row.boolean(5);
         keepers.push_back(std::move(one));
     }
     return keepers;
@@ -358,7 +380,7 @@ Hold open(pg::Session& session, const OpenOptions& options) {
         }
         session.query(
             insert_sql,
-            options.reason,
+            encode_reason(options.owner, options.reason),
             options.who,
             std::int64_t{options.length.count()},
             spread_s(options),
@@ -374,7 +396,8 @@ Hold open(pg::Session& session, const OpenOptions& options) {
 
 std::optional<Hold> take_over(pg::Session& session, const OpenOptions& options) {
     const std::int64_t length_s = options.length.count();
-    if (session.query(take_over_sql, options.reason, length_s, spread_s(options)).affected() == 0) {
+    const std::string reason = encode_reason(options.owner, options.reason);
+    if (session.query(take_over_sql, reason, length_s, spread_s(options)).affected() == 0) {
         return std::nullopt;
     }
     return await_quiet(session, options.freeze_role);
@@ -398,6 +421,11 @@ std::optional<Hold> current(pg::Session& session) {
         open->drained = true;
     }
     return open;
+}
+
+std::optional<DecodedReason> current_reason(pg::Session& session) {
+    const auto stored = session.run("SELECT tapline.hold_reason()")[0].optional_text(0);
+    return stored ? std::optional(decode_reason(*stored)) : std::nullopt;
 }
 
 bool prolong(pg::Session& session, std::chrono::seconds least, std::chrono::seconds more) {

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "central/ingest/hold/owner.hpp"
 #include "common/error.hpp"
 
 namespace tapline::hold {
@@ -35,6 +36,7 @@ struct OpenOptions {
     std::string freeze_role;  ///< empty: none
     bool despite_space = false;
     std::string who;
+    Owner owner{};  ///< a change needs no `reason`
 };
 
 /// One journal, as its controller last reported.
@@ -70,6 +72,7 @@ struct Hold {
     std::int64_t left_seconds = 0;
     bool drained = false;
     std::string frozen_role;
+    Owner owner{};
 };
 
 /// Sessions of the role in this database, and the SQL that would freeze it.
@@ -89,7 +92,7 @@ struct Freeze {
 /// COMMIT leaves a hold that `close` or its time ends.
 Hold open(pg::Session& session, const OpenOptions& options);
 
-/// Makes the open hold that has this reason last for `length` from now, and waits as open does.
+/// Makes the open hold of this owner last for `length` from now, and waits as open does.
 /// Closing it and opening another would let writers in between. nullopt: there is no such hold.
 [[nodiscard]] std::optional<Hold> take_over(pg::Session& session, const OpenOptions& options);
 
@@ -98,6 +101,9 @@ Hold open(pg::Session& session, const OpenOptions& options);
 
 /// nullopt: none is open. One whose time is over is closed by this, and its role given back.
 [[nodiscard]] std::optional<Hold> current(pg::Session& session);
+
+/// Unlike current(), this neither locks nor writes.
+[[nodiscard]] std::optional<DecodedReason> current_reason(pg::Session& session);
 
 /// Without what was written off or shut out: no hold waits for that.
 [[nodiscard]] std::vector<Keeper> keepers(pg::Session& session);

@@ -52,14 +52,14 @@ std::string quoted(pg::Session& session, const std::string& name) {
 
 }  // namespace
 
-std::vector<std::string> read_properties(
+std::vector<Property> read_properties(
     pg::Session& session, const std::string& of, const std::string& to
 ) {
-    std::vector<std::string> all;
+    std::vector<Property> all;
     for (const std::string_view sql : {settings_sql, rights_sql, rest_sql}) {
         const pg::Result statements = session.query(sql, of, to);
         for (const pg::Row statement : statements) {
-            all.emplace_back(statement.text(0));
+            all.push_back({std::string(statement.text(0)), sql == settings_sql});
         }
     }
     return all;
@@ -67,7 +67,11 @@ std::vector<std::string> read_properties(
 
 std::vector<std::string> read_properties(pg::Session& session) {
     const std::string own(session.run("SELECT current_database()")[0].text(0));
-    return read_properties(session, own, std::string(any_name));
+    std::vector<std::string> statements;
+    for (const Property& property : read_properties(session, own, std::string(any_name))) {
+        statements.push_back(property.sql);
+    }
+    return statements;
 }
 
 std::vector<std::string> apply_properties(

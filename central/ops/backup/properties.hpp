@@ -8,9 +8,14 @@
 
 namespace tapline::backup {
 
+struct Property {
+    std::string sql;
+    bool is_setting = false;  ///< only a superuser may apply some of these
+};
+
 /// Of the database `of`, as statements that give them to `to`. Both are on the session's server, or
 /// will be.
-[[nodiscard]] std::vector<std::string> read_properties(
+[[nodiscard]] std::vector<Property> read_properties(
     pg::Session& session, const std::string& of, const std::string& to
 );
 

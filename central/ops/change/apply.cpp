@@ -39,7 +39,7 @@ Record plan_or_resume(const Site& site, PlanRequest request) {
         if (is_same_plan(open->planned(), planned.plan)) {
             return earlier;
         }
-        earlier.add("abandoned", {{"reason", "the plan is out of date and is replaced"}});
+        earlier.add(EventKind::abandoned, {{"reason", "the plan is out of date and is replaced"}});
     }
     return record_plan(site.connect, site.settings, directory, planned);
 }
@@ -87,7 +87,7 @@ class ApplySequence {
     }
 
   private:
-    [[nodiscard]] Change recorded() const { return fold(record_.id(), record_.events()); }
+    [[nodiscard]] Change recorded() const { return fold(record_); }
 
     /// The change as it will be after the confirmation. Nobody approves before seeing the summary.
     [[nodiscard]] Change as_confirmed() const {

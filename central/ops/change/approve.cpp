@@ -47,7 +47,7 @@ void check_approval(
 }
 
 void approve(Record& record, const Change& found, const std::string& role) {
-    record.add("approved", {{"as", role}, {"plan", found.planned().digest}});
+    record.add(EventKind::approved, {{"as", role}, {"plan", found.planned().digest}});
 }
 
 }  // namespace tapline::change

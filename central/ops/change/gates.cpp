@@ -481,10 +481,13 @@ class Measuring {
         if (!has_holds(session_)) {
             return {"room", true, no_holds_yet, ""};
         }
-        const std::string held(session_.run("SELECT tapline.hold_reason()")[0].text(0));
-        if (!held.empty() && held != "change " + input_.change.id) {
+        const auto held = hold::current_reason(session_);
+        if (held && held->owner.change_id != input_.change.id) {
             return {
-                "room", false, "another hold is open: " + held, "run `tapline-central hold close`"};
+                "room",
+                false,
+                "another hold is open: " + held->reason,
+                "run `tapline-central hold close`"};
         }
         if (const Gate time = enough_time(); !time.open) {
             return time;

@@ -37,7 +37,7 @@ class Migration final : private revision::Company {
           options_(options),
           record_(record),
           set_(set),
-          change_(fold(record.id(), record.events())),
+          change_(fold(record)),
           settings_(change_.planned().settings),
           run_(site.run),
           watch_(site, record) {
@@ -51,10 +51,10 @@ class Migration final : private revision::Company {
                 phases_.emplace(site_, record_);
             }
             if (!apply() || !watch_on()) {
-                notify(site_.settings, record_, "failed", change_now().failure);
+                notify(site_.settings, record_, "failed", change_now().failure.message);
                 return false;
             }
-            record_.add("closed", {{"heads", heads_now(set_, run_.connect)}});
+            record_.add(EventKind::closed, {{"heads", heads_now(set_, run_.connect)}});
             drop_old_copy();
             announce(run_.connect, record_);
             notify(site_.settings, record_, "finished");
@@ -68,7 +68,7 @@ class Migration final : private revision::Company {
     }
 
   private:
-    [[nodiscard]] Change change_now() const { return fold(record_.id(), record_.events()); }
+    [[nodiscard]] Change change_now() const { return fold(record_); }
 
     void obey_watch() {
         try {
@@ -125,7 +125,7 @@ class Migration final : private revision::Company {
                 say("the hold has ended");
             }
         } else {
-            end_hold(run_.connect, "change " + change_.id);  // of a run that was killed
+            end_hold(run_.connect, change_.id);  // of a run that was killed
         }
     }
 
@@ -165,13 +165,15 @@ class Migration final : private revision::Company {
 
     /// The runner announces a step before it asks for the step's first piece. That line waits until
     /// the hold has been opened or ended, or the step would seem to run on the wrong side of it.
-    void relay(const std::string& line) {
-        announce_step();
-        if (line.starts_with("upgrade ")) {
+    void defer_announcements(revision::RunOptions& run) {
+        run.announce_step = [this](const std::string& line) {
+            announce_step();
             unannounced_ = line;
-        } else {
+        };
+        run.say = [this](const std::string& line) {
+            announce_step();
             say(line);
-        }
+        };
     }
 
     void announce_step() {
@@ -264,7 +266,7 @@ class Migration final : private revision::Company {
             );
             const Fingerprint rows = others.look_at_all(session, columns.get<Columns>());
             record_.add(
-                "left",
+                EventKind::left,
                 {{"rows", rows},
                  {"snapshot", pg::snapshot_of(session)},
                  {"others_wrote", others.wrote()}}
@@ -290,7 +292,7 @@ class Migration final : private revision::Company {
             return true;
         }
         record_.add(
-            "failed",
+            EventKind::failed,
             {{"code", seen.advice == Advice::recover ? "recover_now" : "decide"},
              {"message",
               fmt::format(
@@ -333,7 +335,7 @@ class Migration final : private revision::Company {
             store, site_.work, {revision::who(), record_.id(), change_.planned().title}
         );
         record_.add(
-            "backup",
+            EventKind::backup,
             {{"backup", made.id},
              {"sha256", made.sha256},
              {"took_ms", made.took_ms},
@@ -355,7 +357,7 @@ class Migration final : private revision::Company {
     void run_steps(OthersWatch& others) {
         revision::RunOptions run = run_;
         run.company = this;
-        run.say = [this](const std::string& line) { relay(line); };
+        defer_announcements(run);
         run.stop = phases_ ? &phases_->halt() : run_.stop;
         others_ = &others;
         if (has_one_hold()) {
@@ -381,7 +383,9 @@ class Migration final : private revision::Company {
                 current = progress.revision.id;
                 const auto lock = phases_ ? std::unique_lock(phases_->record_mutex())
                                           : std::unique_lock<std::mutex>();
-                record_.add("step", {{"id", current}, {"statements", progress.statements}});
+                record_.add(
+                    EventKind::step, {{"id", current}, {"statements", progress.statements}}
+                );
             }
             if (phases_) {
                 return;
@@ -416,7 +420,7 @@ class Migration final : private revision::Company {
         for (const auto& step : report.steps) {
             steps.push_back({{"id", step.id}, {"ms", step.duration.count()}});
         }
-        record_.add("migrated", {{"steps", steps}, {"heads", report.heads}});
+        record_.add(EventKind::migrated, {{"steps", steps}, {"heads", report.heads}});
         // An adopted database says from now on what it is, in its backups too.
         static_cast<void>(access::set_environment(
             runner.session(), access::environment_of(runner.session()).environment
@@ -433,7 +437,7 @@ class Migration final : private revision::Company {
         const Judgement health = watch_.look();
         const bool sound = health.advice < Advice::recover;
         record_.add(
-            "checked",
+            EventKind::checked,
             {{"drift", drift},
              {"smoke", smoke},
              {"health", health.reasons},
@@ -443,8 +447,8 @@ class Migration final : private revision::Company {
             return true;
         }
         record_.add(
-            "failed",
-            {{"code", "checks"},
+            EventKind::failed,
+            {{"code", post_checks_code},
              {"message",
               "every step ran, but afterwards: " + (!drift.empty()   ? drift.front()
                                                     : !smoke.empty() ? smoke.front()
@@ -455,7 +459,7 @@ class Migration final : private revision::Company {
 
     void fail(const Error& error) {
         record_.add(
-            "failed",
+            EventKind::failed,
             {{"code", error.code()},
              {"sqlstate", error.sqlstate()},
              {"message", without_rows(error.what())},
@@ -477,7 +481,7 @@ class Migration final : private revision::Company {
     Hourly hourly_;
     OthersWatch* others_ = nullptr;  ///< while the steps run
     bool in_pieces_ = false;
-    std::string unannounced_;  ///< see relay()
+    std::string unannounced_;  ///< see defer_announcements()
     std::optional<ChangeHold> hold_;
 };
 

@@ -60,7 +60,7 @@ void notify(
     if (settings.webhooks.empty() && settings.slack_webhooks.empty()) {
         return;
     }
-    const Change found = fold(record.id(), record.events());
+    const Change found = fold(record);
     const std::map<std::string, std::string> words{
         {"change", found.id},
         {"title", found.planned().title},
@@ -93,7 +93,7 @@ void notify(
     for (const std::string& url : settings.slack_webhooks) {
         tell(url, Json{{"text", text}});
     }
-    record.add("notice", {{"about", event}, {"text", text}, {"told", told}});
+    record.add(EventKind::notice, {{"about", event}, {"text", text}, {"told", told}});
 }
 
 void announce(const pg::ConnectOptions& connect, const Record& record) {
@@ -101,7 +101,7 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
     if (!has_table(session, "tapline.setting")) {
         return;
     }
-    const Change found = fold(record.id(), record.events());
+    const Change found = fold(record);
     const Window& window = found.planned().window;
     if (is_over(found.state) || window.from.empty()) {
         session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");

@@ -54,12 +54,12 @@ std::map<std::string, std::int64_t> index_sizes(
 
 /// Of the first change of this conversion that is still in the database; null: there is none.
 Json stored_baseline(const Record& own) {
-    const Plan plan = fold(own.id(), own.events()).planned();
+    const Plan plan = fold(own).planned();
     const auto directory = own.directory().parent_path();
     for (const std::string& id : list_changes(directory)) {
         const Record record(directory, id, {}, Record::Trust::any);
-        const Change change = fold(id, record.events());
-        const auto event = std::ranges::find(record.events(), "baseline", &Event::kind);
+        const Change change = fold(record);
+        const auto event = std::ranges::find(record.events(), EventKind::baseline, &Event::kind);
         if (event != record.events().end() && is_of_one_database(change, plan) &&
             change.planned().conversion == plan.conversion && change.state != State::recovered) {
             return event->data;
@@ -76,7 +76,7 @@ PhaseWatch::PhaseWatch(const Site& site, Record& record) : site_(site), record_(
         baseline_ = Meter().read(health(session));
         baseline_.index_bytes = index_sizes(session, {});
         record.add(
-            "baseline",
+            EventKind::baseline,
             {{"failing_percent", baseline_.failing_percent},
              {"seconds", baseline_.seconds},
              {"index_bytes", baseline_.index_bytes}}
@@ -147,7 +147,7 @@ void PhaseWatch::look(Moment moment) {
     if (halt_ || told_.size() > known) {
         const char* word = reaction_words[static_cast<int>(verdict_.reaction)];
         const std::string text = fmt::format("{}: {}", word, joined(verdict_.reasons, "; "));
-        record_.add("watched", {{"advice", word}, {"reasons", verdict_.reasons}});
+        record_.add(EventKind::watched, {{"advice", word}, {"reasons", verdict_.reasons}});
         std::cerr << text + "\n";
         notify(site_.settings, record_, "watch", text);
     }
@@ -205,7 +205,7 @@ void PhaseWatch::watch(std::chrono::seconds length) {
         throw Error(*error);
     }
     if (halt_) {
-        record_.add("watched", {{"advice", "fine"}, {"stopped_early", true}});
+        record_.add(EventKind::watched, {{"advice", "fine"}, {"stopped_early", true}});
     }
 }
 
@@ -233,7 +233,12 @@ void PhaseWatch::react(std::chrono::seconds patience) {
     if (const auto position = rekey::find_position(session)) {
         const std::size_t phases = verdict_.reaction == Reaction::back_all ? position->whole : 1;
         take_phases_back(
-            site_, record_, rekey::step_before(*position, phases), joined(verdict_.reasons, "; ")
+            site_,
+            record_,
+            {Way::downgrade,
+             joined(verdict_.reasons, "; "),
+             RollbackOption::none,
+             rekey::step_before(*position, phases)}
         );
     }
 }

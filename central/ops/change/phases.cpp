@@ -6,6 +6,7 @@
 
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/notice.hpp"
+#include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/rollback/way_back.hpp"
 #include "central/schema/rekey/files.hpp"
 #include "central/schema/rekey/retreat.hpp"
@@ -95,12 +96,12 @@ std::string progress_of(const pg::ConnectOptions& connect) {
 /// One change's part of a rollback of phases. The constructor refuses one that isn't proven.
 class Retreat {
   public:
-    Retreat(const Site& site, Record& record, std::string target, std::string why)
+    Retreat(const Site& site, Record& record, RollbackStarted rollback)
         : site_(site),
           record_(record),
-          plan_(fold(record.id(), record.events()).planned()),
-          target_(std::move(target)),
-          why_(std::move(why)),
+          plan_(fold(record).planned()),
+          rollback_(std::move(rollback)),
+          target_(rollback_.target.value()),
           partly_(has_step(plan_, target_)) {
         pg::Session session(site.connect);
         if (const WayBack way = choose_way_back(session, record, false); way.way == Way::restore) {
@@ -115,9 +116,7 @@ class Retreat {
         }
     }
 
-    void begin() const {
-        record_.add("recovering", {{"way", "downgrade"}, {"why", why_}, {"to", target_}});
-    }
+    void begin() const { record_.add(EventKind::recovering, rollback_); }
 
     void go() const { retreat_to(site_, plan_, partly_ ? target_ : start_of(plan_)); }
 
@@ -128,34 +127,42 @@ class Retreat {
             go();
         } catch (const Error& error) {
             if (!before.empty() && progress_of(site_.connect) == before) {
-                record_.add("stays", {{"why", without_rows(error.what())}});
+                record_.add(EventKind::stays, {{"why", without_rows(error.what())}});
             }
             throw;
         }
     }
 
     void check() const {
-        end_hold(site_.connect, "change " + record_.id());
+        end_hold(site_.connect, record_.id());
         require_no_drift(site_, plan_);
     }
 
     void end() const {
-        const std::string message = fmt::format("{}{}: {}", stepped_back_words, target_, why_);
+        const std::string message = legacy::stepped_back_message(target_, rollback_.why);
         if (partly_) {
-            record_.add("stepped_back", {{"to", target_}, {"message", message}});
+            record_.add(
+                EventKind::stepped_back,
+                {{"to", target_}, {"message", message}, {"option", rollback_.option}}
+            );
         } else {
-            record_.add("recovered", {{"way", "downgrade"}});
+            record_.add(EventKind::recovered, {{"way", "downgrade"}});
             announce(site_.connect, record_);
         }
-        notify(site_.settings, record_, partly_ ? "failed" : "recovered", partly_ ? message : why_);
+        notify(
+            site_.settings,
+            record_,
+            partly_ ? "failed" : "recovered",
+            partly_ ? message : rollback_.why
+        );
     }
 
   private:
     const Site& site_;
     Record& record_;
     Plan plan_;
+    RollbackStarted rollback_;
     std::string target_;
-    std::string why_;
     bool partly_;  ///< some of the change's steps stay
 };
 
@@ -198,14 +205,12 @@ void take_conversion_back(
         refuse_to_lose_keys(session, conversion);  // only now can no program add one
     }
     retreat_to(site, plan, start_of(plan));
-    end_hold(site.connect, "change " + change.id);  // of a killed run with --hold-all
+    end_hold(site.connect, change.id);  // of a killed run with --hold-all
     require_no_drift(site, plan);
 }
 
-void take_phases_back(
-    const Site& site, Record& record, const std::string& target, const std::string& why
-) {
-    const Retreat retreat(site, record, target, why);
+void take_phases_back(const Site& site, Record& record, const RollbackStarted& rollback) {
+    const Retreat retreat(site, record, rollback);
     retreat.begin();
     retreat.go_or_stay();
     retreat.check();
@@ -213,15 +218,10 @@ void take_phases_back(
 }
 
 void take_phases_back(
-    const Site& site,
-    Record& later,
-    Record& earlier,
-    Lock& lock,
-    const std::string& target,
-    const std::string& why
+    const Site& site, Record& later, Record& earlier, Lock& lock, const RollbackStarted& rollback
 ) {
-    const Retreat first(site, later, target, why);
-    const Retreat second(site, earlier, target, why);
+    const Retreat first(site, later, rollback);
+    const Retreat second(site, earlier, rollback);
     first.begin();
     first.go_or_stay();
     first.check();
@@ -235,10 +235,8 @@ void take_phases_back(
     second.end();
 }
 
-PhasesBack find_phases(
-    pg::Session& session, const Record& record, std::size_t count, const std::string& why
-) {
-    const Change change = fold(record.id(), record.events());
+PhasesBack find_phases(pg::Session& session, const Record& record, RollbackOption option) {
+    const Change change = fold(record);
     const Plan& plan = change.planned();
     const auto refuse = [&](const char* reason) {
         return Error(
@@ -251,27 +249,29 @@ PhasesBack find_phases(
     const auto position = plan.conversion.empty() ? std::nullopt : rekey::find_position(session);
     // A repeated command must end where the killed one would have, and not further down. The
     // target of another command, or of the watch, may be much further down than this one asks for.
-    const Json& cut = change.unfinished_rollback();
+    const auto& unfinished = change.unfinished_rollback();
     const std::string begun =
-        cut.is_object() && cut.value("why", "") == why ? cut.value("to", "") : "";
+        unfinished && unfinished->option == option ? unfinished->target.value_or("") : "";
     if (!position || (begun.empty() && !has_step(plan, rekey::step_before(*position, 0)))) {
         throw refuse("the change hasn't applied any generated phase of a key conversion");
     }
+    const std::size_t count = option == RollbackOption::two_phases ? 2 : 1;
     const std::string target = begun.empty() ? rekey::step_before(*position, count) : begun;
     if (begun.empty() && target == rekey::step_before(*position, 0)) {
         throw refuse("only the conversion's key maps are left");
     }
+    const RollbackStarted rollback{Way::downgrade, legacy::reason_for(option), option, target};
     if (has_step(plan, target) || target == start_of(plan)) {
-        return {target, ""};
+        return {rollback, ""};
     }
     for (const Change& other : changes_of_database(record.directory().parent_path(), plan)) {
         // A kill may have come after this rollback was recorded in the earlier change too.
-        const Json& its = other.unfinished_rollback();
-        const bool follows = its.is_object() && its.value("to", "") == target;
+        const auto& its = other.unfinished_rollback();
+        const bool follows = its && its->target == target;
         if ((other.state == State::closed || follows) &&
             other.planned().conversion == plan.conversion &&
             has_step(other.planned(), start_of(plan))) {
-            return {target, other.id};
+            return {rollback, other.id};
         }
     }
     throw refuse("the previous change doesn't consist of phases of this conversion");

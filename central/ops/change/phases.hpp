@@ -11,10 +11,6 @@
 
 namespace tapline::change {
 
-/// Change records hold these words, and `change status` recognises them there.
-inline constexpr std::string_view stepped_back_words = "it was rolled back to ";
-inline constexpr std::string_view asked_for_phases = "asked for by --phases ";
-
 /// If the steps are such phases, it says so in the plan and puts them outside the hold.
 void place_phases(
     const revision::LineageSet& set, const std::vector<revision::PartStep>& steps, Plan& plan
@@ -28,29 +24,22 @@ void take_conversion_back(
 
 /// Back to the target, or to where the change began if the target is below that; records and
 /// announces it. Throws Error{refused, "no_way_back"} without a proven downgrade, and as above.
-void take_phases_back(
-    const Site& site, Record& record, const std::string& target, const std::string& why
-);
+void take_phases_back(const Site& site, Record& record, const RollbackStarted& rollback);
 
 /// The same for a target that lies in the earlier of two changes.
 void take_phases_back(
-    const Site& site,
-    Record& later,
-    Record& earlier,
-    Lock& lock,
-    const std::string& target,
-    const std::string& why
+    const Site& site, Record& later, Record& earlier, Lock& lock, const RollbackStarted& rollback
 );
 
 struct PhasesBack {
-    std::string target;
+    RollbackStarted rollback;
     std::string earlier_change;  ///< that has one of the phases; empty: none
 };
 
-/// For the newest one or two phases. why: as for take_phases_back. Changes nothing. Throws
+/// Plans the rollback of the newest one or two phases. Changes nothing. Throws
 /// Error{refused, "no_such_phase"}.
 [[nodiscard]] PhasesBack find_phases(
-    pg::Session& session, const Record& record, std::size_t count, const std::string& why
+    pg::Session& session, const Record& record, RollbackOption option
 );
 
 }  // namespace tapline::change

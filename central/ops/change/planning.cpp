@@ -19,6 +19,7 @@
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/preflight/settling.hpp"
+#include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
@@ -306,6 +307,35 @@ void refuse_templates(const LineageSet& set, const std::vector<revision::PartSte
     }
 }
 
+/// Adds what the review needs to know, because the revision files may be gone when it is read.
+void add_review_facts(const revision::Revision& file, Json& step) {
+    Json& allowances = step["allowances"] = Json::array();
+    for (const revision::Allowance& allowance : file.upgrade.allowances) {
+        allowances.push_back(fmt::format("{}: {}", allowance.hazard, allowance.reason));
+    }
+    Json& statements = step.at("statements");
+    for (const revision::Piece& piece : revision::pieces_of(file, revision::Direction::upgrade)) {
+        for (std::size_t i = piece.first; i < piece.end && i < statements.size(); ++i) {
+            statements[i]["commits_separately"] = piece.kind != revision::Piece::Kind::together;
+        }
+    }
+}
+
+Json describe_statements(
+    pg::Session& session,
+    const LineageSet& set,
+    const AppliedHeads& heads,
+    const std::vector<revision::PartStep>& steps
+) {
+    Json statements = preflight::dry_run_json(session, set, {heads, steps});
+    for (std::size_t i = 0; i < steps.size(); ++i) {
+        add_review_facts(
+            set[steps[i].part].lineage.at(steps[i].step.id), statements.at("steps").at(i)
+        );
+    }
+    return statements;
+}
+
 std::string plan_sql(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
     std::string text;
     for (const auto& step : steps) {
@@ -359,7 +389,7 @@ Planned make_plan(
     refuse_templates(set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
     plan.steps = step_keys(set, steps);
-    made.statements = preflight::dry_run_json(session, set, {plan.begins_at, steps});
+    made.statements = describe_statements(session, set, plan.begins_at, steps);
     plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))
                         .at("findings");
     plan.blockers = preflight::blockers_of(session, set, steps);

@@ -48,9 +48,9 @@ std::string at_text(const Json& object, const char* key) {
     return found == object.end() ? "" : value_text(*found);
 }
 
-const Json* last_of(const std::vector<Event>& events, std::string_view kind, const char* key) {
+const Json* last_of(const std::vector<Event>& events, EventKind kind, const char* key) {
     for (auto event = events.rbegin(); event != events.rend(); ++event) {
-        if (event->kind == kind && event->data.contains(key)) {
+        if (event->kind() == kind && event->data.contains(key)) {
             return &event->data.at(key);
         }
     }
@@ -58,12 +58,10 @@ const Json* last_of(const std::vector<Event>& events, std::string_view kind, con
 }
 
 /// A run that goes on after a failure has only the steps that were left.
-std::map<std::string, std::int64_t> step_times(
-    const std::vector<Event>& events, std::string_view kind
-) {
+std::map<std::string, std::int64_t> step_times(const std::vector<Event>& events, EventKind kind) {
     std::map<std::string, std::int64_t> times;
     for (const Event& event : events) {
-        if (event.kind == kind && event.data.contains("steps")) {
+        if (event.kind() == kind && event.data.contains("steps")) {
             for (const Json& step : event.data.at("steps")) {
                 times[step.at("id").get<std::string>()] = step.at("ms").get<std::int64_t>();
             }
@@ -78,8 +76,8 @@ std::string time_text(const std::map<std::string, std::int64_t>& times, const st
 }
 
 std::string steps_table(const Change& change, const std::vector<Event>& events) {
-    const auto rehearsed = step_times(events, "rehearsed");
-    const auto done = step_times(events, "migrated");
+    const auto rehearsed = step_times(events, EventKind::rehearsed);
+    const auto done = step_times(events, EventKind::migrated);
     std::string text;
     if (!change.plan) {
         return text;
@@ -96,7 +94,7 @@ std::string steps_table(const Change& change, const std::vector<Event>& events) 
 }
 
 std::string gates_table(const std::vector<Event>& events) {
-    const Json* gates = last_of(events, "started", "gates");
+    const Json* gates = last_of(events, EventKind::started, "gates");
     if (gates == nullptr) {
         return "";
     }
@@ -114,9 +112,10 @@ std::string gates_table(const std::vector<Event>& events) {
 
 /// Tables of their own, or for programs.
 bool is_told_elsewhere(const Event& event, std::string_view key) {
-    return (event.kind == "started" && key == "gates") ||
-           (event.kind == "planned" && key != "target" && key != "window" && key != "stamp") ||
-           key == "columns" || key == "rows";
+    return (event.kind() == EventKind::started && key == "gates") ||
+           (event.kind() == EventKind::planned && key != "target" && key != "window" &&
+            key != "stamp") ||
+           key == "columns" || key == "rows" || key == "option";
 }
 
 std::string timeline(const std::vector<Event>& events) {
@@ -125,7 +124,7 @@ std::string timeline(const std::vector<Event>& events) {
         text += fmt::format(
             "- {} **{}** {}{}\n",
             plain(event.at),
-            plain(event.kind),
+            plain(event.event),
             plain(event.who),
             event.from.empty() ? "" : " from " + plain(event.from)
         );
@@ -144,19 +143,19 @@ std::string timeline(const std::vector<Event>& events) {
 }  // namespace
 
 std::string way_text(const Change& change, const std::vector<Event>& events, bool cut) {
-    const auto happened = [&events](std::string_view kind) {
+    const auto happened = [&events](EventKind kind) {
         return std::ranges::any_of(events, [kind](const Event& event) {
-            return event.kind == kind;
+            return event.kind() == kind;
         });
     };
     const std::pair<const char*, bool> stages[] = {
         {"plan", true},
-        {"rehearse", change.rehearsal || happened("started")},
+        {"rehearse", change.rehearsal || happened(EventKind::started)},
         {"approve", change.missing_roles().empty()},
-        {"backup", happened("backup")},
-        {"migrate", happened("migrated")},
-        {"verify", happened("closed")}};
-    const bool turned = change.state == State::recovered || !change.taken_back_by.who.empty();
+        {"backup", happened(EventKind::backup)},
+        {"migrate", happened(EventKind::migrated)},
+        {"verify", happened(EventKind::closed)}};
+    const bool turned = change.state == State::recovered || change.is_rolling_back();
     const bool failed = change.state == State::failed || change.is_stopped_by_rehearsal();
     char next = cut || turned || failed ? '!' : is_over(change.state) ? ' ' : '>';
     std::string text;
@@ -166,7 +165,7 @@ std::string way_text(const Change& change, const std::vector<Event>& events, boo
     if (turned) {
         return text + fmt::format("[{}] roll back", is_over(change.state) ? 'x' : cut ? '!' : '>');
     }
-    if (change.state == State::closed && !change.interrupted.is_null()) {
+    if (change.state == State::closed && change.interrupted) {
         return text + "[x] close - [!] roll back";
     }
     return text + (change.state == State::abandoned ? "[x] abandon"
@@ -191,8 +190,8 @@ std::string report_markdown(
         cut && change.state != State::failed ? ", but its process has ended" : "",
         plain(plan.digest)
     );
-    if (!change.failure.empty() && !taken_back_now) {
-        text += fmt::format("| failure | {} |\n", plain(change.failure));
+    if (!change.failure.message.empty() && !taken_back_now) {
+        text += fmt::format("| failure | {} |\n", plain(change.failure.message));
     }
     if (change.is_stopped_by_rehearsal()) {
         text += fmt::format("| rehearsal | FAILED: {} |\n", plain(change.rehearsal_failure));

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/plan/legacy_record.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
@@ -19,49 +20,46 @@ namespace tapline::change {
 
 namespace {
 
-/// What others can't do until the statements that commit together are through (PostgreSQL
-/// 15, 13.3).
-struct Kept {
-    std::set<std::string> out;      ///< nobody can use them
-    std::set<std::string> readers;  ///< nobody can write to them
-    std::set<std::string> written;  ///< nobody can change rows that were written
-    std::set<std::string> large;    ///< the time grows with these
+/// Returns null if the record lacks the statements.
+Json read_planned_steps(const Record& record) {
+    const Json planned = try_parse_json<Json>(file_text(record.directory() / "statements.json"));
+    return planned.contains("steps") ? planned.at("steps") : Json();
+}
 
-    void add(const Json& statement) {
-        for (const Json& lock : statement.at("locks")) {
-            const auto strength = lock.at("lock").get<std::string>();
-            const auto table = lock.at("table").get<std::string>();
-            if (strength == "ACCESS EXCLUSIVE") {
-                out.insert(table);
-            } else if (strength == "SHARE" || strength == "SHARE ROW EXCLUSIVE" || strength == "EXCLUSIVE") {
-                readers.insert(table);
-            } else if (strength == "ROW EXCLUSIVE") {
-                written.insert(table);
-            }
-        }
-        if (const std::string slow = statement.value("grows_with", ""); !slow.empty()) {
-            large.insert(slow);
+void add_locks(const Json& statement, LockWarnings& locks) {
+    for (const Json& lock : statement.at("locks")) {
+        const auto strength = lock.at("lock").get<std::string>();
+        const auto table = lock.at("table").get<std::string>();
+        if (strength == "ACCESS EXCLUSIVE") {
+            locks.unusable.insert(table);
+        } else if (strength == "SHARE" || strength == "SHARE ROW EXCLUSIVE" || strength == "EXCLUSIVE") {
+            locks.read_only.insert(table);
+        } else if (strength == "ROW EXCLUSIVE") {
+            locks.rows_locked.insert(table);
         }
     }
-
-    [[nodiscard]] std::string text() const {
-        std::string text;
-        const auto tell = [&text](std::string_view what, const std::set<std::string>& tables) {
-            if (!tables.empty()) {
-                text += fmt::format("    meanwhile {} {}\n", what, joined(tables));
-            }
-        };
-        tell("nobody can use", out);
-        tell("nobody can write to", readers);
-        tell("only the rows being written are locked in", written);
-        if (!large.empty()) {
-            text += fmt::format("    it takes longer with a larger {}\n", joined(large));
-        } else if (written.empty() && !text.empty()) {
-            text += "    it locks for a moment, whatever the size of the tables\n";
-        }
-        return text;
+    if (const std::string slow = statement.value("grows_with", ""); !slow.empty()) {
+        locks.grows_with.insert(slow);
     }
-};
+}
+
+std::string locks_text(const LockWarnings& locks) {
+    std::string text;
+    const auto append = [&text](std::string_view what, const std::set<std::string>& tables) {
+        if (!tables.empty()) {
+            text += fmt::format("    meanwhile {} {}\n", what, joined(tables));
+        }
+    };
+    append("nobody can use", locks.unusable);
+    append("nobody can write to", locks.read_only);
+    append("only the rows being written are locked in", locks.rows_locked);
+    if (!locks.grows_with.empty()) {
+        text += fmt::format("    it takes longer with a larger {}\n", joined(locks.grows_with));
+    } else if (locks.rows_locked.empty() && !text.empty()) {
+        text += "    it locks for a moment, whatever the size of the tables\n";
+    }
+    return text;
+}
 
 /// As it was planned; what is very long stands in the report.
 std::string indented(const std::string& sql) {
@@ -83,52 +81,39 @@ std::string indented(const std::string& sql) {
 std::string statements_text(const Json& statements, const Plan& plan, const std::string& step) {
     std::string text;
     std::size_t index = 0;
-    Kept together;
+    LockWarnings together;
     for (const Json& statement : statements) {
-        const auto commits = statement.at("commits").get<std::string>();
-        const bool alone = commits == "by itself" || commits == "page by page";
-        if (alone) {
-            text += std::exchange(together, {}).text();
+        const bool is_separate = statement.contains("commits_separately")
+                                     ? statement.at("commits_separately").get<bool>()
+                                     : legacy::commits_separately(statement);
+        if (is_separate) {
+            text += locks_text(std::exchange(together, {}));
         }
         text += indented(statement.value("text", statement.at("sql").get<std::string>()));
         if (is_outside_hold(plan, step, index++)) {
             text += "    this runs while taps are served\n";
         }
-        together.add(statement);
-        if (alone) {
-            text += std::exchange(together, {}).text();
+        add_locks(statement, together);
+        if (is_separate) {
+            text += locks_text(std::exchange(together, {}));
         }
     }
-    return text + together.text();
+    return text + locks_text(together);
 }
 
-/// What lint found and the author let pass, with the reason.
-std::string allowed(const std::string& sql) {
-    constexpr std::string_view mark = "-- tapline: allow ";
-    std::string text;
-    for (auto at = sql.find(mark); at != std::string::npos; at = sql.find(mark, at)) {
-        at += mark.size();
-        text += fmt::format(
-            "lint was silenced: {}\n", printable(sql.substr(at, sql.find('\n', at) - at))
-        );
-    }
-    return text;
-}
-
-/// plan.sql without tapline's own steps, each of which begins with the line "-- ID (FILE)".
-std::string bars_sql(const std::string& sql, const Json& steps) {
-    std::string text;
-    std::istringstream lines(sql);
-    std::size_t next = 0;
-    bool own = false;
-    for (std::string line; std::getline(lines, line);) {
-        if (next < steps.size() &&
-            line.starts_with(fmt::format("-- {} (", steps[next].at("id").get<std::string>()))) {
-            own = steps[next++].at("lineage") == "tapline";
+/// Returns the hazards that the author told lint to ignore, with the reasons.
+std::vector<std::string> lint_allowances(const Record& record, const Json& steps) {
+    std::vector<std::string> allowances;
+    for (const Json& step : steps) {
+        if (!step.contains("allowances")) {
+            return legacy::lint_allowances(file_text(record.directory() / "plan.sql"), steps);
         }
-        text += own ? "" : line + "\n";
+        if (step.at("lineage") != "tapline") {
+            const auto of_step = step.at("allowances").get<std::vector<std::string>>();
+            allowances.insert(allowances.end(), of_step.begin(), of_step.end());
+        }
     }
-    return text;
+    return allowances;
 }
 
 std::map<std::string, std::int64_t> rehearsed_ms(const Change& found) {
@@ -206,8 +191,8 @@ std::string fenced_section(const char* title, const char* language, const std::s
 }  // namespace
 
 std::string review_text(const Record& record, const Change& found) {
-    const Json planned = try_parse_json<Json>(file_text(record.directory() / "statements.json"));
-    if (planned.is_discarded() || !planned.contains("steps")) {
+    const Json steps = read_planned_steps(record);
+    if (steps.is_null()) {
         return {};
     }
     const auto times = rehearsed_ms(found);
@@ -217,7 +202,7 @@ std::string review_text(const Record& record, const Change& found) {
     }
     std::vector<std::string> own;
     std::int64_t own_ms = 0;
-    for (const Json& step : planned.at("steps")) {
+    for (const Json& step : steps) {
         const auto id = step.at("id").get<std::string>();
         const auto time = times.find(id);
         const std::string took =
@@ -242,14 +227,28 @@ std::string review_text(const Record& record, const Change& found) {
     for (const std::string& line : found.planned().kept_in_hold) {
         text += printable(line) + "\n";
     }
-    return text +
-           allowed(bars_sql(file_text(record.directory() / "plan.sql"), planned.at("steps"))) +
-           way_back_text(found) + found.several_roles();
+    for (const std::string& allowance : lint_allowances(record, steps)) {
+        text += fmt::format("lint was silenced: {}\n", printable(allowance));
+    }
+    return text + way_back_text(found) + found.several_roles();
 }
 
 std::string review_sections(const Record& record, const Change& found) {
     return fenced_section("Locks and rollback", "", review_text(record, found)) +
            fenced_section("SQL", "sql", file_text(record.directory() / "plan.sql"));
+}
+
+LockWarnings lock_warnings(const Record& record) {
+    LockWarnings locks;
+    for (const Json& step : read_planned_steps(record)) {
+        if (step.at("lineage") == "tapline") {
+            continue;
+        }
+        for (const Json& statement : step.at("statements")) {
+            add_locks(statement, locks);
+        }
+    }
+    return locks;
 }
 
 }  // namespace tapline::change

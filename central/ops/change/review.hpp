@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "central/ops/plan/lock_warnings.hpp"
 #include "central/ops/plan/planned.hpp"
 
 namespace tapline::change {
@@ -13,5 +14,8 @@ namespace tapline::change {
 
 /// The same and the whole SQL as it was planned, in Markdown for the report.
 [[nodiscard]] std::string review_sections(const Record& record, const Change& found);
+
+/// Returns the warnings of all steps except tapline's own.
+[[nodiscard]] LockWarnings lock_warnings(const Record& record);
 
 }  // namespace tapline::change

@@ -20,7 +20,7 @@ Record record_plan(
 ) {
     Record record = Record::begin(directory, change_author());
     record.add(
-        "planned",
+        EventKind::planned,
         planned.plan,
         {{"plan.sql", planned.sql},
          {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
@@ -39,7 +39,7 @@ Record record_plan(
 Rehearsal rehearse_on_backup(
     const Site& site, Record& record, const OpenScratchServer& open_server
 ) {
-    const Change change = fold(record.id(), record.events());
+    const Change change = fold(record);
     const Plan& plan = change.planned();
     const revision::LineageSet set = files_to_run(plan);
     if (!steps_to_do(plan, set, plan.begins_at)) {
@@ -75,7 +75,7 @@ Rehearsal rehearse_on_backup(
     result.backup = manifest.id;
     result.restore_ms = restore_time.count();
     result.plan = plan.digest;
-    record.add("rehearsed", result);
+    record.add(EventKind::rehearsed, result);
     return result;
 }
 
@@ -86,7 +86,7 @@ RunResult run_confirmed(
     const revision::LineageSet& set,
     Lock& lock
 ) {
-    const Change change = fold(record.id(), record.events());
+    const Change change = fold(record);
     auto gates = measure_gates(
         {site, change, set, std::chrono::minutes(options.hold.minutes), options.hold_all}
     );
@@ -101,7 +101,7 @@ RunResult run_confirmed(
     }
     withdraw_cut_restore(site.connect, record);
     lock.work_on(record.id());
-    record.add("started", {{"gates", gates_json(gates)}});
+    record.add(EventKind::started, {{"gates", gates_json(gates)}});
     notify(site.settings, record, "started");
     return {migrate(site, options, record, set), std::move(gates)};
 }

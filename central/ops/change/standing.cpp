@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
-#include "central/ops/change/phases.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
@@ -75,11 +74,12 @@ PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
 std::string activity_text(const Record& record) {
     std::string text;
     for (const Event& event : record.events()) {
-        const std::string what = event.kind == "started"    ? "the backup"
-                                 : event.kind == "step"     ? "step " + event.data.value("id", "")
-                                 : event.kind == "migrated" ? "the checks"
-                                 : event.kind == "left"     ? "monitoring"
-                                                            : "";
+        const std::string what = event.kind() == EventKind::started ? "the backup"
+                                 : event.kind() == EventKind::step
+                                     ? "step " + event.data.value("id", "")
+                                 : event.kind() == EventKind::migrated ? "the checks"
+                                 : event.kind() == EventKind::left     ? "monitoring"
+                                                                       : "";
         text = what.empty()
                    ? text
                    : fmt::format("{} began {} at {}\n", printable(event.who), what, event.at);
@@ -94,12 +94,12 @@ std::string hold_of(const Connect& connect) {
         if (!has_holds(session)) {
             return {};
         }
-        const std::string reason(session.run("SELECT tapline.hold_reason()")[0].text(0));
-        if (reason.empty()) {
-            // One whose time is over may have frozen a role: this gives it back.
-            static_cast<void>(hold::current(session));
+        if (const auto held = hold::current_reason(session)) {
+            return held->reason;
         }
-        return reason;
+        // An expired hold may have frozen a role, which this gives back.
+        static_cast<void>(hold::current(session));
+        return {};
     } catch (const Error&) {
         return {};
     }
@@ -175,13 +175,10 @@ void add_lost_files_of_others(const Record& record, Standing& standing) {
 std::string lose_options(const Change& found) {
     std::string text;
     std::set<std::string> seen;
-    for (const Json* attempt : {&found.interrupted, &found.rollback}) {
-        if (!attempt->contains("lose")) {
-            continue;
-        }
-        for (const Json& word : attempt->at("lose")) {
-            if (word.is_string() && seen.insert(word.get<std::string>()).second) {
-                text += " --lose " + in_shell_quotes(printable(word.get<std::string>()));
+    for (const auto& attempt : {found.interrupted, found.rollback}) {
+        for (const std::string& loss : attempt ? attempt->lose : std::vector<std::string>()) {
+            if (seen.insert(loss).second) {
+                text += " --lose " + in_shell_quotes(printable(loss));
             }
         }
     }
@@ -191,22 +188,16 @@ std::string lose_options(const Change& found) {
 /// Without the options of the first attempt, the second would take another way or be refused.
 /// Empty: no command of a person is unfinished.
 std::string finish_rollback(const Change& found) {
-    constexpr std::string_view asked_for = "asked for by";
-    const Json& begun = found.unfinished_rollback();
-    if (begun.is_null()) {
-        return {};
-    }
-    const std::string why = begun.value("why", "");
-    const std::string way = why.starts_with(asked_for) ? why.substr(asked_for.size()) : "";
-    // "to": only some phases of a key conversion were to go back, perhaps by its monitoring.
-    if (begun.contains("to") && way.empty()) {
+    const auto& rollback = found.unfinished_rollback();
+    // A rollback of phases without an option was started by monitoring.
+    if (!rollback || (rollback->target && rollback->option == RollbackOption::none)) {
         return {};
     }
     return fmt::format(
         "`change recover {}{}{}{}` finishes the rollback{}",
         found.id,
-        way,
-        begun.value("charge_again", false) ? " --charge-again" : "",
+        rollback->option == RollbackOption::none ? "" : " " + to_cli_flags(rollback->option),
+        rollback->charge_again ? " --charge-again" : "",
         lose_options(found),
         found.refusal.empty() ? "" : " (if it lists more losses, add the options that it prints)"
     );
@@ -226,8 +217,8 @@ std::string finish_half_done_rollback(const Change& found) {
 
 /// Somebody has rolled back some phases of a key conversion on purpose.
 bool is_stepped_back_by_hand(const Change& found) {
-    return found.state == State::failed && found.failure.starts_with(stepped_back_words) &&
-           found.failure.find(asked_for_phases) != std::string::npos;
+    return found.state == State::failed &&
+           found.failure.code == FailureCode::phases_undone_by_operator;
 }
 
 void add_rollback_under_way(const Change& found, const std::string& way, Standing& standing) {
@@ -256,7 +247,7 @@ std::string add_busy(const Holder& holder, Standing& standing) {
 }
 
 void add_rollback_attempts(const Change& found, Standing& standing) {
-    const bool unfinished = !found.unfinished_rollback().is_null();
+    const bool unfinished = found.unfinished_rollback().has_value();
     standing.json["rollback_unfinished"] = unfinished;
     if (unfinished && found.state == State::closed) {
         standing.text +=
@@ -267,6 +258,33 @@ void add_rollback_attempts(const Change& found, Standing& standing) {
         standing.text +=
             fmt::format("the last `change recover` changed nothing: {}\n", found.refusal);
     }
+}
+
+bool awaits_rehearsal(const Change& found) {
+    return found.state == State::planned && !found.is_stopped_by_rehearsal() &&
+           !is_blocked_by_lint(found.planned());
+}
+
+void add_recorded_details(
+    const Record& record, const Change& found, bool is_alive, Standing& standing
+) {
+    if (found.state < State::running) {
+        standing.text += window_text(found.planned()) + review_text(record, found);
+    }
+    if (found.is_stopped_by_rehearsal()) {
+        standing.json["rehearsal_failure"] = found.rehearsal_failure;
+        standing.text += fmt::format("the rehearsal FAILED: {}\n", found.rehearsal_failure);
+    }
+    if (found.is_running() && is_alive) {
+        standing.text += activity_text(record);
+    }
+    if (!found.failure.message.empty()) {
+        standing.json["failure"] = found.failure.message;
+        standing.text += fmt::format(
+            "{}{}\n", is_stepped_back_by_hand(found) ? "" : "it failed: ", found.failure.message
+        );
+    }
+    add_rollback_attempts(found, standing);
 }
 
 }  // namespace
@@ -340,7 +358,7 @@ std::string next_of(const Change& found, bool cut) {
                 "`change recover {0}` rolls the change back; or fix the cause, and `change run "
                 "{0}` resumes it{1}",
                 found.id,
-                found.failure.starts_with("every step ran")
+                found.failure.code == FailureCode::post_checks
                     ? " (--despite 'STATEMENT' skips a failing smoke check)"
                     : ""
             );
@@ -362,17 +380,17 @@ std::string lost_files_text(const Record& record) {
     if (files.empty()) {
         return {};
     }
-    const auto count = [&record](const char* kind) {
-        return std::ranges::count(record.events(), std::string(kind), &Event::kind);
+    const auto count = [&record](EventKind kind) {
+        return std::ranges::count(record.events(), kind, &Event::kind);
     };
     const char* advice =
         "an unfinished rollback saved SQL that applies lost rows again; run it only for rows that "
         "are really gone";
-    if (count("recovering") == count("stays")) {
+    if (count(EventKind::recovering) == count(EventKind::stays)) {
         advice =
             "these files are from a rollback that changed nothing. No row was lost, so don't run "
             "them. Delete them, because they hold guests' data";
-    } else if (count("recovered") > 0) {
+    } else if (count(EventKind::recovered) > 0) {
         advice =
             "the rollback saved SQL that applies the lost rows again. If nobody has run it yet, "
             "read each file, run it once and delete it. Keep a file that ends in -later.sql until "
@@ -404,12 +422,11 @@ Standing standing_of(
     const std::filesystem::path& backups,
     const Record& record
 ) {
-    const Change found = fold(record.id(), record.events());
+    const Change found = fold(record);
     const Plan& plan = found.planned();
-    const bool begun = found.state == State::running || found.state == State::verifying;
     const bool held = Lock::is_at_work(directory, found.id);
-    const bool cut = begun && !held;
-    const bool taken_back = held && !found.taken_back_by.who.empty();
+    const bool cut = found.is_running() && !held;
+    const bool taken_back = held && found.is_rolling_back();
     Standing standing;
     standing.attention = cut || (found.state == State::failed && !taken_back);
     standing.json = {
@@ -434,23 +451,7 @@ Standing standing_of(
         cut ? ", but its process has ended" : "",
         way
     );
-    if (found.state < State::running) {
-        standing.text += window_text(plan) + review_text(record, found);
-    }
-    if (found.is_stopped_by_rehearsal()) {
-        standing.json["rehearsal_failure"] = found.rehearsal_failure;
-        standing.text += fmt::format("the rehearsal FAILED: {}\n", found.rehearsal_failure);
-    }
-    if (begun && held) {
-        standing.text += activity_text(record);
-    }
-    if (!found.failure.empty()) {
-        standing.json["failure"] = found.failure;
-        standing.text += fmt::format(
-            "{}{}\n", is_stepped_back_by_hand(found) ? "" : "it failed: ", found.failure
-        );
-    }
-    add_rollback_attempts(found, standing);
+    add_recorded_details(record, found, held, standing);
     const PlaceInPlan place = standing.attention ? place_of(connect, plan) : PlaceInPlan{};
     if (standing.attention) {
         add_place_and_hold(connect, plan, place, standing);
@@ -459,14 +460,14 @@ Standing standing_of(
         add_kept_databases(connect, plan, standing);
         add_lost_files_of_others(record, standing);
     }
-    if (found.state == State::recovered || !found.rollback.is_null()) {
+    if (found.state == State::recovered || found.rollback) {
         // The terminal that named them may be gone.
         standing.json["lost_rows_files"] = lost_files_of(record);
         standing.text += lost_files_text(record);
     }
     std::string next = place.half_rolled_back ? finish_half_done_rollback(found)
                                               : next_among(directory, found, cut);
-    if (next.starts_with("`change rehearse") && lacks_backup(backups, plan)) {
+    if (awaits_rehearsal(found) && lacks_backup(backups, plan)) {
         next = "`backup take`, then " + next;
     }
     if (const auto holder = Lock::holder(directory); holder && !held) {
@@ -475,17 +476,6 @@ Standing standing_of(
     standing.json["next"] = next;
     standing.text += fmt::format("next: {}\n", next);
     return standing;
-}
-
-Json event_json(const Event& event) {
-    return {
-        {"n", event.n},
-        {"at", event.at},
-        {"who", event.who},
-        {"from", event.from},
-        {"event", event.kind},
-        {"data", event.data},
-        {"files", event.files}};
 }
 
 }  // namespace tapline::change

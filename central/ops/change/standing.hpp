@@ -13,6 +13,7 @@ namespace tapline::change {
 /// Throws where nobody has said which database it is.
 using Connect = std::function<pg::ConnectOptions()>;
 
+// NOLINTNEXTLINE(bugprone-exception-escape): a null Json is constructed without throwing.
 struct Standing {
     Json json;
     std::string text;
@@ -49,7 +50,5 @@ inline constexpr const char* blocked_advice =
 
 /// One line; empty: none was planned.
 [[nodiscard]] std::string window_text(const Plan& plan);
-
-[[nodiscard]] Json event_json(const Event& event);
 
 }  // namespace tapline::change

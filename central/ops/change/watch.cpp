@@ -53,7 +53,7 @@ ChangeWatch::ChangeWatch(const Site& site, Record& record)
     // The counters of a resumed run include the slowdown that the earlier runs have caused.
     Health usual = before_;
     for (const Event& event : record.events()) {
-        if (event.kind == "backup" && event.data.contains("settling")) {
+        if (event.kind() == EventKind::backup && event.data.contains("settling")) {
             event.data.at("settling").at("within").get_to(usual.settled_within);
             event.data.at("settling").at("sum_s").get_to(usual.settling_s);
             break;
@@ -113,7 +113,9 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
             now = {Advice::warn, {std::string("the database can't be queried: ") + error.what()}};
         }
         if (now.reasons != last.reasons) {
-            record_.add("watched", {{"advice", name_of(now.advice)}, {"reasons", now.reasons}});
+            record_.add(
+                EventKind::watched, {{"advice", name_of(now.advice)}, {"reasons", now.reasons}}
+            );
             for (const std::string& reason : now.reasons) {
                 std::cerr << fmt::format("{}: {}\n", name_of(now.advice), reason);
             }
@@ -125,7 +127,9 @@ Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool
     }
     if (stop != nullptr && *stop) {
         // Every step is done and nothing was wrong so far: a rollback needs its own command.
-        record_.add("watched", {{"advice", name_of(last.advice)}, {"stopped_early", true}});
+        record_.add(
+            EventKind::watched, {{"advice", name_of(last.advice)}, {"stopped_early", true}}
+        );
     }
     return last;
 }

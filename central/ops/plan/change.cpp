@@ -10,27 +10,17 @@
 namespace tapline::change {
 
 std::string_view to_string(State state) noexcept {
-    switch (state) {
-        case State::planned:
-            return "planned";
-        case State::rehearsed:
-            return "rehearsed";
-        case State::approved:
-            return "approved";
-        case State::running:
-            return "running";
-        case State::verifying:
-            return "verifying";
-        case State::closed:
-            return "closed";
-        case State::failed:
-            return "failed";
-        case State::recovered:
-            return "recovered";
-        case State::abandoned:
-            return "abandoned";
-    }
-    return "";
+    constexpr std::string_view names[] = {
+        "planned",
+        "rehearsed",
+        "approved",
+        "running",
+        "verifying",
+        "closed",
+        "failed",
+        "recovered",
+        "abandoned"};
+    return names[static_cast<std::size_t>(state)];
 }
 
 bool is_over(State state) noexcept {
@@ -122,65 +112,68 @@ State before_the_run(const Change& change) {
 
 /// A refused attempt doesn't withdraw the decision behind a rollback that was interrupted.
 void follow_rollbacks(Change& change, const Event& event) {
-    if (event.kind == "stays") {
+    const EventKind kind = event.kind();
+    if (kind == EventKind::stays) {
         if (event.data.contains("interrupted")) {
             change.interrupted = change.rollback;
         } else if (event.data.contains("why")) {
             change.refusal = read<std::string>(event.data.at("why")).value_or("");
         }
-    } else if (event.kind == "recovering") {
+    } else if (kind == EventKind::recovering) {
         change.refusal.clear();
-        if (!change.taken_back_by.who.empty()) {
+        if (change.is_rolling_back()) {
             change.interrupted = change.rollback;
         }
-    } else if (event.kind == "started" || event.kind == "stepped_back" || event.kind == "recovered") {
+    } else if (kind == EventKind::started || kind == EventKind::stepped_back || kind == EventKind::recovered) {
         change.refusal.clear();
-        change.interrupted = Json();
+        change.interrupted.reset();
     }
 }
 
 bool take_run(Change& change, const Event& event) {
-    if (event.kind == "started") {
+    const EventKind kind = event.kind();
+    if (kind == EventKind::started) {
         change.state = State::running;
-        change.failure.clear();
+        change.failure = {};
         change.taken_back_by = {};
         change.left = Json();
         change.left_at.clear();
-    } else if (event.kind == "backup") {
+    } else if (kind == EventKind::backup) {
         if (event.data.value("from_the_start", false)) {
             change.backup = event.data.at("backup").get<std::string>();
             change.columns = event.data.at("columns");
             change.began = event.data.value("rows", Json());
             change.others_wrote.clear();
         }
-    } else if (event.kind == "left") {
+    } else if (kind == EventKind::left) {
         change.left = event.data.at("rows");
         change.left_at = event.data.value("snapshot", "");
         change.others_wrote.merge(
             event.data.value("others_wrote", Json::array()).get<std::set<std::string>>()
         );
-    } else if (event.kind == "recovering") {
+    } else if (kind == EventKind::recovering) {
         change.taken_back_by = {event.who, event.at};
-        change.rollback = event.data.is_object() ? event.data : Json::object();
+        change.rollback = read_rollback(event);
         change.before_recovering = {change.state, change.failure};
         change.state = State::failed;
-        change.failure = "a rollback was started but didn't finish";
-    } else if (event.kind == "stays") {
+        change.failure = {
+            FailureCode::rollback_unfinished, "a rollback was started but didn't finish"};
+    } else if (kind == EventKind::stays) {
         change.taken_back_by = {};
         std::tie(change.state, change.failure) = change.before_recovering;
-    } else if (event.kind == "migrated") {
+    } else if (kind == EventKind::migrated) {
         change.state = State::verifying;
-    } else if (event.kind == "failed" || event.kind == "stepped_back") {
+    } else if (kind == EventKind::failed || kind == EventKind::stepped_back) {
         change.taken_back_by = {};
         change.state = State::failed;
-        change.failure = event.data.at("message").get<std::string>();
-    } else if (event.kind == "closed") {
+        change.failure = read_failure(event);
+    } else if (kind == EventKind::closed) {
         change.state = State::closed;
-    } else if (event.kind == "recovered") {
+    } else if (kind == EventKind::recovered) {
         change.state = State::recovered;
         change.taken_back_by = {};
-        change.failure.clear();
-    } else if (event.kind == "abandoned") {
+        change.failure = {};
+    } else if (kind == EventKind::abandoned) {
         change.state = State::abandoned;
     } else {
         return false;
@@ -198,10 +191,10 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
         if (take_run(change, event)) {
             continue;
         }
-        if (event.kind == "planned") {
+        if (event.kind() == EventKind::planned) {
             change.plan = read<Plan>(event.data);
             change.people["author"] = {event.who, event.at};
-        } else if (event.kind == "rehearsed") {
+        } else if (event.kind() == EventKind::rehearsed) {
             change.rehearsal = read<Rehearsal>(event.data);
             change.rehearsal_failure.clear();
             if (change.rehearsal && !change.rehearsal->passed) {
@@ -209,7 +202,7 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
                 change.rehearsal.reset();
             }
             change.rehearsed_at = event.at;
-        } else if (event.kind == "approved") {
+        } else if (event.kind() == EventKind::approved) {
             change.people[event.data.at("as").get<std::string>()] = {event.who, event.at};
         }
         if (change.state <= State::approved) {

@@ -58,22 +58,28 @@ struct Change {
     std::string left_at;  ///< the snapshot of that moment (pg::snapshot_of); may be empty
     /// What others wrote while it ran, in tables that its steps write as well.
     std::set<std::string> others_wrote;
-    std::string failure;  ///< of the last "failed"; empty once it is taken back
+    Failure failure;  ///< of the last "failed"; empty once it is taken back
     /// A way back that was refused leaves it as it was.
-    std::pair<State, std::string> before_recovering;
+    std::pair<State, Failure> before_recovering;
     Person taken_back_by;  ///< who began a way back that hasn't ended; empty: nobody
-    Json rollback;         ///< what the last "recovering" event says; null: there was none
-    /// The same of an earlier rollback that was interrupted and is still unfinished; null: none.
-    Json interrupted;
+    std::optional<RollbackStarted> rollback;  ///< the last one that was started
+    /// An earlier rollback that was interrupted and is still unfinished.
+    std::optional<RollbackStarted> interrupted;
     std::string refusal;  ///< why the last rollback changed nothing; empty: it wasn't refused
 
     /// Throws Error{data, "record_broken"} where it can't be read any more.
     [[nodiscard]] const Plan& planned() const;
     [[nodiscard]] std::vector<std::string> missing_roles() const;
 
-    /// What the record says of the rollback that has to be finished; null: there is none.
-    [[nodiscard]] const Json& unfinished_rollback() const {
-        return taken_back_by.who.empty() ? interrupted : rollback;
+    // The record can't tell whether the process is still alive; Lock::is_at_work() can.
+    [[nodiscard]] bool is_running() const {
+        return state == State::running || state == State::verifying;
+    }
+
+    [[nodiscard]] bool is_rolling_back() const { return !taken_back_by.who.empty(); }
+
+    [[nodiscard]] const std::optional<RollbackStarted>& unfinished_rollback() const {
+        return is_rolling_back() ? rollback : interrupted;
     }
 
     /// It can't start, because its last rehearsal failed.
@@ -92,5 +98,9 @@ struct Change {
 [[nodiscard]] std::string person_of(const std::string& who);
 
 [[nodiscard]] Change fold(const std::string& id, const std::vector<Event>& events);
+
+[[nodiscard]] inline Change fold(const Record& record) {
+    return fold(record.id(), record.events());
+}
 
 }  // namespace tapline::change

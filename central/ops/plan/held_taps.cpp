@@ -24,14 +24,27 @@ constexpr std::chrono::seconds more_time{60};
 
 }  // namespace
 
-void end_hold(const pg::ConnectOptions& connect, const std::string& reason) {
+void end_hold(const pg::ConnectOptions& connect, const std::optional<std::string>& change_id) {
     pg::Session session(connect);
     if (!has_holds(session)) {
         return;
     }
     if (const auto open = hold::current(session);
-        open && (reason.empty() || open->reason == reason)) {
+        open && (!change_id || open->owner.change_id == change_id)) {
         static_cast<void>(hold::close(session, revision::who()));
+    }
+}
+
+void refuse_hold_of_running_change(pg::Session& session) {
+    const std::optional<hold::Hold> open = hold::current(session);
+    if (open && open->owner.change_id && DatabaseLock::is_held(session)) {
+        throw Error(
+            ErrorKind::refused,
+            "change_at_work",
+            fmt::format("{} is running and will close its own hold", open->reason),
+            "wait for it: `tapline-central change status` shows its progress. Only if its process "
+            "hangs, use `hold close --despite-change`"
+        );
     }
 }
 
@@ -42,7 +55,7 @@ bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& cha
     }
     pg::Session session(connect);
     const auto open = has_holds(session) ? hold::current(session) : std::nullopt;
-    return open && open->reason == "change " + change.id;
+    return open && open->owner.change_id == change.id;
 }
 
 ChangeHold::ChangeHold(
@@ -51,15 +64,15 @@ ChangeHold::ChangeHold(
     const std::string& freeze_role,
     const HoldTimes& times
 )
-    : connect_(connect), record_(record), reason_("change " + record.id()) {
+    : connect_(connect), record_(record), owner_{record.id()} {
     pg::Session session(connect_);
     if (!has_holds(session)) {
-        record_.add("held", {{"note", no_holds_yet}});
+        record_.add(EventKind::held, {{"note", no_holds_yet}});
         return;
     }
     database_ = session.run(database_sql)[0].integer(0);
     hold::OpenOptions open;
-    open.reason = reason_;
+    open.owner = owner_;
     open.length = std::chrono::minutes(times.minutes);
     if (times.spread_seconds) {
         open.spread = std::chrono::seconds(*times.spread_seconds);
@@ -75,13 +88,13 @@ ChangeHold::ChangeHold(
             return hold::open(session, open);
         } catch (const Error& error) {
             if (error.code() == "not_drained") {
-                end_hold(connect_, reason_);
+                end_hold(connect_, owner_.change_id);
             }
             throw;
         }
     }();
     held_ = true;
-    record_.add("held", {{"ends_at", made.ends_at}, {"frozen_role", made.frozen_role}});
+    record_.add(EventKind::held, {{"ends_at", made.ends_at}, {"frozen_role", made.frozen_role}});
     keeper_ = std::thread([this] { keep(); });
 }
 
@@ -96,7 +109,8 @@ void ChangeHold::keep() {
         try {
             pg::Session session(connect_);
             session.run("SET lock_timeout = '2s'");
-            const bool lost = session.query(lost_sql, database_, reason_)[0].boolean(0);
+            const bool lost =
+                session.query(lost_sql, database_, hold::encode_reason(owner_))[0].boolean(0);
             if (lost && !over_ && !lost_.exchange(true)) {
                 std::cerr << "somebody has closed the hold: taps are served while the steps run\n";
             }
@@ -142,8 +156,10 @@ void ChangeHold::release() {
     }
     held_ = false;
     // Its time may have been over before; and a way back may have taken tapline's tables away.
-    end_hold(connect_, reason_);
-    record_.add("released", {{"prolonged", prolonged_.load()}, {"closed_by_others", lost_.load()}});
+    end_hold(connect_, owner_.change_id);
+    record_.add(
+        EventKind::released, {{"prolonged", prolonged_.load()}, {"closed_by_others", lost_.load()}}
+    );
 }
 
 }  // namespace tapline::change

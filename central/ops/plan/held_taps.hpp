@@ -6,6 +6,7 @@
 #include <string>
 #include <thread>
 
+#include "central/ingest/hold/owner.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/planned.hpp"
 
@@ -21,8 +22,12 @@ struct HoldTimes {
 };
 
 /// Ends a hold that nobody works under any more: of a run that was killed, or in the database that
-/// was restored from a backup taken under one. reason: only that one's; empty: whoever's it is.
-void end_hold(const pg::ConnectOptions& connect, const std::string& reason);
+/// was restored from a backup taken under one. Without a change_id it ends any owner's hold.
+void end_hold(const pg::ConnectOptions& connect, const std::optional<std::string>& change_id);
+
+/// Throws Error{refused, "change_at_work"} if a running change owns the open hold. Closing it would
+/// settle pours into a half-migrated schema.
+void refuse_hold_of_running_change(pg::Session& session);
 
 /// Whether taps still wait under the hold of this change's killed run, whose rollback has begun.
 [[nodiscard]] bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& change);
@@ -57,7 +62,7 @@ class ChangeHold {
 
     pg::ConnectOptions connect_;
     Record& record_;
-    std::string reason_;
+    hold::Owner owner_;
     std::int64_t database_ = 0;  ///< its oid
     bool held_ = false;
     bool stays_on_failure_ = false;

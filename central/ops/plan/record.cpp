@@ -83,20 +83,6 @@ struct Reading {
     std::vector<Broken> broken;
 };
 
-Event parse_event(const Json& json) {
-    Event event;
-    event.n = json.at("n").get<std::int64_t>();
-    event.at = json.at("at").get<std::string>();
-    event.who = json.at("who").get<std::string>();
-    event.from = json.at("from").get<std::string>();
-    event.kind = json.at("event").get<std::string>();
-    event.data = json.at("data");
-    for (const auto& [name, digest] : json.at("files").items()) {
-        event.files[name] = digest.get<std::string>();
-    }
-    return event;
-}
-
 Reading read_events(const fs::path& directory, const std::string& id) {
     Reading reading;
     std::string prev;
@@ -130,7 +116,7 @@ Reading read_events(const fs::path& directory, const std::string& id) {
             } else if (linked != prev) {
                 wrong("doesn't follow the line before it: a line was removed or edited");
             }
-            reading.events.push_back(parse_event(json));
+            reading.events.push_back(json.get<Event>());
             if (reading.events.back().n != number) {
                 wrong("has a number that doesn't match its position");
             }
@@ -335,7 +321,7 @@ Record::Record(const fs::path& directory, const std::string& id, Author author, 
 }
 
 const Event& Record::add(
-    const std::string& kind, Json data, const std::map<std::string, std::string>& files
+    EventKind kind, Json data, const std::map<std::string, std::string>& files
 ) {
     if (!fs::exists(directory())) {
         make_secret_directory(directory());
@@ -346,22 +332,15 @@ const Event& Record::add(
     event.at = format_utc(system_clock().now_utc());
     event.who = author_.who;
     event.from = author_.from;
-    event.kind = kind;
+    event.event = to_string(kind);
     event.data = std::move(data);
     for (const auto& [name, text] : files) {
         write_secret_file(directory() / name, text);
         give_to_directory_owner(directory() / name);
         event.files[name] = digest_of(text);
     }
-    Json json{
-        {"prev", last_hash_},
-        {"n", event.n},
-        {"at", event.at},
-        {"who", event.who},
-        {"from", event.from},
-        {"event", event.kind},
-        {"data", event.data},
-        {"files", event.files}};
+    Json json{{"prev", last_hash_}};
+    json.update(Json(event));
     if (event.n == 1) {
         json["ends"] = ends_;
     }
@@ -373,7 +352,7 @@ const Event& Record::add(
     last_hash_ = hash;
     give_to_directory_owner(directory() / events_name);
     events_.push_back(std::move(event));
-    test_stop_at(("change." + kind).c_str());
+    test_stop_at(("change." + to_string(kind)).c_str());
     return events_.back();
 }
 

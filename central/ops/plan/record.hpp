@@ -17,21 +17,9 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json.hpp>
+#include "central/ops/plan/event.hpp"
 
 namespace tapline::change {
-
-using Json = nlohmann::ordered_json;
-
-struct Event {
-    std::int64_t n = 0;
-    std::string at;    ///< ISO 8601, UTC
-    std::string who;   ///< "anna@pi-shop"
-    std::string from;  ///< the address of the terminal; empty: this machine
-    std::string kind;  ///< "planned", "approved", … (change.hpp)
-    Json data;
-    std::map<std::string, std::string> files;  ///< name -> SHA-256, hex
-};
 
 /// Who writes, for all events of a run.
 struct Author {
@@ -108,7 +96,7 @@ class Record {
 
     /// Durable when it returns; with the Lock only. files: texts to keep beside it, written before.
     const Event& add(
-        const std::string& kind, Json data, const std::map<std::string, std::string>& files = {}
+        EventKind kind, Json data, const std::map<std::string, std::string>& files = {}
     );
 
   private:

@@ -18,19 +18,12 @@
 
 namespace tapline::change {
 
-namespace {
-
-constexpr const char* includes_pours =
-    "these differences include pours, which taps will send again";
-
-}  // namespace
-
 void Losses::go_on_from(const std::string& heads) {
     const Json* last = nullptr;
     for (const Event& event : record_.events()) {
-        if (event.kind == "left") {
+        if (event.kind() == EventKind::left) {
             last = nullptr;
-        } else if (event.kind == "lowering" && event.data.at("heads") != heads) {
+        } else if (event.kind() == EventKind::lowering && event.data.at("heads") != heads) {
             last = &event.data;  // its step is down: the heads have moved on
         }
     }
@@ -52,7 +45,7 @@ void Losses::note_step(pg::Session& session, const std::string& step) {
     // What the step itself did to the change's own tables is nobody's loss.
     left_ = fingerprint(session, change_.columns.get<Columns>());
     record_.add(
-        "lowering",
+        EventKind::lowering,
         {{"id", step}, {"heads", backup::heads_of(session)}, {"newer", newer}, {"rows", left_}}
     );
 }
@@ -196,7 +189,8 @@ void Losses::look_at_restored(
                  : dropped(failed, name, now)}
         );
         if (settled.contains(name) || settled.contains(name.substr(0, name.rfind('.')))) {
-            all.back().rows->doubt = includes_pours;
+            all.back().rows->includes_pours = true;
+            all.back().rows->doubt = "these differences include pours, which taps will send again";
         }
     }
     for (const std::string& each : not_sent_again(failed, copy)) {
@@ -312,13 +306,14 @@ void Losses::refuse(const std::vector<Loss>& lost) {
             loss.remark.empty() ? loss.name : fmt::format("{} ({})", loss.name, loss.remark);
         if (told_.insert(what).second) {
             record_.add(
-                "left_behind", {{"what", what}, {"signed_off", signed_off}, {"listed", word}}
+                EventKind::left_behind,
+                {{"what", what}, {"signed_off", signed_off}, {"listed", word}}
             );
         }
         if (!signed_off) {
             refused.push_back(what);
             // Each new pour would change the word before it can be typed.
-            const bool by_name = word.empty() || loss.rows->doubt == includes_pours;
+            const bool by_name = word.empty() || loss.rows->includes_pours;
             flags += " --lose " + (by_name ? in_shell_quotes(loss.name) : word);
         }
     }

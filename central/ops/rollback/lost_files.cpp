@@ -48,11 +48,13 @@ std::string unless_in_doubt(const std::string& sql, const std::string& doubt) {
 
 LostFiles::LostFiles(const Record& record) {
     // An attempt that was killed or failed may have dropped what it saved, so it keeps its number.
-    const auto count = [&record](const char* kind) {
-        return std::ranges::count(record.events(), std::string(kind), &Event::kind);
+    const auto count = [&record](EventKind kind) {
+        return std::ranges::count(record.events(), kind, &Event::kind);
     };
     stem_ = fmt::format(
-        "{}-lost-{}", record.directory().string(), count("recovering") - count("stays")
+        "{}-lost-{}",
+        record.directory().string(),
+        count(EventKind::recovering) - count(EventKind::stays)
     );
     std::error_code missing;
     std::filesystem::remove(path(false), missing);

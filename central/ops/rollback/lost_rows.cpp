@@ -239,6 +239,7 @@ void RowsAtRisk::add_new(LostRows& lost, const std::string& key, const Row& now)
         lost.lines.push_back(
             fmt::format("{}: this row would be removed: {}", table_.name, joined(values))
         );
+        lost.has_inserts = true;
         lost.sql += fmt::format(
             "INSERT INTO {} ({}) OVERRIDING SYSTEM VALUE VALUES ({});\n",
             table_.name,
@@ -308,7 +309,7 @@ LostRows RowsAtRisk::compare(const Rows& now, const Rows& then) const {
             add_changed(lost, key, row, old->second);
         }
     }
-    if (lost.sql.find("INSERT INTO ") != std::string::npos) {
+    if (lost.has_inserts) {
         lost.sql += sequences_sql_;
     }
     return lost;

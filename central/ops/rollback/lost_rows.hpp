@@ -20,10 +20,12 @@ struct LostRows {
     std::vector<std::string> lines{};  ///< one for each row
     std::string sql{};                 ///< INSERTs and UPDATEs
     std::string deletes{};
-    std::int64_t depth = 0;  ///< of the table below those that it refers to
-    bool retyped = false;    ///< a column has another type after the rollback
-    std::string doubt{};     ///< why a person must check the SQL before it runs; empty: none
-    std::string checksum{};  ///< of values that the lines don't show, such as deleted rows
+    std::int64_t depth = 0;       ///< of the table below those that it refers to
+    bool retyped = false;         ///< a column has another type after the rollback
+    std::string doubt{};          ///< why a person must check the SQL before it runs; empty: none
+    std::string checksum{};       ///< of values that the lines don't show, such as deleted rows
+    bool includes_pours = false;  ///< so each new pour changes the list
+    bool has_inserts = false;
 };
 
 /// "3-rows-1a2b3c4d" accepts the loss of these values and no others. Empty without rows.

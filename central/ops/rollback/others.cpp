@@ -28,12 +28,12 @@ OthersWatch::OthersWatch(const Writes& writes, Columns base, const std::vector<E
     : writes_(writes), base_(std::move(base)) {
     bool ended = true;
     for (const Event& event : earlier) {
-        if (event.kind == "started") {
+        if (event.kind() == EventKind::started) {
             if (!ended) {
                 suspect_all();
             }
             ended = false;
-        } else if (event.kind == "left") {
+        } else if (event.kind() == EventKind::left) {
             ended = true;
             last_.clear();
             for (const auto& [name, sum] : event.data.at("rows").get<Fingerprint>()) {

@@ -73,7 +73,7 @@ class Restoring {
           options_(options),
           record_(record),
           losses_(losses),
-          change_(fold(record.id(), record.events())),
+          change_(fold(record)),
           store_(site.backups),
           connect_(pg::at_one_host(site.connect)),
           live_(change_.planned().database),
@@ -88,7 +88,7 @@ class Restoring {
         const std::string& freeze = change_.planned().settings.freeze_role;
         const bool was_held = has_hold_of_killed_run(connect_, change_);
         if (!was_held) {
-            end_hold(connect_, "change " + change_.id);  // of a rollback that was killed
+            end_hold(connect_, change_.id);  // of a rollback that was killed
         }
         {
             pg::Session session(elsewhere);
@@ -98,7 +98,7 @@ class Restoring {
         if (was_held) {
             hold.emplace(site_.connect, record_, freeze, options_.hold).stay_on_failure();
         }
-        end_hold(at_copy(), "");
+        end_hold(at_copy(), std::nullopt);
         auto copy = std::make_unique<CopyAtWork>(at_copy());
         carry_ahead(copy->session);
         if (!hold) {
@@ -137,13 +137,12 @@ class Restoring {
         as_if_thawed.rollback();
         for (std::size_t i = 0; i < of_copy.size(); ++i) {
             try {
-                session.run(of_copy[i]);
+                session.run(of_copy[i].sql);
             } catch (const Error& error) {
-                const bool setting = of_copy[i].find(" SET ") != std::string::npos;
-                if (error.sqlstate() != "42501" || !setting) {
+                if (error.sqlstate() != "42501" || !of_copy[i].is_setting) {
                     throw;
                 }
-                settings_left_.push_back(of_live.at(i));
+                settings_left_.push_back(of_live.at(i).sql);
             }
         }
         // The backup may be from before the database became production.
@@ -200,7 +199,7 @@ class Restoring {
         losses_.look_at_restored(failed, copy->session, carrier_->reasons());
         const std::string kept = kept_name(failed);
         record_.add(
-            "swapping",
+            EventKind::swapping,
             {{"failed_is_kept_as", kept},
              {"restored_oid", failed.query(named_database_sql, copy_)[0].integer(0)},
              {"carried", to_json(carrier_->carried())},
@@ -212,7 +211,7 @@ class Restoring {
         const auto begun = std::chrono::steady_clock::now();
         swap_databases(elsewhere, live_, copy_, kept, failed.backend_pid());
         const auto took = std::chrono::steady_clock::now() - begun;
-        record_.add("swapped", {{"ms", took / std::chrono::milliseconds(1)}});
+        record_.add(EventKind::swapped, {{"ms", took / std::chrono::milliseconds(1)}});
         return {kept, carrier_->carried(), settings_left_};
     }
 
@@ -259,7 +258,7 @@ class Restoring {
         static_cast<void>(
             backup::restore_as(store_, manifest, site_.work, site_.restore_jobs, copy_)
         );
-        record_.add("restored", {{"backup", manifest.id}, {"into", copy_}});
+        record_.add(EventKind::restored, {{"backup", manifest.id}, {"into", copy_}});
     }
 
     /// Runs that began anew since have backups of their own. One that got what came since the
@@ -268,10 +267,10 @@ class Restoring {
         std::string restored;
         bool carried = false;
         for (const Event& event : record_.events()) {
-            if (event.kind == "restored") {
+            if (event.kind() == EventKind::restored) {
                 restored = event.data.at("backup").get<std::string>();
                 carried = false;
-            } else if (event.kind == "swapping") {
+            } else if (event.kind() == EventKind::swapping) {
                 carried = event.data.contains("carried") && !event.data.at("carried").is_null();
             }
         }
@@ -297,7 +296,7 @@ class Restoring {
 std::filesystem::path backups_of(const Record& record) {
     std::filesystem::path directory;
     for (const Event& event : record.events()) {
-        if (event.kind == "backup") {
+        if (event.kind() == EventKind::backup) {
             directory = event.data.at("directory").get<std::string>();
         }
     }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/backup/take.hpp"
+#include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -18,9 +19,9 @@ namespace {
 bool is_swapped(pg::Session& session, const Record& record) {
     std::int64_t restored = 0;
     for (const Event& event : record.events()) {
-        if (event.kind == "swapping") {
+        if (event.kind() == EventKind::swapping) {
             restored = event.data.at("restored_oid").get<std::int64_t>();
-        } else if (event.kind == "started") {
+        } else if (event.kind() == EventKind::started) {
             restored = 0;
         }
     }
@@ -91,25 +92,13 @@ std::string newest_begun(const std::string& directory, const Plan& plan) {
     return newest;
 }
 
-const char* name_of(Way way) {
-    switch (way) {
-        case Way::nothing:
-            return "nothing";
-        case Way::downgrade:
-            return "downgrade";
-        case Way::restore:
-            break;
-    }
-    return "restore";
-}
-
 WayBack choose_way_back(pg::Session& session, const Record& record, bool by_restore) {
     if (is_swapped(session, record)) {
         return {Way::nothing, "the restored database is in its place already", true};
     }
-    const Change change = fold(record.id(), record.events());
-    WayBack choice =
-        by_restore ? WayBack{Way::restore, "asked for by --restore"} : choose(session, change);
+    const Change change = fold(record);
+    WayBack choice = by_restore ? WayBack{Way::restore, legacy::reason_for(RollbackOption::restore)}
+                                : choose(session, change);
     if (choice.way == Way::restore && has_alembic_moved(session, change.planned())) {
         throw Error(
             ErrorKind::refused,
@@ -208,9 +197,8 @@ bool is_untouched(
 }
 
 void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record) {
-    const Change found = fold(record.id(), record.events());
-    if (found.taken_back_by.who.empty() ||
-        found.rollback.value("way", "") != name_of(Way::restore)) {
+    const Change found = fold(record);
+    if (!found.is_rolling_back() || found.rollback->way != Way::restore) {
         return;
     }
     if (pg::Session session(connect); is_swapped(session, record)) {
@@ -218,10 +206,10 @@ void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record) {
     }
     if (found.before_recovering.first == State::closed) {
         // Nobody looks for the hold of a closed change.
-        end_hold(connect, "change " + found.id);
+        end_hold(connect, found.id);
     }
     record.add(
-        "stays",
+        EventKind::stays,
         {{"why", "the restore was interrupted before it replaced the database"},
          {"interrupted", true}}
     );
@@ -283,7 +271,7 @@ void step_back(
 Restored restored_before(const Record& record) {
     Restored restored;
     for (const Event& event : record.events()) {
-        if (event.kind == "swapping") {
+        if (event.kind() == EventKind::swapping) {
             restored.kept = event.data.at("failed_is_kept_as").get<std::string>();
             restored.settings_left = event.data.value("settings_left", std::vector<std::string>());
             restored.carried = carried_from(event.data.at("carried"));

@@ -10,15 +10,11 @@
 
 namespace tapline::change {
 
-enum class Way { nothing, downgrade, restore };
-
 struct WayBack {
     Way way = Way::restore;
     std::string why;
     bool swapped = false;  ///< by a recovery that was killed afterwards
 };
-
-[[nodiscard]] const char* name_of(Way way);
 
 /// by_restore: asked for, although a downgrade may do. Changes nothing. Throws Error{refused,
 /// "other_files"} when a downgrade is the way and the planned files aren't there.

@@ -256,8 +256,14 @@ void Runner::check_half_done(const std::vector<PartStep>& steps) {
 StepDone Runner::run_step(const PartStep& step, std::vector<std::string>& heads) {
     const auto begin = steady_clock::now();
     const DatabaseLineage& one = set_[step.part];
-    say(fmt::format("{} {} ({})", to_string(step.step.direction), step.step.id, to_string(one.name))
+    const std::string line = fmt::format(
+        "{} {} ({})", to_string(step.step.direction), step.step.id, to_string(one.name)
     );
+    if (options_.announce_step) {
+        options_.announce_step(line);
+    } else {
+        say(line);
+    }
     try {
         StepRunner(session_, options_, one, step.step, heads, state_).run();
     } catch (const Error& error) {

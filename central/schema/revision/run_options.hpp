@@ -56,6 +56,8 @@ struct RunOptions {
     std::function<void(pg::Session& session, const std::string& step, bool done)> inside;
     std::function<void(const std::string& line)> say;        ///< for people; may be empty
     std::function<void(const StatementProgress&)> progress;  ///< may be empty
+    /// If set, this gets the line that announces each step, and `say` does not.
+    std::function<void(const std::string& line)> announce_step;
 };
 
 }  // namespace tapline::revision

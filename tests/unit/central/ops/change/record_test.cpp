@@ -34,8 +34,12 @@ struct Room {
         const change::Lock lock(directory);
         for (int i = 0; i < changes; ++i) {
             Record record = Record::begin(directory, {"anna@pi", "192.0.2.7"});
-            record.add("planned", {{"title", "x"}, {"digest", "d"}}, {{"plan.sql", "SELECT 1;\n"}});
-            record.add("abandoned", {{"reason", "\xff no UTF-8"}});
+            record.add(
+                change::EventKind::planned,
+                {{"title", "x"}, {"digest", "d"}},
+                {{"plan.sql", "SELECT 1;\n"}}
+            );
+            record.add(change::EventKind::abandoned, {{"reason", "\xff no UTF-8"}});
         }
     }
 };
@@ -127,7 +131,8 @@ TEST_CASE("Record: a change that is taken back after the next one has begun is a
     const std::string before = text_of(lines);
     {
         const change::Lock lock(room.directory);
-        Record(room.directory, "c0001", {"bert@pi", ""}).add("recovered", {{"way", "restore"}});
+        Record(room.directory, "c0001", {"bert@pi", ""})
+            .add(change::EventKind::recovered, {{"way", "restore"}});
     }
     CHECK(change::verify(room.directory).empty());
     room.write(1);
@@ -146,7 +151,7 @@ TEST_CASE("Record: half a line is what a power cut leaves, and the next one take
     CHECK(change::verify(room.directory).empty());
     const change::Lock lock(room.directory);
     Record record(room.directory, "c0001", {"bert@pi", ""});
-    record.add("approved", {{"as", "reviewer"}});
+    record.add(change::EventKind::approved, {{"as", "reviewer"}});
     CHECK(record.events().size() == 3);
     CHECK(change::verify(room.directory).empty());
 }
@@ -157,11 +162,11 @@ TEST_CASE("Record: who only reads takes no line from who writes") {
     const change::Lock lock(room.directory);
     Record writer(room.directory, "c0001", {"anna@pi", ""});
     const Record reader(room.directory, "c0001", {});
-    writer.add("approved", {{"as", "reviewer"}});
+    writer.add(change::EventKind::approved, {{"as", "reviewer"}});
     const Record later(room.directory, "c0001", {});
     CHECK(reader.events().size() == 2);
     CHECK(later.events().size() == 3);
-    writer.add("approved", {{"as", "operator"}});
+    writer.add(change::EventKind::approved, {{"as", "operator"}});
     CHECK(Record(room.directory, "c0001", {}).events().size() == 4);
     CHECK(change::verify(room.directory).empty());
 }
@@ -218,7 +223,7 @@ TEST_CASE("Change: its end is its last word") {
     change::Change found = change::fold("c", events(list));
     CHECK(found.state == State::failed);
     CHECK(found.backup == "b1");
-    CHECK(found.failure == "no");
+    CHECK(found.failure.message == "no");
     CHECK_FALSE(change::is_over(found.state));
     list.emplace_back("started", change::Json{});
     CHECK(change::fold("c", events(list)).state == State::running);

@@ -1,0 +1,28 @@
+// Release 0.1.0 stored some facts only as sentences. No other file interprets those, and this one
+// is used only for data that lacks the codes. Pure.
+#pragma once
+
+#include "central/ops/plan/event.hpp"
+#include "central/ops/plan/lock_warnings.hpp"
+
+namespace tapline::change::legacy {
+
+/// Returns the `why` by which 0.1.0 recognises the option. It is still written, so that 0.1.0 can
+/// finish a rollback that this release started.
+[[nodiscard]] std::string reason_for(RollbackOption option);
+[[nodiscard]] RollbackOption option_in_reason(std::string_view why);
+
+/// Returns the `message` of the event `stepped_back`, which 0.1.0 interprets too.
+[[nodiscard]] std::string stepped_back_message(const std::string& target, const std::string& why);
+[[nodiscard]] RollbackOption option_in_message(std::string_view message, const std::string& target);
+
+/// Takes a statement of statements.json.
+[[nodiscard]] bool commits_separately(const Json& statement);
+
+/// Returns the `allow` lines in plan.sql, except those of tapline's own steps.
+[[nodiscard]] std::vector<std::string> lint_allowances(const std::string& sql, const Json& steps);
+
+/// Takes the review text of a row of tapline.change_copy.
+[[nodiscard]] LockWarnings lock_warnings(std::string_view review);
+
+}  // namespace tapline::change::legacy
