@@ -10,7 +10,6 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
-#include "common/system/plain_io.hpp"
 
 namespace tapline::change {
 TAPLINE_JSON_WITH_DEFAULTS(LockWarnings, unusable, read_only, rows_locked, grows_with)
@@ -147,7 +146,7 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
     details.locks = change::lock_warnings(record);
     details.report = change::report_markdown(found, events, cut, details.next, recovering) +
                      change::review_sections(record, found);
-    details.sql = file_text(record.directory() / "plan.sql");
+    details.sql = change::read_record_file(record.directory() / "plan.sql");
     details.clipped = clip(details.sql);
     details.clipped |= clip(details.review);
     clip(details.report);

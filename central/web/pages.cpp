@@ -23,10 +23,6 @@ constexpr std::chrono::milliseconds longest_cache{60'000};
 /// Below so many devices a reading is too short to be worth a second connection.
 constexpr std::size_t large_fleet = 1'000;
 
-bool is_production(pg::Session& session) {
-    return access::environment_of(session).environment == access::Environment::production;
-}
-
 Page read_pour_page(const View& view, pg::Session& session) {
     const auto item = settle::find_quarantined(session, view.query.number("id").value_or(0));
     PourLine line = line_of(item.raw);
@@ -40,7 +36,7 @@ Page read_pour_page(const View& view, pg::Session& session) {
         past.decided_at = in_zone(session, past.decided_at);
     }
     const Charges charges = item.state == "settled" ? read_charges(session, {item.id}) : Charges();
-    return pour_page(view, {item, line, decisions, charges}, is_production(session));
+    return pour_page(view, {item, line, decisions, charges}, access::is_production(session));
 }
 
 std::vector<std::string> named_in_bars(
@@ -146,7 +142,7 @@ Page Pages::page_for(View& view, pg::Session& session) {
         const auto kinds = read_quarantine_kinds(session);
         const auto pours =
             read_waiting(session, query.text("code"), query.number("after").value_or(0));
-        return quarantine_page(view, kinds, pours, is_production(session));
+        return quarantine_page(view, kinds, pours, access::is_production(session));
     }
     if (path == "/pour") {
         return read_pour_page(view, session);

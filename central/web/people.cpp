@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
@@ -69,12 +70,13 @@ std::string random_secret() {
 }
 
 Account account_in(const pg::Row& row) {
-    return {
-        std::string(row.text(0)),
-        role_of(row.text(1)),
-        std::string(row.text(2)),
-        std::string(row.text(3)),
-        std::string(row.text(4))};
+    Account account;
+    std::string_view role;
+    pg::decode_into(
+        row, account.name, role, account.password_hash, account.form_key, account.server_user
+    );
+    account.role = role_of(role);
+    return account;
 }
 
 std::optional<Account> first_account(const pg::Result& rows) {
@@ -308,12 +310,7 @@ void record_outcome(pg::Session& session, std::int64_t id, const std::string& ou
 }
 
 std::vector<Deed> list_deeds(pg::Session& session, std::int64_t before_id, std::int64_t most) {
-    std::vector<Deed> deeds;
-    for (const pg::Row row : session.query(deeds_sql, before_id, most)) {
-        const auto text = [row](int column) { return std::string(row.text(column)); };
-        deeds.push_back({text(0), text(1), text(2), text(3), text(4), row.integer(5), text(6)});
-    }
-    return deeds;
+    return pg::decode_all<Deed>(session.query(deeds_sql, before_id, most));
 }
 
 }  // namespace tapline::page

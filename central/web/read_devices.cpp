@@ -2,6 +2,7 @@
 
 #include "central/ingest/fleet/forks.hpp"
 #include "central/ingest/hold/hold.hpp"
+#include "central/web/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -74,26 +75,30 @@ LATERAL (SELECT seq, corrected_at, settled_at, volume_ml, amount FROM tapline.re
 WHERE j.controller = $1 ORDER BY coalesce(r.corrected_at, r.settled_at) DESC NULLS LAST, r.seq DESC LIMIT 10
 )sql";
 
-std::vector<Device> devices_of(const pg::Result& rows) {
-    std::vector<std::pair<std::string_view, int>> order;
-    for (int i = 0; i < rows.rows(); ++i) {
-        order.emplace_back(rows[i].text(0), i);
-    }
-    std::ranges::sort(order);
+struct DeviceRow {
+    std::string_view name;
+    std::string_view bar;
+    std::string_view status;
+    When heard;
+    std::optional<std::int64_t> free_bytes;
+};
+
+std::vector<Device> devices_of(const pg::Result& result) {
+    auto rows = pg::decode_all<DeviceRow>(result);
+    std::ranges::sort(rows, {}, &DeviceRow::name);
     std::vector<Device> devices;
-    devices.reserve(order.size());
-    for (const auto& [name, place] : order) {
-        const pg::Row row = rows[place];
-        if (devices.empty() || devices.back().name != name) {
-            devices.emplace_back().name = name;
+    devices.reserve(rows.size());
+    for (const DeviceRow& row : rows) {
+        if (devices.empty() || devices.back().name != row.name) {
+            devices.emplace_back().name = row.name;
         }
         Device& device = devices.back();
-        device.bar = row.text(1);
-        device.status = row.text(2);
-        if (const When heard = when_of(row.text(3)); heard.utc_s > device.heard.utc_s) {
-            device.heard = heard;
+        device.bar = row.bar;
+        device.status = row.status;
+        if (row.heard.utc_s > device.heard.utc_s) {
+            device.heard = row.heard;
         }
-        const std::int64_t free_bytes = row.optional_integer(4).value_or(0);
+        const std::int64_t free_bytes = row.free_bytes.value_or(0);
         if (free_bytes > 0 && (device.free_bytes == 0 || free_bytes < device.free_bytes)) {
             device.free_bytes = free_bytes;
         }
@@ -169,25 +174,20 @@ DeviceDetails read_device(pg::Session& session, const std::string& name) {
     }
     DeviceDetails details;
     details.device = found.front();
-    details.agent_version = more[0].text(0);
-    details.taps = more[0].text(1);
-    details.certificate_until = when_of(more[0].text(2));
-    details.quarantined = more[0].integer(3);
-    details.held = more[0].boolean(4);
-    details.examined = when_of(more[0].text(5));
+    pg::decode_into(
+        more[0],
+        details.agent_version,
+        details.taps,
+        details.certificate_until,
+        details.quarantined,
+        details.held,
+        details.examined
+    );
     details.keeps = read_keep_times(session, {name});
-    for (const pg::Row row : session.query(journals_sql, name)) {
-        details.journals.push_back(
-            {std::string(row.text(0)), std::string(row.text(1)), when_of(row.text(2))}
-        );
-    }
+    details.journals = pg::decode_all<JournalLine>(session.query(journals_sql, name));
     for (const pg::Row row : session.query(last_pours_sql, name)) {
         PourLine& line = details.pours.emplace_back();
-        line.id = row.integer(0);
-        line.poured = when_of(row.text(1));
-        line.arrived = when_of(row.text(2));
-        line.volume_ml = row.text(3);
-        line.cents = row.integer(4);
+        pg::decode_into(row, line.id, line.poured, line.arrived, line.volume_ml, line.cents);
     }
     return details;
 }

@@ -6,6 +6,7 @@
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/web/changes.hpp"
+#include "central/web/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -67,9 +68,10 @@ AND coalesce(q.corrected_at, q.recorded_at, q.created_at) <@ tstzrange($1::times
 // the bar that pours it. The pace of a fresh keg is that since it was tapped, over at least an
 // hour.
 constexpr std::string_view kegs_sql = R"sql(
-SELECT left(coalesce(k.name::text, k.tap::text), 100), left(k.beer::text, 100), coalesce(k.ml::int, 0), coalesce(k.day_ml, 0), k.last_pour, k.kegs,
+SELECT left(coalesce(k.name::text, k.tap::text), 100), left(k.beer::text, 100),
     (SELECT c.bar FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller WHERE j.journal_id = k.journal::uuid),
-    k.pace_s, k.empty, k.low, left(k.keg::text, 100), k.tap
+    coalesce(k.ml::int, 0), coalesce(k.day_ml, 0), k.last_pour, k.pace_s, left(k.keg::text, 100),
+    k.tap, k.kegs, k.empty, k.low
 FROM (SELECT t.tap, t.name, t.keg, t.beer, t.ml, r.day_ml, r.last_pour, r.journal, count(*) OVER () AS kegs,
         count(*) FILTER (WHERE t.ml <= 0) OVER () AS empty,
         count(*) FILTER (WHERE t.ml > 0 AND t.ml::float8 * coalesce(h.pace_s, 86400) < $3::float8 * r.day_ml) OVER () AS low,
@@ -88,6 +90,15 @@ FROM (SELECT t.tap, t.name, t.keg, t.beer, t.ml, r.day_ml, r.last_pour, r.journa
     ORDER BY lasts_s, t.ml, t.tap LIMIT $2) k
 ORDER BY k.lasts_s, k.ml, k.tap
 )sql";
+
+struct KegRow {
+    Keg keg;
+    std::string tap_id;
+    // These count all kegs, also those beyond the limit.
+    std::int64_t on_tap = 0;
+    std::int64_t empty = 0;
+    std::int64_t low = 0;
+};
 
 // $1 taps -> those whose enrolled devices are all in one bar, and that bar
 constexpr std::string_view enrolled_bars_sql = R"sql(
@@ -171,14 +182,16 @@ class MorningReader {
     }
 
     void read_safety() {
-        const pg::Result found = session_.run(safety_sql);
-        morning_.backup = when_of(found[0].text(0));
-        morning_.hold_since = when_of(found[0].text(1));
-        morning_.hold_until = when_of(found[0].text(2));
-        morning_.hold_reason = found[0].text(3);
-        morning_.window_from = when_of(found[0].text(4));
-        morning_.window_until = when_of(found[0].text(5));
-        morning_.window_title = found[0].text(6);
+        pg::decode_into(
+            session_.run(safety_sql)[0],
+            morning_.backup,
+            morning_.hold_since,
+            morning_.hold_until,
+            morning_.hold_reason,
+            morning_.window_from,
+            morning_.window_until,
+            morning_.window_title
+        );
     }
 
     void read_kegs() {
@@ -186,36 +199,27 @@ class MorningReader {
         if (on_tap.empty()) {
             return;
         }
-        const pg::Result rows = session_.query(
+        const auto rows = pg::decode_all<KegRow>(session_.query(
             fmt::format(kegs_sql, on_tap, key_type()), now(), max_kegs, keg_warning_s
-        );
-        morning_.kegs_on_tap = rows.empty() ? 0 : rows[0].integer(5);
-        morning_.empty_kegs = rows.empty() ? 0 : rows[0].integer(8);
-        morning_.low_kegs = rows.empty() ? 0 : rows[0].integer(9);
-        for (const pg::Row row : rows) {
-            morning_.kegs.push_back(
-                {std::string(row.text(0)),
-                 std::string(row.text(1)),
-                 std::string(row.text(6)),
-                 row.integer(2),
-                 row.integer(3),
-                 when_of(row.text(4)),
-                 row.integer(7),
-                 std::string(row.text(10))}
-            );
+        ));
+        morning_.kegs_on_tap = rows.empty() ? 0 : rows[0].on_tap;
+        morning_.empty_kegs = rows.empty() ? 0 : rows[0].empty;
+        morning_.low_kegs = rows.empty() ? 0 : rows[0].low;
+        for (const KegRow& row : rows) {
+            morning_.kegs.push_back(row.keg);
         }
         place_idle_kegs(rows);
     }
 
     /// A keg without a pour in the last day gets the bar of the device that is enrolled for its
     /// tap.
-    void place_idle_kegs(const pg::Result& rows) {
+    void place_idle_kegs(const std::vector<KegRow>& rows) {
         std::multimap<std::string_view, Keg*> by_tap;
         pg::ArrayBuilder taps;
-        for (int i = 0; i < rows.rows(); ++i) {
-            if (Keg& keg = morning_.kegs[static_cast<std::size_t>(i)]; !keg.last_pour.known()) {
-                by_tap.emplace(rows[i].text(11), &keg);
-                taps.text(rows[i].text(11));
+        for (std::size_t i = 0; i < rows.size(); ++i) {
+            if (Keg& keg = morning_.kegs[i]; !keg.last_pour.known()) {
+                by_tap.emplace(rows[i].tap_id, &keg);
+                taps.text(rows[i].tap_id);
             }
         }
         if (taps.empty()) {
@@ -234,8 +238,12 @@ class MorningReader {
             fmt::format(takings_sql, pours.empty() ? receipts_as_pours_sql : pours, key_type());
         std::map<std::string, Takings> takings;
         for (const pg::Row row : session_.query(sql, yesterday(), today())) {
-            takings[std::string(row.text(0))] = {
-                row.integer(1), row.integer(2), row.integer(3), 0, row.integer(4)};
+            std::string bar;
+            Takings sums;
+            pg::decode_into(
+                row, bar, sums.drawn_ml, sums.charged_ml, sums.charged_cents, sums.altered
+            );
+            takings[bar] = sums;
         }
         const pg::Result rows =
             session_.query(quarantined_sql, yesterday(), today(), max_quarantined_a_day + 1);

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "central/web/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -40,13 +41,7 @@ std::string cell_text(const Value* value) {
 }  // namespace
 
 std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session) {
-    std::vector<QuarantineKind> kinds;
-    for (const pg::Row row : session.run(kinds_sql)) {
-        kinds.push_back(
-            {std::string(row.text(0)), row.integer(1), when_of(row.text(2)), row.integer(3)}
-        );
-    }
-    return kinds;
+    return pg::decode_all<QuarantineKind>(session.run(kinds_sql));
 }
 
 PourLine line_of(const std::string& raw) {
@@ -65,11 +60,8 @@ std::vector<PourLine> read_waiting(
     for (const pg::Row row :
          session.query(waiting_sql, code, after_id, std::int64_t{rows_per_page + 1})) {
         PourLine& line = lines.emplace_back(line_of(row.bytes(0)));
-        line.id = row.integer(1);
-        line.poured = when_of(row.text(2));
-        line.arrived = when_of(row.text(3));
-        line.device = row.text(4);
-        line.code = row.text(5);
+        std::string_view raw;
+        pg::decode_into(row, raw, line.id, line.poured, line.arrived, line.device, line.code);
     }
     return lines;
 }
@@ -78,8 +70,12 @@ Charges read_charges(pg::Session& session, const std::vector<std::int64_t>& ids)
     Charges charges;
     const std::string array = fmt::format("{{{}}}", joined(ids, ","));
     for (const pg::Row row : session.query(charges_sql, array)) {
-        charges[row.integer(0)] = {
-            std::string(row.text(1)), line_of(row.bytes(2)).card, row.integer(3), row.integer(4)};
+        std::int64_t id = 0;
+        pg::Bytes raw;
+        Charge charge;
+        pg::decode_into(row, id, charge.guest, raw, charge.volume_ml, charge.cents);
+        charge.card = line_of(raw.value).card;
+        charges[id] = std::move(charge);
     }
     return charges;
 }

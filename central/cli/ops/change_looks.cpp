@@ -17,6 +17,7 @@
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -131,6 +132,7 @@ void status(Context& context, const LookOptions& options) {
 void print_changes(const Context& context, const LookOptions& options) {
     const std::string directory = options.common.changes(context);
     Json json = Json::array();
+    const TextTable table({{.gap = 2}, {.width = 10}, {.gap = 2}, {}});
     std::string text;
     for (const std::string& id : change::list_changes(directory)) {
         const change::Record record(directory, id, {}, change::Record::Trust::any);
@@ -161,14 +163,11 @@ void print_changes(const Context& context, const LookOptions& options) {
              {"database", found.planned().database},
              {"planned_at", record.events().front().at}}
         );
-        text += fmt::format(
-            "{}  {:<10} {}  {}: {}{}\n",
+        text += table.row(
             id,
             turned && at_work ? "recovering" : change::to_string(found.state),
             record.events().front().at.substr(0, 10),
-            found.planned().database,
-            found.planned().title,
-            remark
+            fmt::format("{}: {}{}", found.planned().database, found.planned().title, remark)
         );
     }
     print(context, {{"changes", json}}, text.empty() ? "no changes\n" : text);

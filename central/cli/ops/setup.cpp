@@ -18,6 +18,7 @@
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 #include "common/system/test_hook.hpp"
@@ -150,7 +151,7 @@ class SetupCommand {
 
     /// Besides the usual sources, setup reads the service's file and asks at the terminal.
     void find_database() {
-        const auto stored = read_small_file(files_.database_url);
+        const auto stored = read_file_if_exists(files_.database_url);
         if (const auto named = context_.find_database(context_.settings())) {
             url_ = *named;
         } else if (stored) {

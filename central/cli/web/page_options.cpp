@@ -3,6 +3,7 @@
 #include "central/cli/support/credentials.hpp"
 #include "central/service/service.hpp"
 #include "central/web/people.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
@@ -16,7 +17,7 @@ std::string page_file(const Context& context, const std::string& name) {
     }
     const auto path =
         std::filesystem::path(context.environment("CREDENTIALS_DIRECTORY").value_or("")) / name;
-    const std::string text = read_small_file(path).value_or("");
+    const std::string text = read_file_if_exists(path).value_or("");
     if (text.empty()) {
         throw Error(
             ErrorKind::usage,

@@ -12,7 +12,13 @@
 #include "central/web/bars.hpp"
 #include "central/web/people.hpp"
 #include "common/command_line.hpp"
+#include "common/json_mapping.hpp"
 #include "common/strings.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::page {
+TAPLINE_TO_JSON(Deed, at, who, address, action, detail, outcome)
+}  // namespace tapline::page
 
 namespace tapline::cli {
 
@@ -102,6 +108,7 @@ void remove_person(const Context& context, pg::Session& session, const PeopleFla
 
 void list_people(const Context& context, pg::Session& session, const PeopleFlags& /*flags*/) {
     auto json = nlohmann::ordered_json::array();
+    const TextTable table({{.width = 30}, {}});
     std::string text;
     for (const page::Account& one : page::list_accounts(session)) {
         const bool by_proxy = one.password_hash.empty();
@@ -111,40 +118,24 @@ void list_people(const Context& context, pg::Session& session, const PeopleFlags
              {"by_proxy", by_proxy},
              {"server_user", one.server_user}}
         );
-        text += fmt::format(
-            "{:<30} {}{}{}\n",
+        text += table.row(
             one.name,
-            to_string(one.role),
-            one.server_user.empty() ? "" : ", server login " + one.server_user,
-            by_proxy ? ", logs in only through the proxy" : ""
+            to_string(one.role) +
+                (one.server_user.empty() ? "" : ", server login " + one.server_user) +
+                (by_proxy ? ", logs in only through the proxy" : "")
         );
     }
     print(context, {{"people", json}}, text.empty() ? "no accounts\n" : text);
 }
 
 void print_deeds(const Context& context, pg::Session& session, const PeopleFlags& flags) {
-    auto json = nlohmann::ordered_json::array();
+    const auto entries = page::list_deeds(session, INT64_MAX, flags.limit);
+    const TextTable table({{.gap = 2}, {"", 16}, {"", 15}, {"", 20}, {"", 16}, {}});
     std::string text;
-    for (const page::Deed& one : page::list_deeds(session, INT64_MAX, flags.limit)) {
-        json.push_back(
-            {{"at", one.at},
-             {"who", one.who},
-             {"address", one.address},
-             {"action", one.action},
-             {"detail", one.detail},
-             {"outcome", one.outcome}}
-        );
-        text += fmt::format(
-            "{}  {:<16} {:<15} {:<20} {:<16} {}\n",
-            one.at,
-            one.who,
-            one.address,
-            one.action,
-            one.outcome,
-            one.detail
-        );
+    for (const page::Deed& one : entries) {
+        text += table.row(one.at, one.who, one.address, one.action, one.outcome, one.detail);
     }
-    print(context, {{"events", json}}, text.empty() ? "nothing is recorded\n" : text);
+    print(context, {{"events", entries}}, text.empty() ? "nothing is recorded\n" : text);
 }
 
 }  // namespace

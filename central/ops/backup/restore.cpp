@@ -14,7 +14,7 @@
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::backup {
@@ -30,7 +30,9 @@ constexpr std::string_view notes_backups_sql =
 
 catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
     const auto file = store.catalog(manifest.id);
-    return catalog::parse_snapshot(file_text(file), file.string());
+    constexpr std::size_t max_catalog_bytes = std::size_t{1} << 30U;
+    const std::string text = read_file_if_exists(file, max_catalog_bytes).value_or("");
+    return catalog::parse_snapshot(text, file.string());
 }
 
 [[noreturn]] void differs(const Manifest& manifest, const std::vector<std::string>& lines) {

@@ -9,6 +9,7 @@
 
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
 namespace tapline::backup {
@@ -75,8 +76,8 @@ void Store::write(const Manifest& manifest) const {
 
 Manifest Store::read(const std::string& id) const {
     const fs::path file = directory_ / (id + ".json");
-    const auto text =
-        begun_at(id) && id.find('/') == std::string::npos ? read_small_file(file) : std::nullopt;
+    const auto text = begun_at(id) && id.find('/') == std::string::npos ? read_file_if_exists(file)
+                                                                        : std::nullopt;
     if (!text) {
         throw Error(
             ErrorKind::usage,

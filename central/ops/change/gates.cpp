@@ -24,6 +24,7 @@
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::change {
 
@@ -676,11 +677,12 @@ Json gates_json(const std::vector<Gate>& gates) {
 }
 
 std::string gates_text(const std::vector<Gate>& gates) {
+    const TextTable table({{"", 2}, {"", 12}, {}}, 2);
     std::string text;
     for (const Gate& gate : gates) {
-        text += fmt::format("  {} {:<12} {}\n", gate.open ? "ok" : "NO", gate.name, gate.measured);
+        text += table.row(gate.open ? "ok" : "NO", gate.name, gate.measured);
         if (!gate.open) {
-            text += fmt::format("     {:<12} {}\n", "", gate.how);
+            text += table.row("", "", gate.how);
         }
     }
     return text;

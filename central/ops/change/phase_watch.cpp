@@ -13,6 +13,8 @@
 
 namespace tapline::change {
 
+TAPLINE_JSON(Figures, failing_percent, seconds, index_bytes)
+
 namespace {
 
 constexpr std::string_view index_sizes_sql = R"sql(
@@ -75,16 +77,9 @@ PhaseWatch::PhaseWatch(const Site& site, Record& record) : site_(site), record_(
     if (const Json stored = stored_baseline(record); stored.is_null()) {
         baseline_ = Meter().read(health(session));
         baseline_.index_bytes = index_sizes(session, {});
-        record.add(
-            EventKind::baseline,
-            {{"failing_percent", baseline_.failing_percent},
-             {"seconds", baseline_.seconds},
-             {"index_bytes", baseline_.index_bytes}}
-        );
+        record.add(EventKind::baseline, baseline_);
     } else {
-        stored.at("failing_percent").get_to(baseline_.failing_percent);
-        stored.at("seconds").get_to(baseline_.seconds);
-        stored.at("index_bytes").get_to(baseline_.index_bytes);
+        stored.get_to(baseline_);
     }
     if (!baseline_.seconds.contains("settling (p99)")) {
         std::cerr << "warning: this change won't notice if settling becomes slower. That needs the "

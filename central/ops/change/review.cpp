@@ -14,7 +14,6 @@
 #include "common/log.hpp"
 #include "common/one_line.hpp"
 #include "common/strings.hpp"
-#include "common/system/plain_io.hpp"
 
 namespace tapline::change {
 
@@ -22,7 +21,8 @@ namespace {
 
 /// Returns null if the record lacks the statements.
 Json read_planned_steps(const Record& record) {
-    const Json planned = try_parse_json<Json>(file_text(record.directory() / "statements.json"));
+    const Json planned =
+        try_parse_json<Json>(read_record_file(record.directory() / "statements.json"));
     return planned.contains("steps") ? planned.at("steps") : Json();
 }
 
@@ -106,7 +106,9 @@ std::vector<std::string> lint_allowances(const Record& record, const Json& steps
     std::vector<std::string> allowances;
     for (const Json& step : steps) {
         if (!step.contains("allowances")) {
-            return legacy::lint_allowances(file_text(record.directory() / "plan.sql"), steps);
+            return legacy::lint_allowances(
+                read_record_file(record.directory() / "plan.sql"), steps
+            );
         }
         if (step.at("lineage") != "tapline") {
             const auto of_step = step.at("allowances").get<std::vector<std::string>>();
@@ -235,7 +237,7 @@ std::string review_text(const Record& record, const Change& found) {
 
 std::string review_sections(const Record& record, const Change& found) {
     return fenced_section("Locks and rollback", "", review_text(record, found)) +
-           fenced_section("SQL", "sql", file_text(record.directory() / "plan.sql"));
+           fenced_section("SQL", "sql", read_record_file(record.directory() / "plan.sql"));
 }
 
 LockWarnings lock_warnings(const Record& record) {

@@ -17,17 +17,8 @@ constexpr std::chrono::seconds shortest_pause{5};
 constexpr int most_looks = 200;
 
 const char* name_of(Advice advice) {
-    switch (advice) {
-        case Advice::fine:
-            return "fine";
-        case Advice::warn:
-            return "warn";
-        case Advice::ask:
-            return "ask";
-        case Advice::recover:
-            break;
-    }
-    return "recover";
+    constexpr const char* names[] = {"fine", "warn", "ask", "recover"};
+    return names[static_cast<std::size_t>(advice)];
 }
 
 /// Ends early when stop is set.

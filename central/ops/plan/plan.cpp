@@ -8,6 +8,11 @@
 
 namespace tapline::change {
 
+// The digest of a plan depends on the order of these members.
+TAPLINE_JSON_WITH_DEFAULTS(PlannedStep, lineage, id, digest)
+TAPLINE_JSON_WITH_DEFAULTS(PlannedSettings, smoke, freeze_role, app_role, gateway_role, page_role)
+TAPLINE_JSON_WITH_DEFAULTS(ReplayedPours, revision, rows, settled, quarantined, refused, broken)
+
 namespace {
 
 /// Format 2 adds keeps_alembic. Other plans are still written as format 1, which has no number, so
@@ -21,39 +26,13 @@ void take(const Json& json, const char* key, Value& value) {
     }
 }
 
-Json steps_json(const std::vector<PlannedStep>& steps) {
-    Json list = Json::array();
-    for (const PlannedStep& step : steps) {
-        list.push_back({{"lineage", step.lineage}, {"id", step.id}, {"digest", step.digest}});
-    }
-    return list;
-}
-
+/// Omits an empty page_role, so that plans from before that setting keep their digests.
 Json settings_json(const PlannedSettings& settings) {
-    Json json{
-        {"smoke", settings.smoke},
-        {"freeze_role", settings.freeze_role},
-        {"app_role", settings.app_role},
-        {"gateway_role", settings.gateway_role}};
-    if (!settings.page_role.empty()) {
-        json["page_role"] = settings.page_role;
+    Json json = settings;
+    if (settings.page_role.empty()) {
+        json.erase("page_role");
     }
     return json;
-}
-
-Json replayed_json(const std::vector<ReplayedPours>& replayed) {
-    Json list = Json::array();
-    for (const ReplayedPours& each : replayed) {
-        list.push_back(
-            {{"revision", each.revision},
-             {"rows", each.rows},
-             {"settled", each.settled},
-             {"quarantined", each.quarantined},
-             {"refused", each.refused},
-             {"broken", each.broken}}
-        );
-    }
-    return list;
 }
 
 }  // namespace
@@ -66,7 +45,7 @@ std::string digest_of(const Plan& plan) {
         {"accept", plan.accept},
         {"begins_at", plan.begins_at},
         {"settings", settings_json(plan.settings)},
-        {"steps", steps_json(plan.steps)}};
+        {"steps", plan.steps}};
     // An older release computes another digest, so it refuses to run a plan that it would misread.
     if (plan.keeps_alembic) {
         what["keeps_alembic"] = true;
@@ -98,10 +77,6 @@ bool is_written(const Writes& writes, const std::string& name) {
     });
 }
 
-void to_json(Json& json, const Window& window) {
-    json = {{"from", window.from}, {"until", window.until}};
-}
-
 void to_json(Json& json, const Plan& plan) {
     json = {
         {"title", plan.title},
@@ -117,7 +92,7 @@ void to_json(Json& json, const Plan& plan) {
         {"accept", plan.accept},
         {"rows_before", plan.rows_before},
         {"begins_at", plan.begins_at},
-        {"steps", steps_json(plan.steps)},
+        {"steps", plan.steps},
         {"findings", plan.findings},
         {"blockers", plan.blockers},
         {"database_bytes", plan.database_bytes},
@@ -158,27 +133,16 @@ void from_json(const Json& json, Plan& plan) {
     take(json, "cluster", plan.cluster);
     take(json, "database", plan.database);
     take(json, "environment", plan.environment);
-    if (const auto window = json.find("window"); window != json.end()) {
-        take(*window, "from", plan.window.from);
-        take(*window, "until", plan.window.until);
-    }
+    take(json, "window", plan.window);
     take(json, "stamp", plan.stamp);
     take(json, "accept", plan.accept);
     take(json, "rows_before", plan.rows_before);
     take(json, "begins_at", plan.begins_at);
-    for (const Json& step : json.value("steps", Json::array())) {
-        plan.steps.push_back({step.value("lineage", ""), step.at("id"), step.value("digest", "")});
-    }
+    take(json, "steps", plan.steps);
     take(json, "findings", plan.findings);
     take(json, "blockers", plan.blockers);
     take(json, "database_bytes", plan.database_bytes);
-    if (const auto settings = json.find("settings"); settings != json.end()) {
-        take(*settings, "smoke", plan.settings.smoke);
-        take(*settings, "freeze_role", plan.settings.freeze_role);
-        take(*settings, "app_role", plan.settings.app_role);
-        take(*settings, "gateway_role", plan.settings.gateway_role);
-        take(*settings, "page_role", plan.settings.page_role);
-    }
+    take(json, "settings", plan.settings);
     take(json, "conversion", plan.conversion);
     take(json, "writes", plan.writes);
     take(json, "backup_outside_hold", plan.backup_outside_hold);
@@ -191,15 +155,12 @@ void from_json(const Json& json, Plan& plan) {
 void to_json(Json& json, const Rehearsal& rehearsal) {
     json = {{"passed", rehearsal.passed}};
     if (rehearsal.error.empty()) {
-        Json& steps = json["steps"] = Json::array();
-        for (const TimedStep& step : rehearsal.steps) {
-            steps.push_back({{"id", step.id}, {"ms", step.ms}});
-        }
+        json["steps"] = rehearsal.steps;
         json["drift"] = rehearsal.drift;
         json["smoke"] = rehearsal.smoke;
         json["way_back"] = {
             {"proven", rehearsal.way_back_proven}, {"why_not", rehearsal.why_no_way_back}};
-        json["replayed"] = replayed_json(rehearsal.replayed);
+        json["replayed"] = rehearsal.replayed;
     } else {
         json["error"] = rehearsal.error;
     }
@@ -212,24 +173,14 @@ void to_json(Json& json, const Rehearsal& rehearsal) {
 void from_json(const Json& json, Rehearsal& rehearsal) {
     take(json, "passed", rehearsal.passed);
     take(json, "error", rehearsal.error);
-    for (const Json& step : json.value("steps", Json::array())) {
-        rehearsal.steps.push_back({step.at("id"), step.at("ms")});
-    }
+    take(json, "steps", rehearsal.steps);
     take(json, "drift", rehearsal.drift);
     take(json, "smoke", rehearsal.smoke);
     if (const auto back = json.find("way_back"); back != json.end()) {
         take(*back, "proven", rehearsal.way_back_proven);
         take(*back, "why_not", rehearsal.why_no_way_back);
     }
-    for (const Json& each : json.value("replayed", Json::array())) {
-        ReplayedPours& pours = rehearsal.replayed.emplace_back();
-        take(each, "revision", pours.revision);
-        take(each, "rows", pours.rows);
-        take(each, "settled", pours.settled);
-        take(each, "quarantined", pours.quarantined);
-        take(each, "refused", pours.refused);
-        take(each, "broken", pours.broken);
-    }
+    take(json, "replayed", rehearsal.replayed);
     take(json, "rows", rehearsal.rows);
     take(json, "backup", rehearsal.backup);
     take(json, "restore_ms", rehearsal.restore_ms);

@@ -120,11 +120,13 @@ struct Rehearsal {
     std::string plan;  ///< its digest
 };
 
+TAPLINE_JSON_WITH_DEFAULTS(Window, from, until)
+TAPLINE_JSON(TimedStep, id, ms)
+
 // As the record has them (events "planned" and "rehearsed"). What an older release didn't write
 // keeps its default.
 void to_json(Json& json, const Plan& plan);
 void from_json(const Json& json, Plan& plan);
-void to_json(Json& json, const Window& window);
 void to_json(Json& json, const Rehearsal& rehearsal);
 void from_json(const Json& json, Rehearsal& rehearsal);
 

@@ -18,7 +18,7 @@
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
 #include "common/system/clock.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -55,19 +55,18 @@ std::string digest_of(std::string_view text) {
 
 /// at: where the last whole line ends.
 void append_synced(const fs::path& file, std::size_t at, const std::string& line) {
-    const int handle = ::open(file.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    const FileDescriptor handle(
+        ::open(file.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600)
+    );
     const auto place = static_cast<off_t>(at);
-    if (handle < 0 || ::ftruncate(handle, place) != 0) {
+    if (!handle || ::ftruncate(handle.get(), place) != 0) {
         cant("write", file);
     }
-    const ssize_t written = ::pwrite(handle, line.data(), line.size(), place);
-    const bool whole = written == static_cast<ssize_t>(line.size()) && ::fsync(handle) == 0;
+    const ssize_t written = ::pwrite(handle.get(), line.data(), line.size(), place);
+    const bool whole = written == static_cast<ssize_t>(line.size()) && ::fsync(handle.get()) == 0;
     const int why = errno;
     if (!whole) {
-        static_cast<void>(::ftruncate(handle, place) == 0);
-    }
-    ::close(handle);
-    if (!whole) {
+        static_cast<void>(::ftruncate(handle.get(), place) == 0);
         errno = written >= 0 && written < static_cast<ssize_t>(line.size()) ? ENOSPC : why;
         cant("write", file);
     }
@@ -86,7 +85,7 @@ struct Reading {
 Reading read_events(const fs::path& directory, const std::string& id) {
     Reading reading;
     std::string prev;
-    const std::string text = file_text(directory / id / events_name);
+    const std::string text = read_record_file(directory / id / events_name);
     std::int64_t number = 0;
     const auto wrong = [&](const std::string& what) {
         reading.broken.push_back({id, events_name, number, what});
@@ -144,7 +143,7 @@ std::map<std::string, std::string> check_named_files(
         std::error_code ignored;
         if (!fs::exists(file, ignored)) {
             reading.broken.push_back({id, name, 0, "is gone"});
-        } else if (digest_of(file_text(file)) != digest) {
+        } else if (digest_of(read_record_file(file)) != digest) {
             reading.broken.push_back({id, name, 0, "was changed after it was written"});
         }
     }
@@ -190,13 +189,12 @@ Lock::Lock(const fs::path& directory, std::string verb, std::string who)
         give_to_directory_owner(directory);
     }
     const fs::path file = directory / "lock";
-    handle_ = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (handle_ < 0) {
+    handle_.reset(::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+    if (!handle_) {
         cant("write", file);
     }
     give_to_directory_owner(file);
-    if (::flock(handle_, LOCK_EX | LOCK_NB) != 0) {
-        ::close(handle_);
+    if (::flock(handle_.get(), LOCK_EX | LOCK_NB) != 0) {
         const Holder other = holder(directory).value_or(Holder());
         throw Error(
             ErrorKind::refused,
@@ -215,7 +213,6 @@ Lock::Lock(const fs::path& directory, std::string verb, std::string who)
 Lock::~Lock() {
     me_ = {};
     describe_holder();
-    ::close(handle_);
 }
 
 void Lock::work_on(const std::string& id) {
@@ -225,11 +222,11 @@ void Lock::work_on(const std::string& id) {
 
 /// A full disk must not stop a rollback, so a failure only leaves the holder unnamed.
 void Lock::describe_holder() const {
-    if (::ftruncate(handle_, 0) == 0 && !me_.verb.empty()) {
+    if (::ftruncate(handle_.get(), 0) == 0 && !me_.verb.empty()) {
         const std::string text = fmt::format(
             "{}\n{}\n{}\n{}\n{}\n", me_.verb, printable(me_.who), me_.since, me_.change, me_.pid
         );
-        [[maybe_unused]] const auto written = ::pwrite(handle_, text.data(), text.size(), 0);
+        [[maybe_unused]] const auto written = ::pwrite(handle_.get(), text.data(), text.size(), 0);
     }
 }
 
@@ -251,13 +248,10 @@ bool Lock::is_at_work(const fs::path& directory, const std::string& id) {
 }
 
 bool Lock::is_held(const fs::path& directory) {
-    const int handle = ::open((directory / "lock").c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (handle < 0) {
-        return false;
-    }
-    const bool held = ::flock(handle, LOCK_SH | LOCK_NB) != 0;
-    ::close(handle);
-    return held;
+    const FileDescriptor handle(
+        ::open((directory / "lock").c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW)
+    );
+    return handle && ::flock(handle.get(), LOCK_SH | LOCK_NB) != 0;
 }
 
 Record::Record(
@@ -367,6 +361,14 @@ bool has_begun(const fs::path& events) {
 }
 
 }  // namespace
+
+std::string read_record_file(const fs::path& file) {
+    auto text = try_read_file(file, max_record_file_bytes);
+    if (!text && errno != ENOENT && errno != EACCES) {
+        throw_file_error("read_file", "read", file);
+    }
+    return std::move(text).value_or("");
+}
 
 std::vector<std::string> list_changes(const fs::path& directory) {
     std::vector<std::string> ids;

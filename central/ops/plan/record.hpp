@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "central/ops/plan/event.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::change {
 
@@ -66,7 +67,7 @@ class Lock {
   private:
     void describe_holder() const;
 
-    int handle_ = -1;
+    FileDescriptor handle_;
     Holder me_;
 };
 
@@ -116,6 +117,12 @@ class Record {
     std::size_t whole_bytes_ = 0;  ///< of events; what a power cut left behind that is cut off
     std::vector<Event> events_;
 };
+
+inline constexpr std::size_t max_record_file_bytes = std::size_t{1} << 30U;
+
+/// Returns "" if the file is missing or access is denied, so that the record counts as damaged and
+/// can still be rolled back. Other failures throw Error{storage, "read_file"}.
+[[nodiscard]] std::string read_record_file(const std::filesystem::path& file);
 
 /// Ids, the oldest first.
 [[nodiscard]] std::vector<std::string> list_changes(const std::filesystem::path& directory);

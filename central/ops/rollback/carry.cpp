@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
@@ -330,62 +331,71 @@ std::vector<std::string> changed(const Fingerprint& before, const Fingerprint& n
 }
 
 std::vector<std::string> not_sent_again(pg::Session& failed, pg::Session& copy) {
+    struct CursorRow {
+        std::string journal;
+        std::int64_t epoch = 0;
+        std::int64_t seq = 0;
+        std::int64_t prunable_seq = 0;
+        bool is_retired = false;
+        std::string controller;
+        bool is_silent = false;
+        std::string last_heard;
+    };
+
     std::vector<std::string> lines;
     if (!failed.run(has_cursors_sql)[0].boolean(0)) {
         return lines;
     }
     const bool has_cursors = copy.run(has_cursors_sql)[0].boolean(0);
-    const auto journal_of = [](const pg::Row& row) {
-        return fmt::format("{} {}", row.text(0), row.text(1));
-    };
-    std::map<std::string, std::int64_t> kept;
+    std::map<std::pair<std::string, std::int64_t>, std::int64_t> kept;
     if (has_cursors) {
-        for (const pg::Row row : copy.run(cursors_sql)) {
-            kept[journal_of(row)] = row.integer(2);
+        for (const CursorRow& row : pg::decode_all<CursorRow>(copy.run(cursors_sql))) {
+            kept[{row.journal, row.epoch}] = row.seq;
         }
     }
-    const pg::Result rows = failed.run(cursors_sql);
+    const auto rows = pg::decode_all<CursorRow>(failed.run(cursors_sql));
     pg::ArrayBuilder journals, epochs, cursors;
-    for (const pg::Row row : rows) {
-        journals.plain(row.text(0));
-        epochs.integer(row.integer(1));
-        cursors.integer(kept[journal_of(row)]);
+    for (const CursorRow& row : rows) {
+        journals.plain(row.journal);
+        epochs.integer(row.epoch);
+        cursors.integer(kept[{row.journal, row.epoch}]);
     }
-    std::map<std::string, std::int64_t> lacking;
+    std::map<std::pair<std::string, std::int64_t>, std::int64_t> lacking;
     const auto count = [&](const pg::Result& found, int sign) {
         for (const pg::Row row : found) {
-            lacking[journal_of(row)] += sign * row.integer(2);
+            lacking[{std::string(row.text(0)), row.integer(1)}] += sign * row.integer(2);
         }
     };
     count(failed.query(beyond_sql, journals, epochs, cursors), 1);
     if (has_cursors) {
         count(copy.query(beyond_sql, journals, epochs, cursors), -1);
     }
-    for (const pg::Row row : rows) {
-        const std::string journal = journal_of(row);
+    for (const CursorRow& row : rows) {
+        const std::pair journal{row.journal, row.epoch};
         const std::int64_t there = kept[journal];
         const std::string pours =
-            fmt::format("{} of its pours {} to {}", lacking[journal], there + 1, row.integer(2));
+            fmt::format("{} of its pours {} to {}", lacking[journal], there + 1, row.seq);
         if (lacking[journal] <= 0) {
             continue;
         }
-        if (row.integer(3) > there) {
+        if (row.prunable_seq > there) {
             lines.push_back(fmt::format(
                 "{}: {} weren't carried over, and the device may have deleted pours up to {}; a "
                 "later backup has those",
-                row.text(5),
+                row.controller,
                 pours,
-                row.integer(3)
+                row.prunable_seq
             ));
-        } else if (row.boolean(4)) {
-            lines.push_back(fmt::format("{} is retired: {} won't be sent again", row.text(5), pours)
+        } else if (row.is_retired) {
+            lines.push_back(
+                fmt::format("{} is retired: {} won't be sent again", row.controller, pours)
             );
-        } else if (row.boolean(6)) {
+        } else if (row.is_silent) {
             lines.push_back(fmt::format(
                 "{} has a journal that was last heard at {}: {} come back only if that journal "
                 "reconnects",
-                row.text(5),
-                row.text(7),
+                row.controller,
+                row.last_heard,
                 pours
             ));
         }

@@ -10,6 +10,7 @@
 #include "common/config.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -20,7 +21,7 @@ namespace {
 namespace fs = std::filesystem;
 
 bool needs_certificates(const LocalFiles& files) {
-    return !files.tls_directory.empty() && !read_small_file(files.tls.certificate);
+    return !files.tls_directory.empty() && !read_file_if_exists(files.tls.certificate);
 }
 
 void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems& problems) {
@@ -63,7 +64,7 @@ void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems
 }
 
 std::string config_text(const LocalFiles& files, const Answers& answers) {
-    std::string text = read_small_file(files.config).value_or("");
+    std::string text = read_file_if_exists(files.config).value_or("");
     text = with_setting(text, "listen", toml_string(answers.listen));
     if (!files.is_packaged && !files.tls_directory.empty()) {
         text = with_setting(text, "tls.dir", toml_string(files.tls_directory.string()));
@@ -91,7 +92,7 @@ std::optional<change::DatabaseIdentity> identify_url(const std::string& url) {
 
 /// The service may use another role than setup, but not another database.
 void check_stored_url(const fs::path& file, const std::string& url, Problems& problems) {
-    const auto stored = read_small_file(file);
+    const auto stored = read_file_if_exists(file);
     const auto wanted = stored && !url.empty() ? identify_url(url) : std::nullopt;
     if (!wanted) {
         return;
@@ -164,7 +165,7 @@ void check_files(
 void write_files(const LocalFiles& files, const Answers& answers, const std::string& database_url) {
     fs::create_directories(files.config.parent_path());
     if (const std::string text = config_text(files, answers);
-        text != read_small_file(files.config)) {
+        text != read_file_if_exists(files.config)) {
         replace_file(files.config, text);
     }
     test_stop_at("setup.configured");

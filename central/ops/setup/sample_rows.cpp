@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -18,8 +19,16 @@ using Values = std::map<std::string, std::string>;
 constexpr int max_reference_depth = 4;
 constexpr const char* sample_card = "7a911e0c4ec0ffee";
 
-// $1 table -> name, quoted name, whether an INSERT must give a value, a placeholder of its type,
-// and the table and column that it refers to
+struct SampleColumn {
+    std::string name;
+    std::string quoted_name;
+    bool is_required = false;  ///< an INSERT must give a value
+    std::string placeholder;
+    std::optional<std::string> parent_table;
+    std::string parent_column;
+};
+
+// $1 table
 constexpr std::string_view sample_columns_sql = R"sql(
 SELECT a.attname, quote_ident(a.attname), a.attnotnull AND NOT a.atthasdef AND a.attidentity = '',
     CASE WHEN t.typname = 'uuid' THEN gen_random_uuid()::text
@@ -41,21 +50,19 @@ constexpr std::string_view free_tap_sql = "SELECT coalesce(max(tap_id), 0) + 1 F
 
 /// Ignores values for columns that the table lacks. Returns the stored row.
 Values insert_row(pg::Session& session, const std::string& table, Values values, int depth = 0) {
-    const pg::Result columns = session.query(sample_columns_sql, table);
+    const auto columns = pg::decode_all<SampleColumn>(session.query(sample_columns_sql, table));
     std::vector<std::string> names;
     std::vector<std::string> expressions;
     pg::Params parameters;
-    for (const pg::Row column : columns) {
-        const std::string name(column.text(0));
-        const bool is_required = column.boolean(2);
-        if (is_required && !values.contains(name)) {
-            const auto parent = column.optional_text(4);
-            values[name] =
-                parent && depth < max_reference_depth
-                    ? insert_row(session, *parent, {}, depth + 1)[std::string(column.text(5))]
-                    : std::string(column.text(3));
+    for (const SampleColumn& column : columns) {
+        const std::string& name = column.name;
+        if (column.is_required && !values.contains(name)) {
+            const auto& parent = column.parent_table;
+            values[name] = parent && depth < max_reference_depth
+                               ? insert_row(session, *parent, {}, depth + 1)[column.parent_column]
+                               : column.placeholder;
         }
-        names.emplace_back(column.text(1));
+        names.emplace_back(column.quoted_name);
         if (values.contains(name)) {
             parameters.add(std::string_view(values[name]));
             expressions.push_back(fmt::format("${}", parameters.count()));
@@ -73,8 +80,8 @@ Values insert_row(pg::Session& session, const std::string& table, Values values,
         parameters
     );
     Values row;
-    for (int i = 0; i < columns.rows() && !stored.empty(); ++i) {
-        row.emplace(columns[i].text(0), stored[0].text(i));
+    for (std::size_t i = 0; i < columns.size() && !stored.empty(); ++i) {
+        row.emplace(columns[i].name, stored[0].text(static_cast<int>(i)));
     }
     return row;
 }
