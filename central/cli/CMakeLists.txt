@@ -3,7 +3,7 @@ tapline_library(tapline_central_cli SMALL
         ingest/fleet.cpp ingest/hold.cpp ingest/import_pours.cpp ingest/quarantine.cpp ingest/reconcile.cpp
         ingest/reconcile_output.cpp ingest/tls.cpp ops/backup.cpp ops/backup_files.cpp ops/backup_work.cpp
         ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp ops/change_recover.cpp ops/change_rehearse.cpp
-        ops/change_run.cpp ops/setup.cpp ops/setup_questions.cpp ops/trial_server.cpp program.cpp schema/accepted.cpp
+        ops/change_run.cpp ops/setup.cpp ops/setup_questions.cpp program.cpp schema/accepted.cpp
         schema/catalog_verbs.cpp schema/import_alembic.cpp schema/import_report.cpp schema/lint.cpp schema/recognise.cpp
         schema/rekey_output.cpp schema/rekey_verbs.cpp schema/revision_entries.cpp
         schema/revision_export.cpp schema/revision_init.cpp schema/revision_list.cpp

@@ -40,7 +40,7 @@ int BackupOptions::jobs(const Context& context) const {
     return job_count > 0 ? job_count : static_cast<int>(context.settings().backup.jobs);
 }
 
-std::unique_ptr<TrialServer> BackupOptions::trial_server(const Context& context) const {
+std::unique_ptr<backup::TrialServer> BackupOptions::trial_server(const Context& context) const {
     const backup::Work work = backup_work(context);
     std::string url;
     if (!scratch_url.empty()) {
@@ -48,7 +48,7 @@ std::unique_ptr<TrialServer> BackupOptions::trial_server(const Context& context)
     } else if (const auto& set = context.settings().backup.scratch_url; !set.empty()) {
         url = pg::parse_database_url(set, "scratch_url in the configuration file").url;
     }
-    return std::make_unique<TrialServer>(work.connect, url, work.say);
+    return std::make_unique<backup::TrialServer>(work.connect, url, work.say);
 }
 
 backup::Work backup_work(const Context& context) {

@@ -5,9 +5,9 @@
 #include <memory>
 #include <string>
 
-#include "central/cli/ops/trial_server.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/ops/backup/store.hpp"
+#include "central/ops/backup/trial_server.hpp"
 #include "central/ops/backup/work.hpp"
 #include "common/command_line.hpp"
 
@@ -25,7 +25,7 @@ struct BackupOptions {
     [[nodiscard]] std::chrono::hours keep(const Context& context) const;
     [[nodiscard]] int jobs(const Context& context) const;
     /// For copies of backups of the verb's database.
-    [[nodiscard]] std::unique_ptr<TrialServer> trial_server(const Context& context) const;
+    [[nodiscard]] std::unique_ptr<backup::TrialServer> trial_server(const Context& context) const;
 };
 
 /// On the verb's database; lines for people go where progress goes, and Ctrl-C ends it cleanly.

@@ -106,7 +106,7 @@ change::Site ChangeOptions::site(const Context& context) const {
 change::OpenScratchServer ChangeOptions::scratch_server(const Context& context) const {
     return [this, &context] {
         // The function in the result keeps a private server running.
-        const std::shared_ptr<TrialServer> server = backups.trial_server(context);
+        const std::shared_ptr<backup::TrialServer> server = backups.trial_server(context);
         const auto connect = [server](const catalog::ScratchDatabase& copy) {
             return server->as_at_home(copy);
         };

@@ -1,4 +1,4 @@
-#include "central/cli/ops/trial_server.hpp"
+#include "central/ops/backup/trial_server.hpp"
 
 #include <cstdlib>
 
@@ -9,7 +9,7 @@
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
-namespace tapline::cli {
+namespace tapline::backup {
 
 namespace {
 
@@ -118,7 +118,7 @@ TrialServer::TrialServer(
         session.run("SELECT coalesce(nullif(current_setting('search_path'), ''), '\"\"')")[0].text(0
         );
     const int major = session.server_version() / 10'000;
-    place_.purpose = backup::Purpose::elsewhere;
+    place_.purpose = Purpose::elsewhere;
     place_.server.url = url;
     if (url.empty()) {
         const std::filesystem::path directory = roomy_directory();
@@ -161,4 +161,4 @@ pg::ConnectOptions TrialServer::as_at_home(const catalog::ScratchDatabase& copy)
     return options;
 }
 
-}  // namespace tapline::cli
+}  // namespace tapline::backup

@@ -9,7 +9,7 @@
 #include "central/db/pg/private_server.hpp"
 #include "central/ops/backup/restore.hpp"
 
-namespace tapline::cli {
+namespace tapline::backup {
 
 class TrialServer {
   public:
@@ -24,7 +24,7 @@ class TrialServer {
         const std::function<void(const std::string& line)>& say
     );
 
-    [[nodiscard]] const backup::TrialPlace& place() const noexcept { return place_; }
+    [[nodiscard]] const TrialPlace& place() const noexcept { return place_; }
 
     /// With the rights and the search_path of home's role: what a superuser may isn't what a change
     /// may.
@@ -32,8 +32,8 @@ class TrialServer {
 
   private:
     std::optional<pg::PrivateServer> private_;
-    backup::TrialPlace place_;
+    TrialPlace place_;
     std::string search_path_;  ///< home's
 };
 
-}  // namespace tapline::cli
+}  // namespace tapline::backup
