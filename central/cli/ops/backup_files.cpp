@@ -113,46 +113,14 @@ void verify(const Context& context, const BackupFileOptions& options) {
     print(context, manifest_json(made), manifest_line(made));
 }
 
-/// The database that DATABASE_URL names may be what is missing.
-pg::ConnectOptions on_server(const pg::ConnectOptions& connect) {
-    pg::ConnectOptions other = connect;
-    other.url = pg::with_database(connect.url, "postgres");
-    try {
-        const pg::Session session(connect);
-        return connect;
-    } catch (const Error& error) {
-        if (error.kind() != ErrorKind::unreachable) {
-            throw;
-        }
-    }
-    return other;
-}
-
-/// By name only: the server may be a new one.
-Manifest newest_backup_of(const Store& store, const pg::DatabaseUrl& url) {
-    const std::string& name = url.database.empty() ? url.user : url.database;
-    for (Manifest& each : store.list()) {
-        if (each.database == name && !each.verified_at.empty()) {
-            return std::move(each);
-        }
-    }
-    throw Error(
-        ErrorKind::usage,
-        "unknown_backup",
-        fmt::format(
-            "{} has no verified backup of {}", store.directory().string(), printable(name, 63)
-        ),
-        "`tapline-central backup list` lists the backups"
-    );
-}
-
 /// Under a name of its own: nothing here writes into a database that is there.
 void restore(const Context& context, const BackupFileOptions& options) {
     const Store store = options.common.store(context);
-    const Manifest manifest = options.id == "newest" ? newest_backup_of(store, context.database())
-                                                     : store.read(options.id);
+    const Manifest manifest = options.id == "newest"
+                                  ? backup::newest_verified_by_name(store, context.database())
+                                  : store.read(options.id);
     backup::Work work = backup_work(context);
-    work.connect = on_server(work.connect);
+    work.connect = backup::reachable_database(work.connect);
     const std::string name =
         backup::restore_as(store, manifest, work, options.common.jobs(context), options.into);
     {
@@ -181,7 +149,7 @@ void restore(const Context& context, const BackupFileOptions& options) {
 /// Those of other tools, which central only knows by name.
 void add_foreign(Json& json, std::string& text, const Context& context, const Store& store) {
     pg::Session session(context.connect_options());
-    if (!session.run("SELECT to_regclass('tapline.backup') IS NOT NULL")[0].boolean(0)) {
+    if (!change::has_table(session, "tapline.backup")) {
         return;
     }
     for (const auto& one : fleet::list_backups(session)) {

@@ -13,51 +13,6 @@
 
 namespace tapline::cli {
 
-namespace {
-
-/// Of the database that the verb is on; of any where that can't be asked. One that isn't over goes
-/// before later ones: its way back was cut.
-std::string newest_of(
-    const Context& context, const std::string& directory, const std::vector<std::string>& all
-) {
-    struct Newest {
-        std::string id;
-        bool over = true;
-    };
-
-    std::map<std::pair<std::string, std::string>, Newest> newest;
-    Newest any;
-    for (const std::string& id : all) {
-        const change::Record record(directory, id, {}, change::Record::Trust::any);
-        const change::Change found = change::fold(record);
-        const bool over = !found.plan || change::is_over(found.state);
-        Newest of_none;
-        Newest& of_database =
-            !found.plan ? of_none : newest[{found.planned().cluster, found.planned().database}];
-        for (Newest* one : {&of_database, &any}) {
-            if (one->over || !over) {
-                *one = {id, over};
-            }
-        }
-    }
-    if (newest.size() > 1) {
-        try {
-            pg::Session session(context.connect_options());
-            const change::DatabaseIdentity here = change::identify(session);
-            if (const auto found = newest.find({here.cluster, here.name}); found != newest.end()) {
-                return found->second.id;
-            }
-        } catch (const Error& error) {
-            if (error.kind() != ErrorKind::unreachable) {
-                throw;
-            }
-        }
-    }
-    return any.id;
-}
-
-}  // namespace
-
 void ChangeOptions::add_to(Verb& verb, bool with_id) {
     if (with_id) {
         verb.add_option("change", id, "an id from `change list`; default: the newest");
@@ -73,8 +28,7 @@ std::string ChangeOptions::changes(const Context& context) const {
 
 change::Record ChangeOptions::record(const Context& context, change::Record::Trust trust) const {
     const std::string where = changes(context);
-    const auto all = change::list_changes(where);
-    if (id.empty() && all.empty()) {
+    if (id.empty() && change::list_changes(where).empty()) {
         throw Error(
             ErrorKind::usage,
             "unknown_change",
@@ -82,8 +36,12 @@ change::Record ChangeOptions::record(const Context& context, change::Record::Tru
             "run `tapline-central change plan` to create one"
         );
     }
+    const auto connect = [&context] { return context.connect_options(); };
     return {
-        where, id.empty() ? newest_of(context, where, all) : id, change::change_author(), trust};
+        where,
+        id.empty() ? change::default_change_id(connect, where) : id,
+        change::change_author(),
+        trust};
 }
 
 change::Site ChangeOptions::site(const Context& context) const {
@@ -112,19 +70,6 @@ change::OpenScratchServer ChangeOptions::scratch_server(const Context& context) 
         };
         return change::ScratchServer{server->place(), connect};
     };
-}
-
-void refuse_finished_change(const change::Change& found, std::string_view wanted) {
-    if (change::is_over(found.state)) {
-        throw Error(
-            ErrorKind::refused,
-            "wrong_state",
-            fmt::format(
-                "{} is {}, so it can't be {}", found.id, change::to_string(found.state), wanted
-            ),
-            "start a new change with `tapline-central change plan`"
-        );
-    }
 }
 
 void add_hold_options(Verb& verb, change::HoldTimes& times) {

@@ -6,6 +6,7 @@
 #include "central/cli/ops/backup_work.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ops/change/approve.hpp"
 #include "central/ops/change/stages.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/held_taps.hpp"
@@ -32,10 +33,6 @@ struct ChangeOptions {
     /// The result refers to these options and to the context.
     [[nodiscard]] change::OpenScratchServer scratch_server(const Context& context) const;
 };
-
-/// Throws Error{refused, "wrong_state"} for a change that is over. `wanted` is "run" or
-/// "rehearsed".
-void refuse_finished_change(const change::Change& found, std::string_view wanted);
 
 /// --hold and --spread
 void add_hold_options(Verb& verb, change::HoldTimes& times);

@@ -16,7 +16,6 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
-#include "common/system/clock.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli {
@@ -85,8 +84,6 @@ void abandon(const Context& context, const LookOptions& options) {
     );
 }
 
-/// For a timer: each change is told of once, when its window opens within a day. A key
-/// conversion is also announced a week ahead.
 void remind(const Context& context, const LookOptions& options) {
     const change::Lock lock(options.common.changes(context), "remind", change::change_author().who);
     if (options.common.id.empty() &&
@@ -94,21 +91,7 @@ void remind(const Context& context, const LookOptions& options) {
         return;
     }
     change::Record record = options.common.record(context);
-    const change::Change found = change::fold(record);
-    const std::string& from = found.planned().window.from;
-    // Both are ISO 8601 in UTC, which sorts by time.
-    const auto opens_within = [&from](int hours) {
-        return from < format_utc(system_clock().now_utc() + std::chrono::hours(hours));
-    };
-    const int lead_hours = found.planned().conversion.empty() ? 24 : 7 * 24;
-    if (found.state > change::State::approved || opens_within(0) || !opens_within(lead_hours)) {
-        return;
-    }
-    const auto event = opens_within(24) ? change::EventKind::soon : change::EventKind::ahead;
-    if (std::ranges::count(record.events(), event, &change::Event::kind) == 0) {
-        record.add(event, {{"from", from}});
-        change::notify(context.settings().change, record, to_string(event), "At " + from + ".");
-    }
+    change::send_due_reminder(context.settings().change, record);
 }
 
 void status(Context& context, const LookOptions& options) {

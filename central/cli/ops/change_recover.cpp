@@ -9,41 +9,24 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/ingest/settle/decide.hpp"
-#include "central/ingest/settle/quarantine.hpp"
-#include "central/ops/backup/take.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/phases.hpp"
+#include "central/ops/change/recover.hpp"
 #include "central/ops/change/standing.hpp"
 #include "central/ops/rollback/way_back.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
-#include "common/system/clock.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
-struct RecoverOptions {
+struct RecoverOptions : change::RollbackRequest {
     ChangeOptions common;
-    change::HoldTimes hold;
-    bool by_restore = false;
-    bool charge_again = false;
-    std::vector<std::string> lose;
     std::string phases;
 };
-
-void tell_of_copy(pg::Session& session, const std::string& copy) {
-    try {
-        if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", copy).empty()) {
-            std::cerr << fmt::format("{} is kept for the next attempt and uses disk space\n", copy);
-        }
-    } catch (const Error&) {
-        // The failure itself is what has to be told.
-        return;
-    }
-}
 
 std::string outcome_text(
     const std::string& database, const std::string& change, const change::Restored& restored
@@ -83,79 +66,10 @@ std::string outcome_text(
     return text;
 }
 
-/// Pours that the schema refused which is gone now. -> how many are settled
-std::int64_t settle_refused(const Context& context, const std::string& change) {
-    std::int64_t settled = 0;
-    try {
-        pg::Session session(context.connect_options());
-        if (!session.run("SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL")[0]
-                 .boolean(0)) {
-            return 0;
-        }
-        settle::QuarantineFilter filter;
-        filter.code = "settle_error";
-        const settle::OperatorWord word{
-            operator_name(), change + " was rolled back", context.settings().price_from_journal};
-        settle::retry_all(session, filter, word, [&settled](const settle::MoveResult& result) {
-            settled += result.outcome == "waiting" ? 0 : 1;
-        });
-    } catch (const Error& error) {
-        std::cerr << fmt::format(
-            "pours that the change refused may still be in quarantine: {}\nnext: tapline-central "
-            "quarantine retry --code settle_error\n",
-            error.what()
-        );
-    }
-    return settled;
-}
-
-change::Restored take_back(
-    const Context& context,
-    const RecoverOptions& options,
-    pg::Session& session,
-    change::Record& record,
-    const change::WayBack& choice
-) {
-    change::withdraw_cut_restore(context.connect_options(), record);
-    const auto option =
-        options.by_restore ? change::RollbackOption::restore : change::RollbackOption::none;
-    record.add(
-        change::EventKind::recovering,
-        change::RollbackStarted{
-            choice.way, choice.why, option, std::nullopt, options.charge_again, options.lose}
+std::int64_t settle_refused(const Context& context, const std::string& id) {
+    return change::retry_refused_pours(
+        context.connect_options(), id, operator_name(), context.settings().price_from_journal
     );
-    const std::string heads = backup::heads_of(session);
-    // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
-    const std::string half_done =
-        choice.way == change::Way::restore ? change::half_done_step(session) : "";
-    const change::Change change = change::fold(record);
-    try {
-        change::Restored restored;
-        change::Losses losses(change, record, options.lose);
-        losses.go_on_from(heads);
-        change::Site site = options.common.site(context);
-        if (choice.way == change::Way::downgrade && !change.planned().conversion.empty()) {
-            change::take_conversion_back(site, change, options.lose);
-        } else if (choice.way == change::Way::downgrade) {
-            change::step_back(site, options.hold, record, change, losses);
-        } else {
-            // Where its run put the backup: that may have been told by a flag.
-            const auto known = change::backups_of(record);
-            if (options.common.backups.directory.empty() && !known.empty()) {
-                site.backups = known;
-            }
-            restored = change::restore_in_place(
-                site, {options.hold, options.charge_again}, record, losses
-            );
-        }
-        return restored;
-    } catch (const Error& error) {
-        if (change::is_untouched(context.connect_options(), heads, half_done)) {
-            record.add(change::EventKind::stays, {{"why", change::without_rows(error.what())}});
-        }
-        tell_of_copy(session, change::copy_name(change));
-        throw;
-    }
 }
 
 void recover_phases(
@@ -227,13 +141,15 @@ void recover(const Context& context, const RecoverOptions& options) {
             )
         );
         lock.work_on(record.id());
-        restored = take_back(context, options, session, record, choice);
-    } else {
-        change::withdraw_cut_restore(context.connect_options(), record);
-        change::end_hold(context.connect_options(), found.id);
-        if (choice.swapped) {
-            restored = change::restored_before(record);
+        change::Site site = options.common.site(context);
+        // The run may have been given another directory by a flag.
+        if (choice.way == change::Way::restore && options.common.backups.directory.empty()) {
+            const auto recorded = change::backups_of(record);
+            site.backups = recorded.empty() ? site.backups : recorded;
         }
+        restored = change::roll_back(site, options, session, record, choice);
+    } else {
+        restored = change::clean_up_without_rollback(context.connect_options(), record, choice);
     }
     const auto lost_files = change::lost_files_of(record);
     const std::int64_t settled = settle_refused(context, found.id);

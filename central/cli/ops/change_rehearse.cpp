@@ -60,7 +60,7 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
     const change::Lock lock(options.changes(context), "rehearse", change::change_author().who);
     change::Record record = options.record(context);
     const change::Change found = change::fold(record);
-    refuse_finished_change(found, "rehearsed");
+    change::refuse_finished_change(found, "rehearsed");
     const change::Plan& plan = found.planned();
     const change::Rehearsal result =
         change::rehearse_on_backup(options.site(context), record, options.scratch_server(context));

@@ -84,7 +84,7 @@ void run_change(Context& context, const RunOptions& options) {
     change::Lock lock(options.common.changes(context), "run", change::change_author().who);
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record);
-    refuse_finished_change(found, "run");
+    change::refuse_finished_change(found, "run");
     const change::MigrateOptions how = options.read();
     check_options(found, options);
     const change::Plan& plan = found.planned();

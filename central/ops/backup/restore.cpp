@@ -232,4 +232,35 @@ Manifest verify(
     return manifest;
 }
 
+pg::ConnectOptions reachable_database(const pg::ConnectOptions& connect) {
+    pg::ConnectOptions other = connect;
+    other.url = pg::with_database(connect.url, "postgres");
+    try {
+        const pg::Session session(connect);
+        return connect;
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::unreachable) {
+            throw;
+        }
+    }
+    return other;
+}
+
+Manifest newest_verified_by_name(const Store& store, const pg::DatabaseUrl& url) {
+    const std::string& name = url.database.empty() ? url.user : url.database;
+    for (Manifest& each : store.list()) {
+        if (each.database == name && !each.verified_at.empty()) {
+            return std::move(each);
+        }
+    }
+    throw Error(
+        ErrorKind::usage,
+        "unknown_backup",
+        fmt::format(
+            "{} has no verified backup of {}", store.directory().string(), printable(name, 63)
+        ),
+        "`tapline-central backup list` lists the backups"
+    );
+}
+
 }  // namespace tapline::backup

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "central/db/pg/url.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/backup/work.hpp"
 #include "central/schema/catalog/scratch.hpp"
@@ -69,5 +70,11 @@ std::string restore_as(
 void note_verified(
     const Store& store, Manifest& manifest, const pg::ConnectOptions& home, const std::string& who
 );
+
+/// Falls back to the database `postgres`, because the named one may be what was lost.
+[[nodiscard]] pg::ConnectOptions reachable_database(const pg::ConnectOptions& connect);
+
+/// Ignores the server, which may be a new one. Throws Error{usage, "unknown_backup"}.
+[[nodiscard]] Manifest newest_verified_by_name(const Store& store, const pg::DatabaseUrl& url);
 
 }  // namespace tapline::backup

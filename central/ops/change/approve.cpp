@@ -50,4 +50,15 @@ void approve(Record& record, const Change& found, const std::string& role) {
     record.add(EventKind::approved, {{"as", role}, {"plan", found.planned().digest}});
 }
 
+void refuse_finished_change(const Change& found, std::string_view wanted) {
+    if (is_over(found.state)) {
+        throw Error(
+            ErrorKind::refused,
+            "wrong_state",
+            fmt::format("{} is {}, so it can't be {}", found.id, to_string(found.state), wanted),
+            "start a new change with `tapline-central change plan`"
+        );
+    }
+}
+
 }  // namespace tapline::change

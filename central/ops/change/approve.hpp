@@ -19,4 +19,8 @@ void check_approval(
 /// Records that the author of `record` takes the role. Call it with the Lock, after check_approval.
 void approve(Record& record, const Change& found, const std::string& role);
 
+/// Throws Error{refused, "wrong_state"} for a change that is over. `wanted` is "run" or
+/// "rehearsed".
+void refuse_finished_change(const Change& found, std::string_view wanted);
+
 }  // namespace tapline::change

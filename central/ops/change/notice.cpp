@@ -7,6 +7,7 @@
 #include "central/ops/change/web.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/json_text.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::change {
 
@@ -114,6 +115,24 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
         "ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = now()",
         text
     );
+}
+
+void send_due_reminder(const Settings& settings, Record& record) {
+    const Change found = fold(record);
+    const std::string& from = found.planned().window.from;
+    // Both are ISO 8601 in UTC, which sorts by time.
+    const auto opens_within = [&from](int hours) {
+        return from < format_utc(system_clock().now_utc() + std::chrono::hours(hours));
+    };
+    const int lead_hours = found.planned().conversion.empty() ? 24 : 7 * 24;
+    if (found.state > State::approved || opens_within(0) || !opens_within(lead_hours)) {
+        return;
+    }
+    const auto event = opens_within(24) ? EventKind::soon : EventKind::ahead;
+    if (std::ranges::count(record.events(), event, &Event::kind) == 0) {
+        record.add(event, {{"from", from}});
+        notify(settings, record, to_string(event), "At " + from + ".");
+    }
 }
 
 bool Hourly::is_due(std::chrono::steady_clock::time_point now) {

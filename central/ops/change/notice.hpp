@@ -22,6 +22,10 @@ void notify(
 /// out where tapline isn't yet.
 void announce(const pg::ConnectOptions& connect, const Record& record);
 
+/// Sends one reminder when the window opens within a day, and for a key conversion another one a
+/// week ahead.
+void send_due_reminder(const Settings& settings, Record& record);
+
 /// The text that goes out. Pure.
 [[nodiscard]] std::string notice_text(
     const std::string& text, const std::map<std::string, std::string>& words

@@ -10,9 +10,6 @@
 
 namespace tapline::change {
 
-/// Throws where nobody has said which database it is.
-using Connect = std::function<pg::ConnectOptions()>;
-
 // NOLINTNEXTLINE(bugprone-exception-escape): a null Json is constructed without throwing.
 struct Standing {
     Json json;

@@ -61,6 +61,43 @@ std::vector<Change> changes_of_database(const std::filesystem::path& directory, 
     return changes;
 }
 
+std::string default_change_id(const Connect& connect, const std::string& directory) {
+    struct Newest {
+        std::string id;
+        bool over = true;
+    };
+
+    std::map<std::pair<std::string, std::string>, Newest> newest;
+    Newest any;
+    for (const std::string& id : list_changes(directory)) {
+        const Record record(directory, id, {}, Record::Trust::any);
+        const Change found = fold(record);
+        const bool over = !found.plan || is_over(found.state);
+        Newest of_none;
+        Newest& of_database =
+            !found.plan ? of_none : newest[{found.planned().cluster, found.planned().database}];
+        for (Newest* one : {&of_database, &any}) {
+            if (one->over || !over) {
+                *one = {id, over};
+            }
+        }
+    }
+    if (newest.size() > 1) {
+        try {
+            pg::Session session(connect());
+            const DatabaseIdentity here = identify(session);
+            if (const auto found = newest.find({here.cluster, here.name}); found != newest.end()) {
+                return found->second.id;
+            }
+        } catch (const Error& error) {
+            if (error.kind() != ErrorKind::unreachable) {
+                throw;
+            }
+        }
+    }
+    return any.id;
+}
+
 bool has_table(pg::Session& session, const std::string& name) {
     return session.query("SELECT to_regclass($1) IS NOT NULL", name)[0].boolean(0);
 }

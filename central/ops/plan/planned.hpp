@@ -1,6 +1,7 @@
 // Checks that the database, files and steps of a change still match its plan.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,6 +33,13 @@ struct DatabaseIdentity {
 [[nodiscard]] std::vector<Change> changes_of_database(
     const std::filesystem::path& directory, const Plan& plan
 );
+
+/// Throws where nobody has said which database it is.
+using Connect = std::function<pg::ConnectOptions()>;
+
+/// Returns the newest change of the database, or of any database if this one is unreachable. An
+/// open change takes precedence over later ones, because its rollback was interrupted.
+[[nodiscard]] std::string default_change_id(const Connect& connect, const std::string& directory);
 
 [[nodiscard]] bool has_table(pg::Session& session, const std::string& name);
 

@@ -1,0 +1,105 @@
+#include "central/ops/change/recover.hpp"
+
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "central/ingest/settle/quarantine.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/ops/change/phases.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+void report_retained_copy(pg::Session& session, const std::string& copy) {
+    try {
+        if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", copy).empty()) {
+            std::cerr << fmt::format("{} is kept for the next attempt and uses disk space\n", copy);
+        }
+    } catch (const Error&) {
+        // This must not hide the rollback's own error.
+        return;
+    }
+}
+
+}  // namespace
+
+Restored roll_back(
+    const Site& site,
+    const RollbackRequest& request,
+    pg::Session& session,
+    Record& record,
+    const WayBack& choice
+) {
+    withdraw_cut_restore(site.connect, record);
+    const auto option = request.by_restore ? RollbackOption::restore : RollbackOption::none;
+    record.add(
+        EventKind::recovering,
+        RollbackStarted{
+            choice.way, choice.why, option, std::nullopt, request.charge_again, request.lose}
+    );
+    const std::string heads = backup::heads_of(session);
+    // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
+    const std::string half_done = choice.way == Way::restore ? half_done_step(session) : "";
+    const Change change = fold(record);
+    try {
+        Restored restored;
+        Losses losses(change, record, request.lose);
+        losses.go_on_from(heads);
+        if (choice.way == Way::downgrade && !change.planned().conversion.empty()) {
+            take_conversion_back(site, change, request.lose);
+        } else if (choice.way == Way::downgrade) {
+            step_back(site, request.hold, record, change, losses);
+        } else {
+            restored = restore_in_place(site, {request.hold, request.charge_again}, record, losses);
+        }
+        return restored;
+    } catch (const Error& error) {
+        if (is_untouched(site.connect, heads, half_done)) {
+            record.add(EventKind::stays, {{"why", without_rows(error.what())}});
+        }
+        report_retained_copy(session, copy_name(change));
+        throw;
+    }
+}
+
+Restored clean_up_without_rollback(
+    const pg::ConnectOptions& connect, Record& record, const WayBack& choice
+) {
+    withdraw_cut_restore(connect, record);
+    end_hold(connect, record.id());
+    return choice.swapped ? restored_before(record) : Restored();
+}
+
+std::int64_t retry_refused_pours(
+    const pg::ConnectOptions& connect,
+    const std::string& change_id,
+    const std::string& who,
+    bool price_from_journal
+) {
+    std::int64_t settled = 0;
+    try {
+        pg::Session session(connect);
+        if (!has_table(session, "tapline.quarantine_decision")) {
+            return 0;
+        }
+        settle::QuarantineFilter filter;
+        filter.code = "settle_error";
+        const settle::OperatorWord decision{
+            who, change_id + " was rolled back", price_from_journal};
+        settle::retry_all(session, filter, decision, [&settled](const settle::MoveResult& result) {
+            settled += result.outcome == "waiting" ? 0 : 1;
+        });
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "pours that the change refused may still be in quarantine: {}\nnext: tapline-central "
+            "quarantine retry --code settle_error\n",
+            error.what()
+        );
+    }
+    return settled;
+}
+
+}  // namespace tapline::change

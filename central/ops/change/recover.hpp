@@ -1,0 +1,41 @@
+// Rolls a whole change back. The caller holds the Lock and the DatabaseLock.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "central/ops/rollback/way_back.hpp"
+
+namespace tapline::change {
+
+struct RollbackRequest {
+    HoldTimes hold;
+    bool by_restore = false;
+    bool charge_again = false;
+    std::vector<std::string> lose;  ///< the losses that the operator accepts
+};
+
+/// Records the attempt, then downgrades or restores. A failure that changed nothing leaves the
+/// change in its earlier state.
+[[nodiscard]] Restored roll_back(
+    const Site& site,
+    const RollbackRequest& request,
+    pg::Session& session,
+    Record& record,
+    const WayBack& choice
+);
+
+/// Ends what a killed process left open, when no step has to be undone.
+[[nodiscard]] Restored clean_up_without_rollback(
+    const pg::ConnectOptions& connect, Record& record, const WayBack& choice
+);
+
+/// Retries the pours that the rolled-back schema refused, and returns how many left quarantine.
+[[nodiscard]] std::int64_t retry_refused_pours(
+    const pg::ConnectOptions& connect,
+    const std::string& change_id,
+    const std::string& who,
+    bool price_from_journal
+);
+
+}  // namespace tapline::change
