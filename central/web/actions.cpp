@@ -115,7 +115,7 @@ std::string recorded_fields(const Fields& fields) {
           "volume",
           "reason"}) {
         if (const std::string value = fields.text(name); !value.empty()) {
-            parts.push_back(name + ": " + value);
+            parts.push_back(joined({name, value}, ": "));
         }
     }
     return joined(parts, "; ");

@@ -11,8 +11,8 @@ namespace tapline::page {
 
 /// Only a constant converts to it.
 struct Literal {
-    consteval Literal(const char* constant)
-        : text(constant) {}  // NOLINT(google-explicit-constructor)
+    // NOLINTNEXTLINE(google-explicit-constructor)
+    consteval Literal(const char* constant) : text(constant) {}
 
     std::string_view text;
 };

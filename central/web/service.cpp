@@ -200,6 +200,7 @@ class Service::Impl {
         thread_ = std::thread([this] { run(); });
     }
 
+    // NOLINTNEXTLINE(bugprone-exception-escape): if the threads can't stop, terminating is right.
     ~Impl() {
         stopping_ = true;
         asio::post(io_, [this] {
@@ -314,7 +315,7 @@ class Service::Impl {
         });
     }
 
-    const Options options_;
+    Options options_;
     asio::io_context io_{1};
     asio::steady_timer timer_{io_};
     gateway::Server server_;

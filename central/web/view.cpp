@@ -198,9 +198,9 @@ Html keep_time(const View& view, const KeepTimes& keeps, const std::string& devi
 Html code_text(const View& view, const std::string& part, const std::string& code) {
     const std::string family =
         code.ends_with("_out_of_bounds") ? "bounds" : code.substr(0, code.find('_'));
-    for (const std::string& name : {code, family}) {
-        if (view.say.has(part + "." + name)) {
-            return view.say(part + "." + name);
+    for (const std::string& key : {part + "." + code, part + "." + family}) {
+        if (view.say.has(key)) {
+            return view.say(key);
         }
     }
     return view.say(part + ".other");

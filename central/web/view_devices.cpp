@@ -134,6 +134,7 @@ std::vector<const Device*> selected_devices(const View& view, const Morning& mor
     // Equals stay in the order of their names, which is that of their addresses.
     std::ranges::sort(ranked);
     std::vector<const Device*> devices;
+    devices.reserve(ranked.size());
     for (const auto& [urgency, device] : ranked) {
         devices.push_back(device);
     }

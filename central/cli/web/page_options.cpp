@@ -17,7 +17,7 @@ std::string page_file(const Context& context, const std::string& name) {
     }
     const auto path =
         std::filesystem::path(context.environment("CREDENTIALS_DIRECTORY").value_or("")) / name;
-    const std::string text = read_file_if_exists(path).value_or("");
+    std::string text = read_file_if_exists(path).value_or("");
     if (text.empty()) {
         throw Error(
             ErrorKind::usage,

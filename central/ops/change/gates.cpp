@@ -243,6 +243,7 @@ class Measuring {
         const auto missing = input_.change.missing_roles();
         const auto& people = input_.change.people;
         std::vector<std::string> holders;
+        holders.reserve(people.size());
         for (const auto& [role, person] : people) {
             holders.push_back(role + " " + person.who);
         }
@@ -490,7 +491,7 @@ class Measuring {
                 "another hold is open: " + held->reason,
                 "run `tapline-central hold close`"};
         }
-        if (const Gate time = enough_time(); !time.open) {
+        if (Gate time = enough_time(); !time.open) {
             return time;
         }
         std::vector<std::string> names;
@@ -565,7 +566,7 @@ class Measuring {
             )};
     }
 
-    Gate contacts() const {
+    [[nodiscard]] Gate contacts() const {
         const bool there = !settings_.contacts.empty();
         return {
             "contacts",

@@ -262,6 +262,26 @@ WHERE root.relkind IN ('r', 'p', 'f') AND CASE WHEN strpos($1, '.') > 0 THEN hom
     );
 }
 
+void add_written_tables(
+    pg::Session& session,
+    const std::string& step,
+    const Json& statement,
+    std::set<std::string>& tables
+) {
+    for (const Json& lock : statement.at("locks")) {
+        if (lock.at("lock") != "ROW EXCLUSIVE") {
+            continue;
+        }
+        const pg::Result parts = session.query(and_parts_sql, lock.at("table").get<std::string>());
+        for (const pg::Row part : parts) {
+            if (part.boolean(1)) {
+                refuse_foreign(step, part.text(0));
+            }
+            tables.emplace(part.text(0));
+        }
+    }
+}
+
 /// Tables of the bar whose rows a step writes, by its id and as SQL has their names: a way back
 /// tells those writes from others' (others.hpp).
 Writes written_tables(pg::Session& session, const Json& statements) {
@@ -269,19 +289,7 @@ Writes written_tables(pg::Session& session, const Json& statements) {
     for (const Json& step : statements.at("steps")) {
         std::set<std::string> tables;
         for (const Json& statement : step.at("statements")) {
-            for (const Json& lock : statement.at("locks")) {
-                if (lock.at("lock") != "ROW EXCLUSIVE") {
-                    continue;
-                }
-                const pg::Result parts =
-                    session.query(and_parts_sql, lock.at("table").get<std::string>());
-                for (const pg::Row part : parts) {
-                    if (part.boolean(1)) {
-                        refuse_foreign(step.at("id").get<std::string>(), part.text(0));
-                    }
-                    tables.emplace(part.text(0));
-                }
-            }
+            add_written_tables(session, step.at("id").get<std::string>(), statement, tables);
         }
         if (!tables.empty()) {
             all[step.at("id").get<std::string>()] = tables;

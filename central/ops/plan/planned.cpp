@@ -27,6 +27,25 @@ namespace {
 
 constexpr std::int64_t change_lock_key = revision::runner_lock_key + 1;
 
+std::string describe_drift(const catalog::Finding& finding) {
+    // Privileges of all roles are one value, and the wrong one may be the last.
+    constexpr std::size_t longest_value = 400;
+    std::string line = fmt::format("{} {}", finding.object, catalog::to_string(finding.change));
+    for (const auto& [name, value] : finding.found) {
+        const auto expected = finding.expected.find(name);
+        const bool both = expected != finding.expected.end();
+        if (finding.change == catalog::Change::changed) {
+            line += fmt::format(
+                ", {} {} instead of {}",
+                name,
+                printable(value, longest_value),
+                both ? printable(expected->second, longest_value) : "nothing"
+            );
+        }
+    }
+    return line;
+}
+
 }  // namespace
 
 std::string without_rows(std::string_view text) {
@@ -288,29 +307,13 @@ std::vector<std::string> drift_of(
         pg::Session session(connect);
         check.accepted = catalog::read_accepted(session);
     }
-    // Privileges of all roles are one value, and the wrong one may be the last.
-    constexpr std::size_t longest_value = 400;
     std::vector<std::string> lines;
     for (const catalog::Finding& finding : catalog::check_database(set, check)) {
         const bool stands = catalog::is_comment_only(finding) ||
                             catalog::is_public_create(finding) ||
                             let_stand.contains(finding.object);
         if (!stands) {
-            std::string line =
-                fmt::format("{} {}", finding.object, catalog::to_string(finding.change));
-            for (const auto& [name, value] : finding.found) {
-                const auto expected = finding.expected.find(name);
-                const bool both = expected != finding.expected.end();
-                if (finding.change == catalog::Change::changed) {
-                    line += fmt::format(
-                        ", {} {} instead of {}",
-                        name,
-                        printable(value, longest_value),
-                        both ? printable(expected->second, longest_value) : "nothing"
-                    );
-                }
-            }
-            lines.push_back(std::move(line));
+            lines.push_back(describe_drift(finding));
         }
     }
     return lines;

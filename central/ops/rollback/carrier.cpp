@@ -183,6 +183,39 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
     }
 }
 
+std::vector<std::string> Carrier::carry_new_rows(
+    pg::Session& failed, pg::Session& copy, const std::string& name
+) {
+    const pg::SharedTable table = pg::shared_table(failed, copy, name);
+    if (table.key.empty()) {
+        reasons_[name] = "rows of a table without a primary key can't be carried over";
+        return {};
+    }
+    if (has_other_numbers(failed, copy, table, is_written(writes_, name))) {
+        reasons_[name] = "new rows can't be carried over: the change converted its numeric values";
+        return {};
+    }
+    const auto [added, left, why] = pg::add_new_rows(failed, copy, table, since_);
+    if (left > 0) {
+        reasons_.try_emplace(
+            name,
+            fmt::format(
+                "{} of {} new rows can't be carried over, the first: {}",
+                left,
+                left + static_cast<std::int64_t>(added.size()),
+                why
+            )
+        );
+    }
+    if (added.empty()) {
+        return {};
+    }
+    carried_.added[name] += static_cast<std::int64_t>(added.size());
+    keys_[name].insert(keys_[name].end(), added.begin(), added.end());
+    pg::pass_sequences(copy, name);
+    return added;
+}
+
 std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::Session& copy) {
     const auto in_both = [&](const char* relation) {
         return has_table(failed, relation) && has_table(copy, relation);
@@ -207,39 +240,12 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
         }
     }
     for (const std::string& name : in_order(copy, tables_)) {
-        const pg::SharedTable table = pg::shared_table(failed, copy, name);
         if (settled.contains(name)) {
             reasons_[name] = "new rows aren't carried over, because their pours are charged again";
             continue;
         }
-        if (table.key.empty()) {
-            reasons_[name] = "rows of a table without a primary key can't be carried over";
-            continue;
-        }
-        if (has_other_numbers(failed, copy, table, is_written(writes_, name))) {
-            reasons_[name] =
-                "new rows can't be carried over: the change converted its numeric values";
-            continue;
-        }
-        const auto [added, left, why] = pg::add_new_rows(failed, copy, table, since_);
-        if (left > 0) {
-            reasons_.try_emplace(
-                name,
-                fmt::format(
-                    "{} of {} new rows can't be carried over, the first: {}",
-                    left,
-                    left + static_cast<std::int64_t>(added.size()),
-                    why
-                )
-            );
-        }
-        if (added.empty()) {
-            continue;
-        }
-        carried_.added[name] += static_cast<std::int64_t>(added.size());
-        keys_[name].insert(keys_[name].end(), added.begin(), added.end());
-        pg::pass_sequences(copy, name);
-        if (!known_tables) {
+        const std::vector<std::string> added = carry_new_rows(failed, copy, name);
+        if (added.empty() || !known_tables) {
             continue;
         }
         if (name == "public.transactions") {

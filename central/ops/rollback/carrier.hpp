@@ -57,6 +57,11 @@ class Carrier {
     }
 
   private:
+    /// Returns the keys of the rows that it added to the copy.
+    std::vector<std::string> carry_new_rows(
+        pg::Session& failed, pg::Session& copy, const std::string& name
+    );
+
     const std::vector<std::string>& tables_;
     const Writes& writes_;
     settle::Pours pours_;

@@ -74,7 +74,7 @@ void LostFiles::save(const std::string& key, const LostRows& rows, bool added) {
     std::string deletes;
     std::string others;
     for (const auto& [depth, one] : parents_first) {
-        deletes = unless_in_doubt(one->deletes, one->doubt) + deletes;
+        deletes.insert(0, unless_in_doubt(one->deletes, one->doubt));
         others += "\n";
         for (const std::string& line : one->lines) {
             others += fmt::format("-- {}\n", printable_message(line, std::string::npos));

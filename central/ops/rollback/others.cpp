@@ -35,14 +35,12 @@ OthersWatch::OthersWatch(const Writes& writes, Columns base, const std::vector<E
             ended = false;
         } else if (event.kind() == EventKind::left) {
             ended = true;
-            last_.clear();
-            for (const auto& [name, sum] : event.data.at("rows").get<Fingerprint>()) {
-                if (is_written(writes_, name) || is_new(name)) {
-                    last_[name] = sum;
-                }
-            }
+            last_ = event.data.at("rows").get<Fingerprint>();
         }
     }
+    std::erase_if(last_, [this](const auto& sum) {
+        return !is_written(writes_, sum.first) && !is_new(sum.first);
+    });
 }
 
 void OthersWatch::suspect_all() {

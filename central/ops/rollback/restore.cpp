@@ -220,7 +220,7 @@ class Restoring {
         std::string date = format_utc(system_clock().now_utc()).substr(0, 10);
         std::replace(date.begin(), date.end(), '-', '_');
         for (int number = 1;; ++number) {
-            const std::string name = name_with(
+            std::string name = name_with(
                 live_,
                 fmt::format(
                     "_failed_{}_{}{}",
