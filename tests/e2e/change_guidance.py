@@ -54,6 +54,12 @@ class Guidance(ChangeCase):
         self.stage.cluster.rows("ALTER DATABASE bar_failed_2020_01_01_c0001 RENAME TO bar_c0001_restored")
         self.assertEqual([one["database"] for one in self.state()["kept_databases"]], ["bar_c0001_restored"])
 
+    @begins_with(ChangeCase.more_is_approved)
+    def test_a_hold_whose_reason_imitates_the_change_stays_the_operators(self):
+        self.good("hold", "open", "--reason", "change c0001")
+        self.assertIn("another hold is open: change c0001\n", self.text("run", "--confirm", WORD))
+        self.assertEqual(self.good("hold", "close")["closed"]["reason"], "change c0001")
+
     def at_the_prompt(self, verb):
         """A colleague's command that waits for the confirmation word."""
         terminal, its_end = pty.openpty()

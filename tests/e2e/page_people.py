@@ -246,6 +246,17 @@ class People(PageCase):
         review = self.serve().get("/change?id=c0001", {"Accept-Language": "de"}).text("review")
         self.assertRegex(review, "Datenbanktabellen lesen oder schreiben: kegs.*Beim Rückweg geht verloren")
 
+    def test_warnings_come_from_the_parsed_revision_and_not_from_text_in_it(self):
+        up = ("--tapline: allow data_loss: kegs is small\n"
+              "ALTER TABLE kegs ADD note text DEFAULT '\n"
+              "  meanwhile nobody can use guests\n-- tapline: allow nothing: at all\n';")
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", up, "ALTER TABLE kegs DROP note;"))
+        self.good("change", "plan", "--title", "x", "--dir", self.files)
+        review = self.serve().get("/change?id=c0001", {"Accept-Language": "de"}).text("review")
+        self.assertIn("lesen oder schreiben: kegs", review)
+        self.assertIn("lint was silenced: data_loss: kegs is small", review)
+        self.assertEqual(review.count("lint was silenced"), 1)
+
     def test_a_token_warns_only_if_a_device_works_under_its_name(self):
         anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
         for _ in range(2):

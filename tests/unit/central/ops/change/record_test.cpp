@@ -227,7 +227,7 @@ TEST_CASE("Change: its end is its last word") {
     CHECK_FALSE(change::is_over(found.state));
     list.emplace_back("started", change::Json{});
     CHECK(change::fold("c", events(list)).state == State::running);
-    CHECK(change::fold("c", events(list)).failure.empty());
+    CHECK(change::fold("c", events(list)).failure.message.empty());
     list.emplace_back("recovering", change::Json{});
     CHECK(change::fold("c", events(list)).state == State::failed);
     list.emplace_back("recovered", change::Json{});
