@@ -6,7 +6,7 @@
 #include "central/ingest/fleet/controllers.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/web/changes.hpp"
-#include "central/web/deciding.hpp"
+#include "central/web/quarantine_actions.hpp"
 #include "central/web/read.hpp"
 #include "central/web/views.hpp"
 #include "common/log.hpp"

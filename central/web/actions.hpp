@@ -3,7 +3,7 @@
 #pragma once
 
 #include "central/ingest/gateway/attempts.hpp"
-#include "central/web/door.hpp"
+#include "central/web/auth_middleware.hpp"
 
 namespace tapline::page {
 

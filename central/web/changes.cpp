@@ -4,7 +4,7 @@
 
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
-#include "central/ops/change/standing.hpp"
+#include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"

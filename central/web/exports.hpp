@@ -2,7 +2,7 @@
 #pragma once
 
 #include "central/metrics/gauge.hpp"
-#include "central/web/needs.hpp"
+#include "central/web/alerts.hpp"
 
 namespace tapline::page {
 

@@ -1,4 +1,4 @@
-// What the pages show, as it was read. read.hpp fills these, needs.hpp judges them, and the views
+// What the pages show, as it was read. read.hpp fills these, alerts.hpp judges them, and the views
 // print them.
 #pragma once
 

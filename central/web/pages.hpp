@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "central/web/door.hpp"
+#include "central/web/auth_middleware.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::page {

@@ -3,10 +3,10 @@
 
 #include <span>
 
-#include "central/web/needs.hpp"
+#include "central/web/alerts.hpp"
+#include "central/web/i18n.hpp"
 #include "central/web/people.hpp"
 #include "central/web/web.hpp"
-#include "central/web/words.hpp"
 
 namespace tapline::page {
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/system/output.hpp"

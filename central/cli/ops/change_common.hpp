@@ -9,8 +9,8 @@
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/stages.hpp"
 #include "central/ops/plan/change.hpp"
+#include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/held_taps.hpp"
-#include "central/ops/plan/site.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {

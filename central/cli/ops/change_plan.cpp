@@ -10,7 +10,7 @@
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/stages.hpp"
-#include "central/ops/change/standing.hpp"
+#include "central/ops/change/status_text.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"

@@ -6,7 +6,7 @@
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/change/stages.hpp"
-#include "central/ops/change/standing.hpp"
+#include "central/ops/change/status_text.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"

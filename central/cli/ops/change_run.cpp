@@ -12,7 +12,7 @@
 #include "central/ops/change/gates.hpp"
 #include "central/ops/change/migrate.hpp"
 #include "central/ops/change/stages.hpp"
-#include "central/ops/change/standing.hpp"
+#include "central/ops/change/status_text.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

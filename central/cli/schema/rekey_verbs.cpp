@@ -13,7 +13,7 @@
 #include "central/cli/support/typed_word.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/db/access/maintainers.hpp"
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/rekey/contract.hpp"
 #include "central/schema/rekey/generate.hpp"
 #include "central/schema/rekey/retreat.hpp"

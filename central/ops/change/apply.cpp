@@ -7,7 +7,7 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/review.hpp"
-#include "central/ops/change/standing.hpp"
+#include "central/ops/change/status_text.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 

@@ -15,7 +15,7 @@
 #include "central/ops/change/watch.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry.hpp"
-#include "central/ops/rollback/others.hpp"
+#include "central/ops/rollback/external_write_tracker.hpp"
 #include "central/ops/rollback/restore.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"

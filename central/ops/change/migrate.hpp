@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/held_taps.hpp"
-#include "central/ops/plan/planned.hpp"
-#include "central/ops/plan/site.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 
 namespace tapline::change {
 

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <string>
 
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {

@@ -10,7 +10,7 @@
 
 #include "central/ops/change/matrix.hpp"
 #include "central/ops/change/notice.hpp"
-#include "central/ops/plan/site.hpp"
+#include "central/ops/plan/change_context.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {

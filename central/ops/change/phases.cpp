@@ -7,7 +7,7 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/plan/legacy_record.hpp"
-#include "central/ops/rollback/way_back.hpp"
+#include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/rekey/files.hpp"
 #include "central/schema/rekey/retreat.hpp"
 #include "common/error.hpp"

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "central/ops/plan/planned.hpp"
-#include "central/ops/plan/site.hpp"
+#include "central/ops/plan/change_context.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 
 namespace tapline::change {
 

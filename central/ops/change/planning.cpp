@@ -283,7 +283,7 @@ void add_written_tables(
 }
 
 /// Tables of the bar whose rows a step writes, by its id and as SQL has their names: a way back
-/// tells those writes from others' (others.hpp).
+/// tells those writes from others' (external_write_tracker.hpp).
 Writes written_tables(pg::Session& session, const Json& statements) {
     Writes all;
     for (const Json& step : statements.at("steps")) {

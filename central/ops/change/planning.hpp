@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "central/ops/rollback/way_back.hpp"
+#include "central/ops/rollback/rollback_strategy.hpp"
 
 namespace tapline::change {
 

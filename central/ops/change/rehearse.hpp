@@ -2,7 +2,7 @@
 #pragma once
 
 #include "central/ops/backup/store.hpp"
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/revision/execute.hpp"
 
 namespace tapline::change {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "central/ops/plan/lock_warnings.hpp"
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 
 namespace tapline::change {
 

@@ -6,7 +6,7 @@
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/plan/steps.hpp"
-#include "central/ops/rollback/way_back.hpp"
+#include "central/ops/rollback/rollback_strategy.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 

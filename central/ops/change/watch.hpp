@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "central/ops/change/health.hpp"
+#include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/record.hpp"
-#include "central/ops/plan/site.hpp"
 
 namespace tapline::change {
 

@@ -8,7 +8,7 @@
 
 #include "central/ingest/hold/owner.hpp"
 #include "central/ops/plan/change.hpp"
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 
 namespace tapline::change {
 

@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/revision/execute.hpp"
 
 namespace tapline::change {

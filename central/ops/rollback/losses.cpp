@@ -8,7 +8,7 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/rollback/carry_page.hpp"
 #include "central/ops/rollback/edited_pours.hpp"
-#include "central/ops/rollback/others.hpp"
+#include "central/ops/rollback/external_write_tracker.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

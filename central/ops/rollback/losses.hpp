@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/lost_files.hpp"
 

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
 #include "common/strings.hpp"

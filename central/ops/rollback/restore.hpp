@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/held_taps.hpp"
-#include "central/ops/plan/site.hpp"
 #include "central/ops/rollback/carrier.hpp"
 #include "central/ops/rollback/losses.hpp"
 

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/url.hpp"
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/setup/config_edit.hpp"
 #include "common/config.hpp"
 #include "common/log.hpp"

@@ -6,7 +6,7 @@
 
 #include "central/ingest/hold/owner.hpp"
 #include "central/ops/change/review.hpp"
-#include "central/ops/change/standing.hpp"
+#include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "common/json_text.hpp"
 

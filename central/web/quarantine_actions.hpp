@@ -1,7 +1,7 @@
 // The forms that retry, resolve and dismiss pours in quarantine. Blocking.
 #pragma once
 
-#include "central/web/door.hpp"
+#include "central/web/auth_middleware.hpp"
 
 namespace tapline::page {
 

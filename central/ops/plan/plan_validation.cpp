@@ -1,4 +1,4 @@
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 
 #include <algorithm>
 #include <set>

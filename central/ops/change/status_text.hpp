@@ -5,7 +5,7 @@
 #include <string>
 
 #include "central/ops/plan/change.hpp"
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/settings.hpp"
 
 namespace tapline::change {

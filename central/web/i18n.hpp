@@ -1,4 +1,4 @@
-// The page's texts and numbers in one language. Each file in words/ is a language, with one
+// The page's texts and numbers in one language. Each file in i18n/ is a language, with one
 // "key = text" a line. Texts put counts after a colon, so that none needs plural forms. Pure.
 #pragma once
 

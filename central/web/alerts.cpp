@@ -1,4 +1,4 @@
-#include "central/web/needs.hpp"
+#include "central/web/alerts.hpp"
 
 #include <algorithm>
 

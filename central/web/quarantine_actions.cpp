@@ -1,4 +1,4 @@
-#include "central/web/deciding.hpp"
+#include "central/web/quarantine_actions.hpp"
 
 #include <algorithm>
 #include <cctype>

@@ -1,4 +1,4 @@
-#include "central/ops/change/standing.hpp"
+#include "central/ops/change/status_text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -11,7 +11,7 @@
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/rollback/lost_files.hpp"
-#include "central/ops/rollback/way_back.hpp"
+#include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"

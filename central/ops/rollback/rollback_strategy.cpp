@@ -1,4 +1,4 @@
-#include "central/ops/rollback/way_back.hpp"
+#include "central/ops/rollback/rollback_strategy.hpp"
 
 #include <set>
 #include <sstream>

@@ -1,4 +1,4 @@
-#include "central/web/words.hpp"
+#include "central/web/i18n.hpp"
 
 #include <algorithm>
 #include <cstdlib>

@@ -1,4 +1,4 @@
-#include "central/web/door.hpp"
+#include "central/web/auth_middleware.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -3,8 +3,8 @@
 
 #include <string>
 
+#include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/held_taps.hpp"
-#include "central/ops/plan/site.hpp"
 #include "central/ops/rollback/losses.hpp"
 #include "central/ops/rollback/restore.hpp"
 

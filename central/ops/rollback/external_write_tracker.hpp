@@ -9,7 +9,7 @@
 #include <set>
 #include <string>
 
-#include "central/ops/plan/planned.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry.hpp"
 
 namespace tapline::change {

@@ -1,4 +1,4 @@
-#include "central/ops/rollback/others.hpp"
+#include "central/ops/rollback/external_write_tracker.hpp"
 
 #include <algorithm>
 
