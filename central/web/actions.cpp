@@ -17,7 +17,7 @@ namespace tapline::page {
 
 namespace {
 
-/// Stricter than the verb: accounts have no capitals, and the author may have used `sudo -u`.
+/// Stricter than the command: accounts have no capitals, and the author may have used `sudo -u`.
 bool is_author(const change::Change& found, const std::string& who) {
     std::string_view author = found.people.at("author").who;
     const std::string me = account_name(change::person_of(who));
@@ -26,7 +26,7 @@ bool is_author(const change::Change& found, const std::string& who) {
 }
 
 http::Response approve_change(Action& action) {
-    const change::Settings& settings = action.visit.options.change;
+    const change::Settings& settings = action.context.options.change;
     const std::string role = action.fields.text("as");
     const std::string id = action.fields.text("id");
     // Before the lock, which would create the directory on a central that has only copies.
@@ -39,7 +39,7 @@ http::Response approve_change(Action& action) {
     }
     const change::Lock lock(settings.directory);
     change::Record record(
-        settings.directory, id, {action.who(), action.visit.request.peer.address}
+        settings.directory, id, {action.who(), action.context.request.peer.address}
     );
     const change::Change found = change::fold(record);
     if (found.planned().digest != action.fields.text("plan")) {
@@ -54,7 +54,7 @@ http::Response approve_change(Action& action) {
 }
 
 http::Response make_token(Action& action) {
-    const auto& root = action.visit.options.fleet_root;
+    const auto& root = action.context.options.fleet_root;
     if (!root) {
         refuse("no_authority");
     }
@@ -72,14 +72,15 @@ http::Response make_token(Action& action) {
         action.session, name, taps, std::chrono::minutes(token_minutes), action.who()
     );
     return answer_with(
-        action.visit, token_page(action.visit.view, name, fleet::token_of(*root, made.code), taken)
+        action.context,
+        token_page(action.context.view, name, fleet::token_of(*root, made.code), taken)
     );
 }
 
 http::Response log_out(Action& action) {
-    end_session(action.session, action.visit.cookie);
+    end_session(action.session, action.context.cookie);
     http::Response response = redirect_to("/");
-    response.headers.push_back(session_cookie(action.visit.options, ""));
+    response.headers.push_back(session_cookie(action.context.options, ""));
     return response;
 }
 
@@ -123,27 +124,27 @@ std::string recorded_fields(const Fields& fields) {
 
 }  // namespace
 
-Deed deed_of(const Visit& visit) {
-    const auto& account = visit.view.account;
-    const std::string& target = visit.request.target;
+AuditEntry audit_entry_of(const RequestContext& context) {
+    const auto& account = context.view.account;
+    const std::string& target = context.request.target;
     return {
-        account ? account->name : visit.named_by_proxy,
-        visit.request.peer.address,
+        account ? account->name : context.named_by_proxy,
+        context.request.peer.address,
         target.substr(0, target.find('?')),
         "",
         ""};
 }
 
 http::Response Actions::log_in(
-    const Visit& visit, pg::Session& session, const Fields& fields, Deed& deed
+    const RequestContext& context, pg::Session& session, const Fields& fields, AuditEntry& entry
 ) {
     const std::string name = account_name(fields.trimmed("name"));
     const auto account = find_account(session, name);
     // An unknown name may be a password that was typed into the wrong field.
-    deed.who = account ? name : "";
+    entry.who = account ? name : "";
     const MonoTime now = system_clock().now_mono();
     // Behind a proxy everybody has the same address.
-    const std::string& guesser = visit.options.settings.url.empty() ? deed.address : name;
+    const std::string& guesser = context.options.settings.url.empty() ? entry.address : name;
     forget_past_minute();
     if (!attempts_.may_try(guesser, now) || wrong_passwords_ >= max_wrong_passwords) {
         refuse("too_many_attempts");
@@ -154,22 +155,26 @@ http::Response Actions::log_in(
         refuse("wrong_password");
     }
     const std::string cookie =
-        begin_session(session, *account, visit.options.settings.session_minutes);
-    deed.outcome = "done";
-    record_deed(session, deed);
+        begin_session(session, *account, context.options.settings.session_minutes);
+    entry.outcome = "done";
+    record_audit_entry(session, entry);
     http::Response response = redirect_to(fields.text("next"));
-    response.headers.push_back(session_cookie(visit.options, cookie));
+    response.headers.push_back(session_cookie(context.options, cookie));
     return response;
 }
 
-void Actions::record_refusal(pg::Session& session, const Deed& deed) {
+void Actions::record_refusal(pg::Session& session, const AuditEntry& entry) {
     spdlog::warn(
-        "page: {} of '{}' from {}: {}", printable(deed.action), deed.who, deed.address, deed.outcome
+        "page: {} of '{}' from {}: {}",
+        printable(entry.action),
+        entry.who,
+        entry.address,
+        entry.outcome
     );
     forget_past_minute();
     // At the login, anybody can give an account's name.
-    if (++refusals_[deed.action == "/login" ? "" : deed.who] <= max_recorded_refusals) {
-        record_deed(session, deed);
+    if (++refusals_[entry.action == "/login" ? "" : entry.who] <= max_recorded_refusals) {
+        record_audit_entry(session, entry);
     }
 }
 
@@ -182,41 +187,41 @@ void Actions::forget_past_minute() {
     }
 }
 
-Actions::Answer Actions::answer(Visit& visit, pg::Session& session) {
-    Deed deed = deed_of(visit);
+Actions::Answer Actions::answer(RequestContext& context, pg::Session& session) {
+    AuditEntry entry = audit_entry_of(context);
     Fields fields;
     try {
-        identify(visit, session);
-        deed = deed_of(visit);
-        check_origin(visit);
-        fields = Fields(visit.request.body);
-        if (visit.request.target == "/login") {
-            return {log_in(visit, session, fields, deed)};
+        identify(context, session);
+        entry = audit_entry_of(context);
+        check_origin(context);
+        fields = Fields(context.request.body);
+        if (context.request.target == "/login") {
+            return {log_in(context, session, fields, entry)};
         }
-        const auto* route = std::ranges::find(routes, visit.request.target, &Route::target);
+        const auto* route = std::ranges::find(routes, context.request.target, &Route::target);
         if (route == std::end(routes)) {
             refuse("not_found");
         }
-        deed.detail = visit.view.account ? recorded_fields(fields) : "";
-        check_form(visit, fields, route->role);
+        entry.detail = context.view.account ? recorded_fields(fields) : "";
+        check_form(context, fields, route->role);
         // First the record, so that a kill leaves no action without its line.
-        deed.outcome = "begun";
-        deed.id = record_deed(session, deed);
-        Action action{visit, session, fields};
+        entry.outcome = "begun";
+        entry.id = record_audit_entry(session, entry);
+        Action action{context, session, fields};
         http::Response response = route->run(action);
-        record_outcome(session, deed.id, action.outcome);
+        record_outcome(session, entry.id, action.outcome);
         return {std::move(response), route->role != Role::see};
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::unreachable) {
             throw;
         }
-        deed.outcome = error.code();
-        if (deed.id == 0) {
-            record_refusal(session, deed);
+        entry.outcome = error.code();
+        if (entry.id == 0) {
+            record_refusal(session, entry);
         } else {
-            record_outcome(session, deed.id, deed.outcome);
+            record_outcome(session, entry.id, entry.outcome);
         }
-        return {answer_with(visit, error, fields.text("next"))};
+        return {answer_with(context, error, fields.text("next"))};
     }
 }
 

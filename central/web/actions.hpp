@@ -1,4 +1,4 @@
-// Answers POST: checks a form, records it, and runs the code of the verb that does the same. For
+// Answers POST: checks a form, records it, and runs the code of the command that does the same. For
 // one thread, so at most one password is hashed at a time.
 #pragma once
 
@@ -20,13 +20,13 @@ class Actions {
         bool acted = false;  ///< the morning page may have changed
     };
 
-    [[nodiscard]] Answer answer(Visit& visit, pg::Session& session);
+    [[nodiscard]] Answer answer(RequestContext& context, pg::Session& session);
 
-    void record_refusal(pg::Session& session, const Deed& deed);
+    void record_refusal(pg::Session& session, const AuditEntry& entry);
 
   private:
     [[nodiscard]] http::Response log_in(
-        const Visit& visit, pg::Session& session, const Fields& fields, Deed& deed
+        const RequestContext& context, pg::Session& session, const Fields& fields, AuditEntry& entry
     );
 
     void forget_past_minute();
@@ -38,6 +38,6 @@ class Actions {
 };
 
 /// Who asked for what, without an outcome.
-[[nodiscard]] Deed deed_of(const Visit& visit);
+[[nodiscard]] AuditEntry audit_entry_of(const RequestContext& context);
 
 }  // namespace tapline::page

@@ -18,9 +18,9 @@ bool is_in_service(const Device& device) {
     return device.status != "revoked" && device.status != "retired";
 }
 
-void add_beer_needs(const Morning& morning, std::vector<Need>& needs) {
-    for (const QuarantineKind& kind : morning.quarantine) {
-        needs.push_back(
+void add_beer_alerts(const DashboardData& dashboard, std::vector<Alert>& alerts) {
+    for (const QuarantineKind& kind : dashboard.quarantine) {
+        alerts.push_back(
             {"quarantine",
              kind.since,
              std::to_string(kind.pours),
@@ -29,46 +29,46 @@ void add_beer_needs(const Morning& morning, std::vector<Need>& needs) {
              kind.code}
         );
     }
-    for (const Keg& keg : morning.kegs) {
+    for (const Keg& keg : dashboard.kegs) {
         if (keg.left_ml <= 0) {
-            needs.push_back({"keg_empty", keg.last_pour, keg.tap, "/kegs", "", keg.beer, keg.bar});
+            alerts.push_back({"keg_empty", keg.last_pour, keg.tap, "/kegs", "", keg.beer, keg.bar});
         } else if (keg.lasts_s().value_or(keg_warning_s) < keg_warning_s) {
-            needs.push_back({"keg_low", {}, keg.tap, "/kegs", "", keg.beer, keg.bar});
+            alerts.push_back({"keg_low", {}, keg.tap, "/kegs", "", keg.beer, keg.bar});
         }
     }
-    for (const auto& [name, takings] : morning.takings) {
+    for (const auto& [name, takings] : dashboard.takings) {
         if (takings.altered > 0) {
             const std::string command = "tapline-central reconcile";
-            needs.push_back({"altered", {}, std::to_string(takings.altered), "", command, "", name}
+            alerts.push_back({"altered", {}, std::to_string(takings.altered), "", command, "", name}
             );
         }
     }
 }
 
-void add_central_needs(
-    const Morning& morning, std::int64_t backup_age_h, std::vector<Need>& needs
+void add_central_alerts(
+    const DashboardData& dashboard, std::int64_t backup_age_h, std::vector<Alert>& alerts
 ) {
-    for (const auto& [part, error] : morning.unread) {
-        needs.push_back({"unread", {}, part, "", "tapline-central serve --check", error});
+    for (const auto& [part, error] : dashboard.unread) {
+        alerts.push_back({"unread", {}, part, "", "tapline-central serve --check", error});
     }
-    if (!morning.no_rules.empty()) {
-        needs.push_back({"no_rules", {}, morning.no_rules, "", "tapline-central rules list"});
+    if (!dashboard.no_rules.empty()) {
+        alerts.push_back({"no_rules", {}, dashboard.no_rules, "", "tapline-central rules list"});
     }
-    if (morning.hold_since.known()) {
-        needs.push_back(
-            {"hold", morning.hold_since, morning.hold_reason, "", "tapline-central hold close"}
+    if (dashboard.hold_since.known()) {
+        alerts.push_back(
+            {"hold", dashboard.hold_since, dashboard.hold_reason, "", "tapline-central hold close"}
         );
     }
-    if (morning.now.utc_s - morning.backup.utc_s > backup_age_h * hour_s + backup_grace_s &&
-        !morning.unread.contains("safety")) {
-        needs.push_back({"backup", morning.backup, "", "", "tapline-central backup take"});
+    if (dashboard.now.utc_s - dashboard.backup.utc_s > backup_age_h * hour_s + backup_grace_s &&
+        !dashboard.unread.contains("safety")) {
+        alerts.push_back({"backup", dashboard.backup, "", "", "tapline-central backup take"});
     }
-    const When& ends = morning.server_certificate_ends;
-    if (ends.known() && ends.utc_s - morning.now.utc_s < certificate_warning_s) {
-        needs.push_back({"server_certificate", {}, ends.day(), "", "tapline-central tls renew"});
+    const When& ends = dashboard.server_certificate_ends;
+    if (ends.known() && ends.utc_s - dashboard.now.utc_s < certificate_warning_s) {
+        alerts.push_back({"server_certificate", {}, ends.day(), "", "tapline-central tls renew"});
     }
-    for (const ChangeSummary& change : morning.changes) {
-        Need need{
+    for (const ChangeSummary& change : dashboard.changes) {
+        Alert alert{
             "change_" + change.state,
             when_of(change.at),
             change.id,
@@ -76,27 +76,27 @@ void add_central_needs(
             "",
             change.title};
         if (change.state == "failed" || change.state == "cut") {
-            need.command = "tapline-central change status " + in_shell_quotes(change.id);
+            alert.command = "tapline-central change status " + in_shell_quotes(change.id);
         } else if (change.state == "broken") {
-            need.command = "tapline-central audit verify";
+            alert.command = "tapline-central audit verify";
         } else if (change.state != "rehearsed") {
             continue;
         }
-        needs.push_back(std::move(need));
+        alerts.push_back(std::move(alert));
     }
 }
 
-void keep_oldest(std::vector<Need> all, Findings& findings) {
-    std::ranges::stable_sort(all, {}, [](const Need& need) {
-        return std::pair(need.since.known() ? need.since.utc_s : INT64_MAX, need.margin);
+void keep_oldest(std::vector<Alert> all, Findings& findings) {
+    std::ranges::stable_sort(all, {}, [](const Alert& alert) {
+        return std::pair(alert.since.known() ? alert.since.utc_s : INT64_MAX, alert.margin);
     });
     std::map<std::string, std::size_t> last_shown;
-    for (Need& need : all) {
-        if (++findings.counts[need.kind] > static_cast<std::int64_t>(max_needs_per_kind)) {
-            ++findings.needs[last_shown[need.kind]].more;
+    for (Alert& alert : all) {
+        if (++findings.counts[alert.kind] > static_cast<std::int64_t>(max_alerts_per_kind)) {
+            ++findings.alerts[last_shown[alert.kind]].more;
         } else {
-            last_shown[need.kind] = findings.needs.size();
-            findings.needs.push_back(std::move(need));
+            last_shown[alert.kind] = findings.alerts.size();
+            findings.alerts.push_back(std::move(alert));
         }
     }
 }
@@ -109,37 +109,37 @@ void count_unlisted(const std::string& kind, std::int64_t all, Findings& finding
         return;
     }
     findings.counts[kind] = all;
-    auto& needs = findings.needs;
-    const auto last = std::ranges::find(needs.rbegin(), needs.rend(), kind, &Need::kind);
-    if (last != needs.rend()) {
+    auto& alerts = findings.alerts;
+    const auto last = std::ranges::find(alerts.rbegin(), alerts.rend(), kind, &Alert::kind);
+    if (last != alerts.rend()) {
         last->more += unlisted;
     }
 }
 
 }  // namespace
 
-std::string room_of(std::int64_t free_bytes) {
+std::string free_space_level(std::int64_t free_bytes) {
     const std::int64_t mib = free_bytes >> 20;
     return mib < 16 ? "alarm" : mib < 64 ? "scarce" : mib < 256 ? "low" : "ample";
 }
 
-Urgency urgency_of(const Need& need) {
+Urgency urgency_of(const Alert& alert) {
     return {
-        std::ranges::find(device_need_kinds, need.kind) - device_need_kinds.begin(),
-        need.since.known() ? need.since.utc_s : INT64_MAX,
-        need.margin};
+        std::ranges::find(device_alert_kinds, alert.kind) - device_alert_kinds.begin(),
+        alert.since.known() ? alert.since.utc_s : INT64_MAX,
+        alert.margin};
 }
 
-std::vector<Need> needs_of(const Device& device, When now, bool held) {
-    std::vector<Need> needs;
+std::vector<Alert> alerts_of(const Device& device, When now, bool held) {
+    std::vector<Alert> alerts;
     if (!is_in_service(device)) {
-        return needs;
+        return alerts;
     }
     const auto add = [&](const std::string& kind,
                          When since,
                          const std::string& command,
                          const std::string& detail = "") {
-        needs.push_back(
+        alerts.push_back(
             {kind,
              since,
              device.name,
@@ -165,56 +165,56 @@ std::vector<Need> needs_of(const Device& device, When now, bool held) {
     }
     for (const DeviceFinding& finding : device.findings) {
         add("finding", finding.since, "", finding.text);
-        needs.back().advice = finding.advice;
+        alerts.back().advice = finding.advice;
     }
-    if (device.free_bytes > 0 && room_of(device.free_bytes) != "ample") {
+    if (device.free_bytes > 0 && free_space_level(device.free_bytes) != "ample") {
         add("room", {}, "tapline-agent doctor", std::to_string(device.free_bytes >> 20));
-        needs.back().margin = device.free_bytes;
+        alerts.back().margin = device.free_bytes;
     }
     if (device.certificate_ends.known()) {
         add("certificate", {}, "tapline-agent doctor", device.certificate_ends.day());
-        needs.back().margin = device.certificate_ends.utc_s;
+        alerts.back().margin = device.certificate_ends.utc_s;
     }
-    return needs;
+    return alerts;
 }
 
-Findings judge(const Morning& morning, std::int64_t backup_age_h) {
-    std::vector<Need> all;
-    add_central_needs(morning, backup_age_h, all);
+Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h) {
+    std::vector<Alert> all;
+    add_central_alerts(dashboard, backup_age_h, all);
     std::map<std::string, BarState> bars;
     std::vector<std::pair<Urgency, std::size_t>> troubled;
-    for (std::size_t i = 0; i < morning.devices.size(); ++i) {
-        const Device& device = morning.devices[i];
+    for (std::size_t i = 0; i < dashboard.devices.size(); ++i) {
+        const Device& device = dashboard.devices[i];
         if (!is_in_service(device)) {
             continue;
         }
         BarState& state = bars[device.bar];
         ++state.devices;
         const When& complete = device.stuck_since.known() ? device.stuck_since : device.heard;
-        state.behind += complete.known() && complete.utc_s < morning.today.utc_s ? 1 : 0;
-        const auto needs = needs_of(device, morning.now, morning.hold_since.known());
-        if (!needs.empty()) {
-            troubled.emplace_back(urgency_of(needs.front()), i);
-            all.insert(all.end(), needs.begin(), needs.end());
+        state.behind += complete.known() && complete.utc_s < dashboard.today.utc_s ? 1 : 0;
+        const auto alerts = alerts_of(device, dashboard.now, dashboard.hold_since.known());
+        if (!alerts.empty()) {
+            troubled.emplace_back(urgency_of(alerts.front()), i);
+            all.insert(all.end(), alerts.begin(), alerts.end());
         }
     }
     std::ranges::sort(troubled);
     for (const auto& [urgency, place] : troubled) {
-        bars[morning.devices[place].bar].troubled.push_back(place);
+        bars[dashboard.devices[place].bar].troubled.push_back(place);
     }
-    for (std::size_t i = 0; i < morning.kegs.size(); ++i) {
+    for (std::size_t i = 0; i < dashboard.kegs.size(); ++i) {
         // An idle keg whose bar is unknown doesn't belong to the devices without a bar.
-        const Keg& keg = morning.kegs[i];
+        const Keg& keg = dashboard.kegs[i];
         const bool placed = keg.last_pour.known() || !keg.bar.empty();
         if (keg.left_ml <= 0 && placed && bars.contains(keg.bar)) {
             bars[keg.bar].empty_kegs.push_back(i);
         }
     }
-    add_beer_needs(morning, all);
+    add_beer_alerts(dashboard, all);
     Findings findings;
     keep_oldest(std::move(all), findings);
-    count_unlisted("keg_empty", morning.empty_kegs, findings);
-    count_unlisted("keg_low", morning.low_kegs, findings);
+    count_unlisted("keg_empty", dashboard.empty_kegs, findings);
+    count_unlisted("keg_low", dashboard.low_kegs, findings);
     for (auto& [name, state] : bars) {
         state.name = name;
         findings.bars.push_back(std::move(state));

@@ -29,8 +29,8 @@ const char* session_cookie_name(const Options& options) {
     return is_https(options) ? "__Host-tapline_session" : "tapline_session";
 }
 
-const Words& words_of(const http::Request& request) {
-    return words_for(fmt::format(
+const Translations& words_of(const http::Request& request) {
+    return translations_for(fmt::format(
         "{},{}",
         cookie_in(http::find(request.headers, "Cookie"), language_cookie),
         http::find(request.headers, "Accept-Language")
@@ -45,10 +45,10 @@ bool is_trusted_proxy(const Options& options, const http::Peer& peer) {
 }
 
 /// A proxy on this machine connects from the loopback, too, for anybody.
-bool is_on_this_machine(const Visit& visit) {
-    const http::Headers& headers = visit.request.headers;
-    return visit.options.loopback && visit.options.settings.url.empty() &&
-           visit.options.proxy_roots.empty() && is_loopback_host(http::find(headers, "Host")) &&
+bool is_on_this_machine(const RequestContext& context) {
+    const http::Headers& headers = context.request.headers;
+    return context.options.loopback && context.options.settings.url.empty() &&
+           context.options.proxy_roots.empty() && is_loopback_host(http::find(headers, "Host")) &&
            http::find(headers, "X-Forwarded-For").empty() &&
            http::find(headers, "Forwarded").empty();
 }
@@ -70,7 +70,7 @@ int status_of(const Error& error) {
 
 }  // namespace
 
-Visit::Visit(const Options& of_page, const http::Request& asked)
+RequestContext::RequestContext(const Options& of_page, const http::Request& asked)
     : options(of_page),
       request(asked),
       view{words_of(asked)},
@@ -82,52 +82,52 @@ void refuse(const char* code) {
     throw Error(
         ErrorKind::refused,
         code,
-        std::string(words_for("en").texts().at(std::string("error.") + code))
+        std::string(translations_for("en").texts().at(std::string("error.") + code))
     );
 }
 
-void identify(Visit& visit, pg::Session& session) {
-    View& view = visit.view;
-    const auto& headers = visit.request.headers;
+void identify(RequestContext& context, pg::Session& session) {
+    View& view = context.view;
+    const auto& headers = context.request.headers;
     const auto named = std::ranges::count_if(headers, [](const http::Header& header) {
         return ::strcasecmp(header.name.c_str(), user_header) == 0;
     });
     if (named > 0) {
         // Of two, one is the client's own, which the proxy failed to remove.
-        if (named > 1 || !is_trusted_proxy(visit.options, visit.request.peer)) {
+        if (named > 1 || !is_trusted_proxy(context.options, context.request.peer)) {
             refuse("proxy_not_trusted");
         }
         view.by_proxy = true;
-        visit.named_by_proxy = account_name(http::find(headers, user_header));
-        view.account = find_account(session, visit.named_by_proxy);
+        context.named_by_proxy = account_name(http::find(headers, user_header));
+        view.account = find_account(session, context.named_by_proxy);
         if (!view.account) {
             refuse("no_account");
         }
-    } else if (!visit.cookie.empty()) {
-        view.account = account_of_session(session, visit.cookie);
+    } else if (!context.cookie.empty()) {
+        view.account = account_of_session(session, context.cookie);
     }
-    view.admitted = view.account || (is_on_this_machine(visit) && !has_accounts(session));
+    view.admitted = view.account || (is_on_this_machine(context) && !has_accounts(session));
     if (view.account) {
-        view.form_token = to_hex(sha256(visit.cookie + view.account->form_key));
+        view.form_token = to_hex(sha256(context.cookie + view.account->form_key));
     }
 }
 
-void check_origin(const Visit& visit) {
-    const auto& headers = visit.request.headers;
-    const std::string& url = visit.options.settings.url;
-    const std::string own =
-        url.empty()
-            ? fmt::format(
-                  "{}://{}", is_https(visit.options) ? "https" : "http", http::find(headers, "Host")
-              )
-            : url;
+void check_origin(const RequestContext& context) {
+    const auto& headers = context.request.headers;
+    const std::string& url = context.options.settings.url;
+    const std::string own = url.empty() ? fmt::format(
+                                              "{}://{}",
+                                              is_https(context.options) ? "https" : "http",
+                                              http::find(headers, "Host")
+                                          )
+                                        : url;
     if (http::find(headers, "Origin") != own) {
         refuse("other_origin");
     }
 }
 
-void check_form(const Visit& visit, const Fields& fields, Role needed) {
-    const View& view = visit.view;
+void check_form(const RequestContext& context, const Fields& fields, Role needed) {
+    const View& view = context.view;
     if (!view.account) {
         refuse(view.admitted ? "only_shows" : "session_ended");
     }
@@ -157,25 +157,29 @@ http::Response answer_with(const char* type, std::string body, int status) {
     return response;
 }
 
-http::Response answer_with(const Visit& visit, const Page& page, int status) {
-    http::Response response = answer_with("text/html", document(visit.view, page), status);
-    if (page.refreshes && !visit.view.query.has("still")) {
+http::Response answer_with(const RequestContext& context, const Page& page, int status) {
+    http::Response response = answer_with("text/html", document(context.view, page), status);
+    if (page.refreshes && !context.view.query.has("still")) {
         response.headers.push_back({"Refresh", refresh_s});
     }
     return response;
 }
 
-http::Response answer_with(const Visit& visit, const Error& error, const std::string& next) {
-    const View& view = visit.view;
+http::Response answer_with(
+    const RequestContext& context, const Error& error, const std::string& next
+) {
+    const View& view = context.view;
     const int status = status_of(error);
     const Html text = error_text(view, error);
     if (error.code() == "session_ended" || error.code() == "wrong_password" || status == 429) {
-        return answer_with(visit, login_page(view, next, text), status);
+        return answer_with(context, login_page(view, next, text), status);
     }
     // A screen on the wall comes back by itself when the database does.
-    const bool again = status == 503 && visit.request.method == "GET";
+    const bool again = status == 503 && context.request.method == "GET";
     return answer_with(
-        visit, Page{view.say("error.title"), html("<section>{}</section>", {text}), again}, status
+        context,
+        Page{view.translate("error.title"), html("<section>{}</section>", {text}), again},
+        status
     );
 }
 
@@ -192,7 +196,7 @@ http::Response choose_language(const View& view) {
          fmt::format(
              "{}={}; Path=/; Max-Age={}; HttpOnly; SameSite=Lax",
              language_cookie,
-             words_for(view.query.text("lang")).language(),
+             translations_for(view.query.text("lang")).language(),
              365 * day_s
          )}
     );

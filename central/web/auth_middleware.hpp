@@ -9,8 +9,8 @@
 namespace tapline::page {
 
 /// One request on its way through the page.
-struct Visit {
-    Visit(const Options& of_page, const http::Request& asked);
+struct RequestContext {
+    RequestContext(const Options& of_page, const http::Request& asked);
 
     const Options& options;
     const http::Request& request;
@@ -24,18 +24,20 @@ struct Visit {
 
 /// Fills in who asks. Nobody is admitted without an account, except on the loopback while there are
 /// none. Refuses "proxy_not_trusted" and "no_account".
-void identify(Visit& visit, pg::Session& session);
+void identify(RequestContext& context, pg::Session& session);
 
 /// Refuses "other_origin".
-void check_origin(const Visit& visit);
+void check_origin(const RequestContext& context);
 /// Refuses "only_shows", "session_ended", "forged_form" and "role_too_low".
-void check_form(const Visit& visit, const Fields& fields, Role needed);
+void check_form(const RequestContext& context, const Fields& fields, Role needed);
 
 /// With the headers that every answer has.
 [[nodiscard]] http::Response answer_with(const char* type, std::string body, int status = 200);
-[[nodiscard]] http::Response answer_with(const Visit& visit, const Page& page, int status = 200);
 [[nodiscard]] http::Response answer_with(
-    const Visit& visit, const Error& error, const std::string& next = "/"
+    const RequestContext& context, const Page& page, int status = 200
+);
+[[nodiscard]] http::Response answer_with(
+    const RequestContext& context, const Error& error, const std::string& next = "/"
 );
 [[nodiscard]] http::Response redirect_to(const std::string& target);
 /// Keeps the field `lang` in a cookie, and sends the browser to the address without it.

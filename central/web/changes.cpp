@@ -41,7 +41,7 @@ constexpr std::string_view copies_sql =
 constexpr std::string_view details_sql =
     "SELECT details FROM tapline.change_copy WHERE change_id = $1 AND origin = $2";
 // A machine with an outdated copy of the directory must not overwrite what is newer.
-constexpr std::string_view keep_copy_sql = R"sql(
+constexpr std::string_view save_copy_sql = R"sql(
 INSERT INTO tapline.change_copy AS c (change_id, changed_at, summary, details, origin)
 VALUES ($1, coalesce(nullif($2, '')::timestamptz, '-infinity'), $3, $4, $5)
 ON CONFLICT (change_id, origin) DO UPDATE
@@ -135,9 +135,9 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
     const change::Change found = change::fold(summary.id, events);
     const bool cut = summary.state == "cut";
     details.digest = found.planned().digest;
-    details.way_back = !found.rehearsal                   ? "unknown"
-                       : found.rehearsal->way_back_proven ? "downgrade"
-                                                          : "restore";
+    details.way_back = !found.rehearsal                    ? "unknown"
+                       : found.rehearsal->downgrade_proven ? "downgrade"
+                                                           : "restore";
     const bool recovering = summary.state == "recovering";
     details.failure = recovering ? "" : found.failure.message;
     details.next =
@@ -233,7 +233,7 @@ void copy_changes(pg::Session& session, const std::string& directory) {
         }
         if (const std::string text = stored_text(summary); text != copy) {
             session.query(
-                keep_copy_sql,
+                save_copy_sql,
                 summary.id,
                 summary.at,
                 text,

@@ -34,14 +34,14 @@ metrics::Gauge time_gauge(const char* name, const char* help, When when) {
 
 }  // namespace
 
-std::string takings_csv(const Morning& morning) {
+std::string takings_csv(const DashboardData& dashboard) {
     // Without the byte order mark, Excel reads Russian names in the machine's code page.
     std::string text =
         "\uFEFFday,bar,poured_ml,charged_ml,charged_cents,drawn_ml,difference_ml\r\n";
-    for (const auto& [name, one] : morning.takings) {
+    for (const auto& [name, one] : dashboard.takings) {
         text += fmt::format(
             "{},{},{},{},{},{},{}\r\n",
-            morning.yesterday.day(),
+            dashboard.yesterday.day(),
             csv_cell(name),
             one.poured_ml(),
             one.charged_ml,
@@ -53,10 +53,10 @@ std::string takings_csv(const Morning& morning) {
     return text;
 }
 
-std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& findings) {
-    metrics::Gauge needs{"tapline_needs", "Problems that need attention.", "kind", {}};
+std::vector<metrics::Gauge> gauges_of(const DashboardData& dashboard, const Findings& findings) {
+    metrics::Gauge alerts{"tapline_needs", "Problems that need attention.", "kind", {}};
     for (const auto& [kind, count] : findings.counts) {
-        add_value(needs, kind, count);
+        add_value(alerts, kind, count);
     }
     metrics::Gauge troubled{
         "tapline_bar_troubled_devices", "Devices that need attention.", "bar", {}};
@@ -64,7 +64,7 @@ std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& fi
         add_value(troubled, state.name, std::ssize(state.troubled));
     }
     metrics::Gauge kegs{"tapline_keg_lasts_seconds", "Time until the keg is empty.", "tap", {}};
-    for (const Keg& keg : morning.kegs) {
+    for (const Keg& keg : dashboard.kegs) {
         if (const auto seconds = keg.lasts_s()) {
             kegs.values.emplace(keg.tap, static_cast<double>(*seconds));
         }
@@ -73,31 +73,33 @@ std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& fi
     metrics::Gauge money{"tapline_yesterday_charged_money", "Charged for yesterday.", "bar", {}};
     metrics::Gauge open{
         "tapline_yesterday_difference_litres", "Poured but not charged.", "bar", {}};
-    for (const auto& [name, one] : morning.takings) {
+    for (const auto& [name, one] : dashboard.takings) {
         add_value(poured, name, one.poured_ml(), 1'000);
         add_value(money, name, one.charged_cents, 100);
         add_value(open, name, one.difference_ml(), 1'000);
     }
     metrics::Gauge arrived{
         "tapline_recent_pours", "Settled pours of the last 24 hours.", "delay", {}};
-    for (const Hour& hour : morning.hours) {
+    for (const Hour& hour : dashboard.hours) {
         for (std::size_t i = 0; i < delays.size(); ++i) {
             add_value(arrived, delays[i], hour.pours[i]);
         }
     }
     metrics::Gauge backup = time_gauge(
-        "tapline_backup_timestamp_seconds", "The last verified backup; 0: none.", morning.backup
+        "tapline_backup_timestamp_seconds", "The last verified backup; 0: none.", dashboard.backup
     );
     metrics::Gauge window = time_gauge(
-        "tapline_window_timestamp_seconds", "The next change window; 0: none.", morning.window_from
+        "tapline_window_timestamp_seconds",
+        "The next change window; 0: none.",
+        dashboard.window_from
     );
     // A zero would say that there is none.
-    if (morning.unread.contains("safety")) {
+    if (dashboard.unread.contains("safety")) {
         backup.values.clear();
         window.values.clear();
     }
     return {
-        needs,
+        alerts,
         troubled,
         kegs,
         poured,
@@ -107,7 +109,7 @@ std::vector<metrics::Gauge> gauges_of(const Morning& morning, const Findings& fi
         backup,
         window,
         time_gauge(
-            "tapline_page_read_timestamp_seconds", "When these figures were read.", morning.now
+            "tapline_page_read_timestamp_seconds", "When these figures were read.", dashboard.now
         )};
 }
 

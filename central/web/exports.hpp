@@ -10,10 +10,10 @@ namespace tapline::page {
 inline constexpr std::size_t max_labelled_bars = 1'000;
 
 /// RFC 4180, in whole millilitres and cents. No cell can be taken for a formula.
-[[nodiscard]] std::string takings_csv(const Morning& morning);
+[[nodiscard]] std::string takings_csv(const DashboardData& dashboard);
 
 [[nodiscard]] std::vector<metrics::Gauge> gauges_of(
-    const Morning& morning, const Findings& findings
+    const DashboardData& dashboard, const Findings& findings
 );
 
 }  // namespace tapline::page

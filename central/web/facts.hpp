@@ -169,7 +169,7 @@ struct ChangeDetails {
 /// A part that couldn't be read must not look like one in which all is well.
 using Unread = std::map<std::string, std::string>;
 
-struct Morning {
+struct DashboardData {
     When now;
     When yesterday;  ///< its start
     When today;

@@ -12,7 +12,7 @@ namespace tapline::page {
 
 std::span<const revision::EmbeddedFile> embedded_words();
 
-Words::Words(std::string_view language, std::string_view file) : language_(language) {
+Translations::Translations(std::string_view language, std::string_view file) : language_(language) {
     while (!file.empty()) {
         std::string_view line = take_until(file, '\n');
         if (const std::string_view key = take_until(line, '='); !key.empty()) {
@@ -21,7 +21,7 @@ Words::Words(std::string_view language, std::string_view file) : language_(langu
     }
 }
 
-Html Words::operator()(std::string_view key, std::initializer_list<Html> parts) const {
+Html Translations::operator()(std::string_view key, std::initializer_list<Html> parts) const {
     const auto found = texts_.find(key);
     if (found == texts_.end()) {
         throw Error(
@@ -31,11 +31,11 @@ Html Words::operator()(std::string_view key, std::initializer_list<Html> parts) 
     return Html(found->second).filled(parts);
 }
 
-Html Words::term(const std::string& prefix, const std::string& word) const {
+Html Translations::term(const std::string& prefix, const std::string& word) const {
     return has(prefix + word) ? (*this)(prefix + word) : Html(word);
 }
 
-Html Words::number(std::int64_t value, std::size_t decimals) const {
+Html Translations::number(std::int64_t value, std::size_t decimals) const {
     std::string digits = std::to_string(value).substr(value < 0 ? 1 : 0);
     digits.insert(0, std::max(digits.size(), decimals + 1) - digits.size(), '0');
     std::size_t whole = digits.size() - decimals;
@@ -49,12 +49,12 @@ Html Words::number(std::int64_t value, std::size_t decimals) const {
     return value < 0 ? "−" + digits : digits;
 }
 
-Html Words::litres(std::int64_t ml) const {
+Html Translations::litres(std::int64_t ml) const {
     const std::int64_t cl = ml == 0 ? 0 : std::max<std::int64_t>(1, (std::abs(ml) + 5) / 10);
     return (*this)("unit.litres", {number(ml < 0 ? -cl : cl, 2)});
 }
 
-Html Words::duration(std::int64_t seconds) const {
+Html Translations::duration(std::int64_t seconds) const {
     if (seconds >= 2 * day_s) {
         return (*this)("unit.days", {number(seconds / day_s)});
     }
@@ -64,9 +64,9 @@ Html Words::duration(std::int64_t seconds) const {
     return (*this)("unit.minutes", {seconds < 60 ? Html("<1") : Html(seconds / 60)});
 }
 
-const std::vector<Words>& all_languages() {
-    static const std::vector<Words> all = [] {
-        std::vector<Words> read;
+const std::vector<Translations>& all_languages() {
+    static const std::vector<Translations> all = [] {
+        std::vector<Translations> read;
         for (const auto& file : embedded_words()) {
             read.emplace_back(file.name.substr(0, file.name.find('.')), file.body);
         }
@@ -75,16 +75,16 @@ const std::vector<Words>& all_languages() {
     return all;
 }
 
-const Words& words_for(std::string_view wishes) {
+const Translations& translations_for(std::string_view wishes) {
     while (!wishes.empty()) {
         const std::string_view wish = take_until(wishes, ',');
-        for (const Words& words : all_languages()) {
+        for (const Translations& words : all_languages()) {
             if (words.language() == wish.substr(0, wish.find_first_of("-;"))) {
                 return words;
             }
         }
     }
-    return words_for("en");
+    return translations_for("en");
 }
 
 }  // namespace tapline::page

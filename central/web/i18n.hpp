@@ -11,9 +11,9 @@
 
 namespace tapline::page {
 
-class Words {
+class Translations {
   public:
-    Words(std::string_view language, std::string_view file);
+    Translations(std::string_view language, std::string_view file);
 
     /// Error{bug, "page_text"} if there is no such key.
     [[nodiscard]] Html operator()(std::string_view key, std::initializer_list<Html> parts = {})
@@ -41,9 +41,9 @@ class Words {
     std::map<std::string_view, std::string_view> texts_;
 };
 
-[[nodiscard]] const std::vector<Words>& all_languages();
+[[nodiscard]] const std::vector<Translations>& all_languages();
 
 /// wishes: as in Accept-Language, the preferred one first. English if none of them is there.
-[[nodiscard]] const Words& words_for(std::string_view wishes);
+[[nodiscard]] const Translations& translations_for(std::string_view wishes);
 
 }  // namespace tapline::page

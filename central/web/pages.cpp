@@ -46,15 +46,16 @@ std::vector<std::string> named_in_bars(
     const auto& bars = snapshot.findings.bars;
     for (std::size_t bar = begin; bar < std::min(bars.size(), end); ++bar) {
         const BarState& state = bars[bar];
-        for (std::size_t i = 0; i < std::min(state.troubled.size(), morning_devices_per_bar); ++i) {
-            names.push_back(snapshot.morning.devices[state.troubled[i]].name);
+        for (std::size_t i = 0; i < std::min(state.troubled.size(), dashboard_devices_per_bar);
+             ++i) {
+            names.push_back(snapshot.dashboard.devices[state.troubled[i]].name);
         }
     }
     return names;
 }
 
-http::Response download_takings(const Morning& morning) {
-    if (const auto failed = morning.unread.find("yesterday"); failed != morning.unread.end()) {
+http::Response download_takings(const DashboardData& dashboard) {
+    if (const auto failed = dashboard.unread.find("yesterday"); failed != dashboard.unread.end()) {
         throw Error(
             ErrorKind::unreachable,
             "unread",
@@ -62,9 +63,10 @@ http::Response download_takings(const Morning& morning) {
             "use `tapline-central reconcile --day`"
         );
     }
-    http::Response response = answer_with("text/csv", takings_csv(morning));
+    http::Response response = answer_with("text/csv", takings_csv(dashboard));
     response.headers.push_back(
-        {"Content-Disposition", "attachment; filename=tapline-" + morning.yesterday.day() + ".csv"}
+        {"Content-Disposition",
+         "attachment; filename=tapline-" + dashboard.yesterday.day() + ".csv"}
     );
     return response;
 }
@@ -76,19 +78,19 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     if (began < fresh_until_) {
         return snapshot_;
     }
-    Morning& morning = snapshot_.morning;
-    pg::Session* second = morning.devices.size() >= large_fleet ? second_() : nullptr;
-    morning = read_morning(session, second, options_.change.directory);
-    morning.server_certificate_ends = options_.fleet_certificate_ends;
-    snapshot_.findings = judge(morning, options_.change.backup_age_h);
+    DashboardData& dashboard = snapshot_.dashboard;
+    pg::Session* second = dashboard.devices.size() >= large_fleet ? second_() : nullptr;
+    dashboard = read_dashboard(session, second, options_.change.directory);
+    dashboard.server_certificate_ends = options_.fleet_certificate_ends;
+    snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
     try {
-        morning.keeps = read_keep_times(session, named_in_bars(snapshot_, 0, morning_bars));
+        dashboard.keeps = read_keep_times(session, named_in_bars(snapshot_, 0, dashboard_bars));
     } catch (const Error& error) {
         if (!session.is_open()) {
             throw;
         }
-        morning.unread["bars"] = printable_message(error.what());
-        snapshot_.findings = judge(morning, options_.change.backup_age_h);
+        dashboard.unread["bars"] = printable_message(error.what());
+        snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
     }
     if (const std::chrono::milliseconds least(options_.settings.cache_s * 1'000);
         least.count() > 0) {
@@ -99,33 +101,33 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
 }
 
 Page Pages::overview(View& view, pg::Session& session) {
-    const auto& [morning, findings] = snapshot(session);
-    view.now = morning.now;
+    const auto& [dashboard, findings] = snapshot(session);
+    view.now = dashboard.now;
     if (view.path == "/bars") {
         // They join the snapshot, so that each is read once for everybody who looks.
         const Slice slice = slice_of(view, findings.bars.size());
         auto names = named_in_bars(snapshot_, slice.begin, slice.end);
         std::erase_if(names, [this](const std::string& name) {
-            return snapshot_.morning.keeps.contains(name);
+            return snapshot_.dashboard.keeps.contains(name);
         });
-        if (!names.empty() && !morning.unread.contains("bars")) {
-            snapshot_.morning.keeps.merge(read_keep_times(session, names));
+        if (!names.empty() && !dashboard.unread.contains("bars")) {
+            snapshot_.dashboard.keeps.merge(read_keep_times(session, names));
         }
-        return bars_page(view, morning, findings);
+        return bars_page(view, dashboard, findings);
     }
     if (view.path == "/kegs") {
-        return kegs_page(view, morning);
+        return kegs_page(view, dashboard);
     }
     if (view.path == "/devices") {
-        const auto devices = selected_devices(view, morning);
+        const auto devices = selected_devices(view, dashboard);
         const Slice slice = slice_of(view, devices.size());
         std::vector<std::string> names;
         for (std::size_t i = slice.begin; i < slice.end; ++i) {
             names.push_back(devices[i]->name);
         }
-        return devices_page(view, morning, findings, devices, read_keep_times(session, names));
+        return devices_page(view, dashboard, findings, devices, read_keep_times(session, names));
     }
-    return morning_page(view, morning, findings);
+    return dashboard_page(view, dashboard, findings);
 }
 
 Page Pages::page_for(View& view, pg::Session& session) {
@@ -165,36 +167,38 @@ Page Pages::page_for(View& view, pg::Session& session) {
         return enrol_page(view);
     }
     return record_page(
-        view, list_deeds(session, query.number("before").value_or(INT64_MAX), rows_per_page + 1)
+        view,
+        list_audit_entries(session, query.number("before").value_or(INT64_MAX), rows_per_page + 1)
     );
 }
 
-std::optional<http::Response> Pages::answer_at_once(Visit& visit) {
-    std::string_view target = visit.request.target;
+std::optional<http::Response> Pages::answer_at_once(RequestContext& context) {
+    std::string_view target = context.request.target;
     const std::string_view path = take_until(target, '?');
     // The path goes into links.
     if (!is_local_target(path)) {
         refuse("not_found");
     }
-    visit.view.path = path;
-    visit.view.query = Fields(target);
+    context.view.path = path;
+    context.view.query = Fields(target);
     if (path == "/page.css") {
         return answer_with("text/css", std::string(embedded_style().front().body));
     }
-    return visit.view.query.has("lang") ? std::optional(choose_language(visit.view)) : std::nullopt;
+    return context.view.query.has("lang") ? std::optional(choose_language(context.view))
+                                          : std::nullopt;
 }
 
-http::Response Pages::answer(Visit& visit, pg::Session& session) {
-    View& view = visit.view;
-    identify(visit, session);
+http::Response Pages::answer(RequestContext& context, pg::Session& session) {
+    View& view = context.view;
+    identify(context, session);
     if (!view.admitted) {
-        return answer_with(visit, login_page(view, visit.request.target, {}), 403);
+        return answer_with(context, login_page(view, context.request.target, {}), 403);
     }
     if (view.path == "/login") {
         return redirect_to("/");
     }
     if (view.path == "/yesterday.csv") {
-        return download_takings(snapshot(session).morning);
+        return download_takings(snapshot(session).dashboard);
     }
     if (view.path == "/change.md") {
         return answer_with(
@@ -202,7 +206,7 @@ http::Response Pages::answer(Visit& visit, pg::Session& session) {
             read_change(session, options_.change.directory, view.query.text("id")).second.report
         );
     }
-    return answer_with(visit, page_for(view, session));
+    return answer_with(context, page_for(view, session));
 }
 
 }  // namespace tapline::page

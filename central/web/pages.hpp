@@ -9,7 +9,7 @@
 namespace tapline::page {
 
 struct Snapshot {
-    Morning morning;
+    DashboardData dashboard;
     Findings findings;
 };
 
@@ -24,9 +24,9 @@ class Pages {
 
     /// What needs no database: the style sheet and the choice of a language. Takes the address
     /// apart, so it comes before answer().
-    [[nodiscard]] static std::optional<http::Response> answer_at_once(Visit& visit);
+    [[nodiscard]] static std::optional<http::Response> answer_at_once(RequestContext& context);
     /// Throws what the person is to be told.
-    [[nodiscard]] http::Response answer(Visit& visit, pg::Session& session);
+    [[nodiscard]] http::Response answer(RequestContext& context, pg::Session& session);
 
     /// One reading serves everybody for a while, so its cost doesn't grow with those who look.
     [[nodiscard]] const Snapshot& snapshot(pg::Session& session);

@@ -57,7 +57,7 @@ INSERT INTO tapline.page_event (who, address, action, detail, outcome) VALUES ($
 )sql";
 constexpr std::string_view outcome_sql =
     "UPDATE tapline.page_event SET outcome = $2 WHERE event_id = $1";
-constexpr std::string_view deeds_sql = R"sql(
+constexpr std::string_view audit_entries_sql = R"sql(
 SELECT who, address, action, detail, outcome, event_id, to_char(at, 'YYYY-MM-DD"T"HH24:MI:SSTZH:TZM')
 FROM tapline.page_event WHERE event_id < $1 ORDER BY event_id DESC LIMIT $2
 )sql";
@@ -86,13 +86,13 @@ std::optional<Account> first_account(const pg::Result& rows) {
 /// False, and nothing is recorded, if the statement changed no row.
 template <typename... Values>
 bool change_recorded(
-    pg::Session& session, const Deed& deed, std::string_view sql, const Values&... values
+    pg::Session& session, const AuditEntry& entry, std::string_view sql, const Values&... values
 ) {
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     if (session.query(sql, values...).affected() == 0) {
         return false;
     }
-    record_deed(session, deed);
+    record_audit_entry(session, entry);
     transaction.commit();
     return true;
 }
@@ -206,7 +206,7 @@ void add_account(pg::Session& session, const Account& account, const std::string
             fmt::format("use 1 to {} of a-z 0-9 . _ - + @", max_name_bytes)
         );
     }
-    const Deed deed{
+    const AuditEntry entry{
         who,
         "",
         "people add",
@@ -214,7 +214,7 @@ void add_account(pg::Session& session, const Account& account, const std::string
         "done"};
     if (!change_recorded(
             session,
-            deed,
+            entry,
             add_account_sql,
             account_name(name),
             to_string(account.role),
@@ -232,8 +232,8 @@ void add_account(pg::Session& session, const Account& account, const std::string
 }
 
 void set_role(pg::Session& session, const std::string& name, Role role, const std::string& who) {
-    const Deed deed{who, "", "people role", name + " " + to_string(role), "done"};
-    if (!change_recorded(session, deed, set_role_sql, account_name(name), to_string(role))) {
+    const AuditEntry entry{who, "", "people role", name + " " + to_string(role), "done"};
+    if (!change_recorded(session, entry, set_role_sql, account_name(name), to_string(role))) {
         unknown_account(name);
     }
 }
@@ -241,15 +241,15 @@ void set_role(pg::Session& session, const std::string& name, Role role, const st
 void set_password(
     pg::Session& session, const std::string& name, const std::string& hash, const std::string& who
 ) {
-    const Deed deed{who, "", "people password", name, "done"};
-    if (!change_recorded(session, deed, set_password_sql, account_name(name), hash)) {
+    const AuditEntry entry{who, "", "people password", name, "done"};
+    if (!change_recorded(session, entry, set_password_sql, account_name(name), hash)) {
         unknown_account(name);
     }
 }
 
 void remove_account(pg::Session& session, const std::string& name, const std::string& who) {
-    const Deed deed{who, "", "people remove", name, "done"};
-    if (!change_recorded(session, deed, remove_account_sql, account_name(name))) {
+    const AuditEntry entry{who, "", "people remove", name, "done"};
+    if (!change_recorded(session, entry, remove_account_sql, account_name(name))) {
         unknown_account(name);
     }
 }
@@ -291,16 +291,16 @@ void end_session(pg::Session& session, const std::string& cookie) {
     session.query(end_session_sql, to_hex(sha256(cookie)));
 }
 
-std::int64_t record_deed(pg::Session& session, const Deed& deed) {
+std::int64_t record_audit_entry(pg::Session& session, const AuditEntry& entry) {
     constexpr std::size_t max_detail_bytes = 2'000;
     return session
         .query(
             record_sql,
-            deed.who,
-            deed.address,
-            printable(deed.action),
-            printable(deed.detail, max_detail_bytes),
-            deed.outcome
+            entry.who,
+            entry.address,
+            printable(entry.action),
+            printable(entry.detail, max_detail_bytes),
+            entry.outcome
         )[0]
         .integer(0);
 }
@@ -309,8 +309,10 @@ void record_outcome(pg::Session& session, std::int64_t id, const std::string& ou
     session.query(outcome_sql, id, outcome);
 }
 
-std::vector<Deed> list_deeds(pg::Session& session, std::int64_t before_id, std::int64_t most) {
-    return pg::decode_all<Deed>(session.query(deeds_sql, before_id, most));
+std::vector<AuditEntry> list_audit_entries(
+    pg::Session& session, std::int64_t before_id, std::int64_t most
+) {
+    return pg::decode_all<AuditEntry>(session.query(audit_entries_sql, before_id, most));
 }
 
 }  // namespace tapline::page

@@ -63,7 +63,7 @@ void remove_account(pg::Session& session, const std::string& name, const std::st
 );
 void end_session(pg::Session& session, const std::string& cookie);
 
-struct Deed {
+struct AuditEntry {
     std::string who;
     std::string address;
     std::string action;
@@ -74,10 +74,10 @@ struct Deed {
 };
 
 /// Returns its id.
-std::int64_t record_deed(pg::Session& session, const Deed& deed);
+std::int64_t record_audit_entry(pg::Session& session, const AuditEntry& entry);
 void record_outcome(pg::Session& session, std::int64_t id, const std::string& outcome);
 /// The newest first.
-[[nodiscard]] std::vector<Deed> list_deeds(
+[[nodiscard]] std::vector<AuditEntry> list_audit_entries(
     pg::Session& session, std::int64_t before_id, std::int64_t most
 );
 

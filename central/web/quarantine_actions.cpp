@@ -84,14 +84,14 @@ Html same_form(const Action& action, Html fields, const Html& button) {
          {"id", "code", "through", "reason", "card", "tap", "keg", "volume", "separate"}) {
         fields += hidden(name, action.fields.text(name));
     }
-    return form(action.visit.view, action.visit.request.target, fields, button);
+    return form(action.context.view, action.context.request.target, fields, button);
 }
 
 /// It goes on behind the pours that were tried, which may still wait.
 Html form_for_the_rest(const Action& action, std::int64_t after) {
-    const auto& say = action.visit.view.say;
-    return paragraph(warning(say("decide.rest"))) +
-           same_form(action, hidden("after", after), say("decide.go_on"));
+    const auto& translate = action.context.view.translate;
+    return paragraph(warning(translate("decide.rest"))) +
+           same_form(action, hidden("after", after), translate("decide.go_on"));
 }
 
 /// Tells one charge from another. It guards against changes, not against the person, who may charge
@@ -120,7 +120,7 @@ std::map<std::int64_t, std::string> shown_charges(const Fields& fields) {
 http::Response preview_charges(
     Action& action, const settle::Override& instead, const settle::OperatorWord& word
 ) {
-    const View& view = action.visit.view;
+    const View& view = action.context.view;
     const MonoTime until = system_clock().now_mono() + longest_deciding;
     std::vector<settle::Preview> previews;
     std::string shown;
@@ -138,11 +138,11 @@ http::Response preview_charges(
         }
     }
     if (!shown.empty()) {
-        next = (rest.empty() ? rest : paragraph(view.say("preview.rest"))) +
-               same_form(action, rest + hidden("shown", shown), view.say("preview.confirm"));
+        next = (rest.empty() ? rest : paragraph(view.translate("preview.rest"))) +
+               same_form(action, rest + hidden("shown", shown), view.translate("preview.confirm"));
     }
     action.outcome = "previewed";
-    return answer_with(action.visit, preview_page(view, previews, next));
+    return answer_with(action.context, preview_page(view, previews, next));
 }
 
 /// A price, a card or a keg may have changed since the preview. Then the pour goes on waiting.
@@ -168,7 +168,7 @@ Page result_of_deciding(
     const std::string& card,
     Html more
 ) {
-    const View& view = action.visit.view;
+    const View& view = action.context.view;
     std::vector<std::int64_t> ids;
     for (const settle::MoveResult& result : results) {
         if (result.outcome == "settled") {
@@ -180,7 +180,7 @@ Page result_of_deciding(
         charges = ids.empty() ? Charges() : read_charges(action.session, ids);
     } catch (const Error&) {
         // The pours are charged by now, and the person has to see that.
-        more += paragraph(warning(view.say("charged.unread")));
+        more += paragraph(warning(view.translate("charged.unread")));
     }
     for (auto& [id, charge] : charges) {
         charge.card = card.empty() ? charge.card : card;
@@ -191,14 +191,16 @@ Page result_of_deciding(
 }  // namespace
 
 http::Response decide_on_pours(Action& action) {
-    const View& view = action.visit.view;
-    const std::string& target = action.visit.request.target;
+    const View& view = action.context.view;
+    const std::string& target = action.context.request.target;
     const std::string reason = action.fields.trimmed("reason");
     if (reason.empty() || reason.size() > max_reason_bytes) {
         refuse("bad_reason");
     }
     const settle::OperatorWord word{
-        action.who(), printable(reason, max_reason_bytes), action.visit.options.price_from_journal};
+        action.who(),
+        printable(reason, max_reason_bytes),
+        action.context.options.price_from_journal};
     const settle::Override instead = values_instead(action);
     const bool resolves = target.ends_with("resolve");
     const auto marks = shown_charges(action.fields);
@@ -245,7 +247,7 @@ http::Response decide_on_pours(Action& action) {
         action.outcome = "still_waiting";
     }
     const std::string card = resolves ? instead.card_uid : "";
-    return answer_with(action.visit, result_of_deciding(action, results, card, more));
+    return answer_with(action.context, result_of_deciding(action, results, card, more));
 }
 
 }  // namespace tapline::page

@@ -5,21 +5,21 @@
 
 namespace tapline::page {
 
-/// A form that has passed the door.
+/// A form that has passed authentication.
 struct Action {
-    const Visit& visit;
+    const RequestContext& context;
     pg::Session& session;
     const Fields& fields;
     std::string outcome = "done";
 
-    /// Like "anna@host" of the verbs, so that a change knows both as one person.
+    /// Like "anna@host" of the commands, so that a change knows both as one person.
     [[nodiscard]] std::string who() const {
-        const Account& account = *visit.view.account;
+        const Account& account = *context.view.account;
         return (account.server_user.empty() ? account.name : account.server_user) + "@page";
     }
 };
 
-/// The verb is the end of the request's target. Resolving takes two forms: a preview, and its
+/// The command is the end of the request's target. Resolving takes two forms: a preview, and its
 /// confirmation.
 [[nodiscard]] http::Response decide_on_pours(Action& action);
 

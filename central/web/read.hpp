@@ -16,10 +16,11 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 /// A time in any form that PostgreSQL reads, as it prints it in the bar's zone. Empty stays empty.
 [[nodiscard]] std::string in_zone(pg::Session& session, const std::string& time);
 
-/// All but `keeps` and the server's certificate. A part that fails is named in Morning::unread;
-/// only a lost connection throws. `second`, unless it is null, reads yesterday's takings and the
-/// hours on another thread meanwhile; in a large chain they are half of the work.
-[[nodiscard]] Morning read_morning(
+/// All but `keeps` and the server's certificate. A part that fails is named in
+/// DashboardData::unread; only a lost connection throws. `second`, unless it is null, reads
+/// yesterday's takings and the hours on another thread meanwhile; in a large chain they are half of
+/// the work.
+[[nodiscard]] DashboardData read_dashboard(
     pg::Session& session, pg::Session* second, const std::string& changes_directory
 );
 

@@ -120,31 +120,31 @@ FROM tapline.receipt WHERE settled_at >= $1::timestamptz - interval '1 hour'
 AND coalesce(corrected_at, settled_at) >= $1::timestamptz GROUP BY 1, 2
 )sql";
 
-class MorningReader {
+class DashboardReader {
   public:
-    MorningReader(pg::Session& session, pg::Result calendar)
+    DashboardReader(pg::Session& session, pg::Result calendar)
         : session_(session), calendar_(std::move(calendar)) {
-        morning_.now = when_of(now());
-        morning_.yesterday = when_of(yesterday());
-        morning_.today = when_of(today());
+        dashboard_.now = when_of(now());
+        dashboard_.yesterday = when_of(yesterday());
+        dashboard_.today = when_of(today());
     }
 
-    Morning read_present(const std::string& changes_directory) {
+    DashboardData read_present(const std::string& changes_directory) {
         constexpr std::size_t recent_changes = 10;
         part("safety", [&] { read_safety(); });
-        part("devices", [&] { morning_.devices = read_devices(session_, std::nullopt); });
-        part("quarantine", [&] { morning_.quarantine = read_quarantine_kinds(session_); });
+        part("devices", [&] { dashboard_.devices = read_devices(session_, std::nullopt); });
+        part("quarantine", [&] { dashboard_.quarantine = read_quarantine_kinds(session_); });
         part("kegs", [&] { read_kegs(); });
         part("changes", [&] {
-            morning_.changes = read_changes(session_, changes_directory, recent_changes);
+            dashboard_.changes = read_changes(session_, changes_directory, recent_changes);
         });
-        return std::move(morning_);
+        return std::move(dashboard_);
     }
 
-    Morning read_past() {
+    DashboardData read_past() {
         part("yesterday", [&] { read_takings(); });
         part("arrival", [&] { read_hours(); });
-        return std::move(morning_);
+        return std::move(dashboard_);
     }
 
   private:
@@ -164,7 +164,7 @@ class MorningReader {
             if (!session_.is_open()) {
                 throw;
             }
-            morning_.unread[name] = printable_message(error.what());
+            dashboard_.unread[name] = printable_message(error.what());
         }
     }
 
@@ -174,7 +174,7 @@ class MorningReader {
             const bar::Situation there = bar::look(session_);
             const auto fit = bar::usable(there.rules, there.schema);
             if (const auto* obstacle = std::get_if<std::string>(&fit)) {
-                morning_.no_rules = *obstacle;
+                dashboard_.no_rules = *obstacle;
             }
             rules_ = bar::readable(there.rules, there.schema);
         }
@@ -184,13 +184,13 @@ class MorningReader {
     void read_safety() {
         pg::decode_into(
             session_.run(safety_sql)[0],
-            morning_.backup,
-            morning_.hold_since,
-            morning_.hold_until,
-            morning_.hold_reason,
-            morning_.window_from,
-            morning_.window_until,
-            morning_.window_title
+            dashboard_.backup,
+            dashboard_.hold_since,
+            dashboard_.hold_until,
+            dashboard_.hold_reason,
+            dashboard_.window_from,
+            dashboard_.window_until,
+            dashboard_.window_title
         );
     }
 
@@ -202,11 +202,11 @@ class MorningReader {
         const auto rows = pg::decode_all<KegRow>(session_.query(
             fmt::format(kegs_sql, on_tap, key_type()), now(), max_kegs, keg_warning_s
         ));
-        morning_.kegs_on_tap = rows.empty() ? 0 : rows[0].on_tap;
-        morning_.empty_kegs = rows.empty() ? 0 : rows[0].empty;
-        morning_.low_kegs = rows.empty() ? 0 : rows[0].low;
+        dashboard_.kegs_on_tap = rows.empty() ? 0 : rows[0].on_tap;
+        dashboard_.empty_kegs = rows.empty() ? 0 : rows[0].empty;
+        dashboard_.low_kegs = rows.empty() ? 0 : rows[0].low;
         for (const KegRow& row : rows) {
-            morning_.kegs.push_back(row.keg);
+            dashboard_.kegs.push_back(row.keg);
         }
         place_idle_kegs(rows);
     }
@@ -217,7 +217,7 @@ class MorningReader {
         std::multimap<std::string_view, Keg*> by_tap;
         pg::ArrayBuilder taps;
         for (std::size_t i = 0; i < rows.size(); ++i) {
-            if (Keg& keg = morning_.kegs[i]; !keg.last_pour.known()) {
+            if (Keg& keg = dashboard_.kegs[i]; !keg.last_pour.known()) {
                 by_tap.emplace(rows[i].tap_id, &keg);
                 taps.text(rows[i].tap_id);
             }
@@ -265,13 +265,13 @@ class MorningReader {
                 takings[std::string(row.text(0))].quarantined_ml += *ml;
             }
         }
-        morning_.takings = std::move(takings);
+        dashboard_.takings = std::move(takings);
     }
 
     void read_hours() {
         const pg::Result starts = session_.query(hour_starts_sql, now());
         const pg::Result counts = session_.query(arrivals_sql, starts[0].text(0));
-        auto& hours = morning_.hours;
+        auto& hours = dashboard_.hours;
         for (const pg::Row row : starts) {
             hours.push_back({when_of(row.text(0))});
         }
@@ -285,7 +285,7 @@ class MorningReader {
     pg::Session& session_;
     pg::Result calendar_;
     std::optional<const bar::Rules*> rules_;
-    Morning morning_;
+    DashboardData dashboard_;
 };
 
 }  // namespace
@@ -299,21 +299,21 @@ std::string in_zone(pg::Session& session, const std::string& time) {
                         : std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
 }
 
-Morning read_morning(
+DashboardData read_dashboard(
     pg::Session& session, pg::Session* second, const std::string& changes_directory
 ) {
     const pg::Result calendar = session.run(calendar_sql);
-    MorningReader of_past(second != nullptr ? *second : session, calendar);
+    DashboardReader of_past(second != nullptr ? *second : session, calendar);
     auto reading =
         std::async(second != nullptr ? std::launch::async : std::launch::deferred, [&of_past] {
             return of_past.read_past();
         });
-    Morning morning = MorningReader(session, calendar).read_present(changes_directory);
-    Morning past = reading.get();
-    morning.takings = std::move(past.takings);
-    morning.hours = std::move(past.hours);
-    morning.unread.merge(past.unread);
-    return morning;
+    DashboardData dashboard = DashboardReader(session, calendar).read_present(changes_directory);
+    DashboardData past = reading.get();
+    dashboard.takings = std::move(past.takings);
+    dashboard.hours = std::move(past.hours);
+    dashboard.unread.merge(past.unread);
+    return dashboard;
 }
 
 }  // namespace tapline::page

@@ -190,7 +190,7 @@ class Service::Impl {
                 std::rethrow_exception(failure);
             }
         });
-        keep_up();
+        run_maintenance();
         spdlog::info(
             "the page listens on {}:{}{}",
             options_.host,
@@ -245,7 +245,7 @@ class Service::Impl {
         }
         Worker& worker = acts ? actor_ : reader_;
         if (worker.waiting >= max_waiting) {
-            co_return answer_with(Visit(options_, request), busy());
+            co_return answer_with(RequestContext(options_, request), busy());
         }
         ++worker.waiting;
         auto job = [this, &worker, &request] { return answer(worker, request); };
@@ -254,28 +254,28 @@ class Service::Impl {
 
     http::Response answer(Worker& worker, const http::Request& request) {
         --worker.waiting;
-        Visit visit(worker.options, request);
+        RequestContext context(worker.options, request);
         http::Response response;
-        const auto work = [&] { response = &worker == &actor_ ? act(visit) : show(visit); };
+        const auto work = [&] { response = &worker == &actor_ ? act(context) : show(context); };
         const std::optional<Error> failure = stopping_ ? busy() : worker.attempt(work);
         if (!failure) {
             return response;
         }
         if (failure->kind() == ErrorKind::refused && failure->code() != "not_found") {
-            Deed deed = deed_of(visit);
-            deed.outcome = failure->code();
-            actor_.later([this, deed] { actions_.record_refusal(actor_.session(), deed); });
+            AuditEntry entry = audit_entry_of(context);
+            entry.outcome = failure->code();
+            actor_.later([this, entry] { actions_.record_refusal(actor_.session(), entry); });
         }
-        return answer_with(visit, *failure);
+        return answer_with(context, *failure);
     }
 
-    http::Response show(Visit& visit) {
-        auto ready = Pages::answer_at_once(visit);
-        return ready ? std::move(*ready) : pages_.answer(visit, reader_.session());
+    http::Response show(RequestContext& context) {
+        auto ready = Pages::answer_at_once(context);
+        return ready ? std::move(*ready) : pages_.answer(context, reader_.session());
     }
 
-    http::Response act(Visit& visit) {
-        Actions::Answer done = actions_.answer(visit, actor_.session());
+    http::Response act(RequestContext& context) {
+        Actions::Answer done = actions_.answer(context, actor_.session());
         if (done.acted) {
             asio::post(reader_.thread, [this] { pages_.forget(); });
             share_changes();
@@ -297,12 +297,12 @@ class Service::Impl {
         actor_.later([this] { copy_changes(actor_.session(), options_.change.directory); });
     }
 
-    void keep_up() {
+    void run_maintenance() {
         share_changes();
         if (options_.gauges) {
             reader_.later([this] {
                 const Snapshot& now = pages_.snapshot(reader_.session());
-                auto fresh = gauges_of(now.morning, now.findings);
+                auto fresh = gauges_of(now.dashboard, now.findings);
                 const std::lock_guard lock(mutex_);
                 gauges_.swap(fresh);
             });
@@ -310,7 +310,7 @@ class Service::Impl {
         timer_.expires_after(upkeep_pause);
         timer_.async_wait([this](const boost::system::error_code&) {
             if (!stopping_) {
-                keep_up();
+                run_maintenance();
             }
         });
     }
@@ -320,7 +320,7 @@ class Service::Impl {
     asio::steady_timer timer_{io_};
     gateway::Server server_;
     Worker reader_{options_, reading_sql, options_.settings.zone};
-    Worker actor_{options_, acting_sql, "UTC"};  // as the verbs have it
+    Worker actor_{options_, acting_sql, "UTC"};  // as the commands have it
     KeptSession second_reader_{options_.settings, reading_sql, options_.settings.zone};
     Pages pages_{reader_.options, [this] { return second_session(); }};
     Actions actions_;

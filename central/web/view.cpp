@@ -15,7 +15,7 @@ Html navigation(const View& view) {
         if (name != "record" || view.may(Role::approve)) {
             links += html(
                 "<a href='{}' aria-current='{}'>{}</a>",
-                {path, current ? "page" : "false", view.say("part." + name)}
+                {path, current ? "page" : "false", view.translate("part." + name)}
             );
         }
     }
@@ -24,7 +24,7 @@ Html navigation(const View& view) {
 
 Html footer(const View& view) {
     Html parts;
-    for (const Words& words : all_languages()) {
+    for (const Translations& words : all_languages()) {
         parts += html(
             "<a lang='{}' href='{}'>{}</a>",
             {words.language(),
@@ -34,7 +34,7 @@ Html footer(const View& view) {
     }
     if (view.account) {
         parts += html("<span>{} ({})</span>", {view.account->name, to_string(view.account->role)});
-        parts += view.by_proxy ? Html() : form(view, "/logout", {}, view.say("login.out"));
+        parts += view.by_proxy ? Html() : form(view, "/logout", {}, view.translate("login.out"));
     }
     return html("<footer>{}</footer>", {parts});
 }
@@ -43,46 +43,50 @@ Html freshness(const View& view, bool refreshes) {
     if (!view.now.known()) {
         return {};
     }
-    Html line = view.say("frame.as_of", {time_of(view.now), view.zone});
+    Html line = view.translate("frame.as_of", {time_of(view.now), view.zone});
     if (refreshes) {
         const bool still = view.query.has("still");
         line += html(
             " <a class='screen' href='{}'>{}</a>",
             {view.here_with("still", still ? "" : "1"),
-             view.say(still ? "frame.refresh" : "frame.still")}
+             view.translate(still ? "frame.refresh" : "frame.still")}
         );
     }
     return note(line);
 }
 
-Html need_line(const View& view, const Need& need) {
-    const auto& say = view.say;
-    const bool quarantine = need.kind == "quarantine";
-    const Html what =
-        say("need." + need.kind,
-            {need.kind == "unread" ? say("part." + need.subject) : Html(need.subject),
-             quarantine ? code_text(view, "why", need.detail) : Html(need.detail)});
-    Html where = need.bar;
-    if (need.since.known()) {
-        where +=
-            Html(where.empty() ? "" : " · ") + say("needs.since", {time_ago(view, need.since)});
+Html alert_line(const View& view, const Alert& alert) {
+    const auto& translate = view.translate;
+    const bool quarantine = alert.kind == "quarantine";
+    const Html what = translate(
+        "need." + alert.kind,
+        {alert.kind == "unread" ? translate("part." + alert.subject) : Html(alert.subject),
+         quarantine ? code_text(view, "why", alert.detail) : Html(alert.detail)}
+    );
+    Html where = alert.bar;
+    if (alert.since.known()) {
+        where += Html(where.empty() ? "" : " · ") +
+                 translate("needs.since", {time_ago(view, alert.since)});
     }
-    Html help =
-        quarantine ? code_text(view, "fix", need.detail) : say("help." + need.kind, {need.advice});
-    if (!need.command.empty()) {
-        help += html(" <code>{}</code>", {need.command});
+    Html help = quarantine ? code_text(view, "fix", alert.detail)
+                           : translate("help." + alert.kind, {alert.advice});
+    if (!alert.command.empty()) {
+        help += html(" <code>{}</code>", {alert.command});
     }
-    if (need.more > 0) {
-        const std::string list = need.link.starts_with("/device")   ? "/devices?need=" + need.kind
-                                 : need.link.starts_with("/change") ? "/changes"
-                                 : need.link.empty()                ? "/bars"
-                                                     : need.link.substr(0, need.link.find('?'));
-        help += html("<br><b>{}</b>", {link_to(list, say("needs.more", {say.number(need.more)}))});
+    if (alert.more > 0) {
+        const std::string list = alert.link.starts_with("/device")   ? "/devices?need=" + alert.kind
+                                 : alert.link.starts_with("/change") ? "/changes"
+                                 : alert.link.empty()                ? "/bars"
+                                                      : alert.link.substr(0, alert.link.find('?'));
+        help += html(
+            "<br><b>{}</b>",
+            {link_to(list, translate("needs.more", {translate.number(alert.more)}))}
+        );
     }
-    const bool linked = !need.link.empty() && view.path == "/";
+    const bool linked = !alert.link.empty() && view.path == "/";
     return html(
         "<li data-need='{}'><b>{}</b> <span class='note'>{}</span><br>{}</li>",
-        {need.kind, linked ? link_to(need.link, what) : what, where, help}
+        {alert.kind, linked ? link_to(alert.link, what) : what, where, help}
     );
 }
 
@@ -96,7 +100,7 @@ std::string document(const View& view, const Page& page) {
                "<link rel='stylesheet' href='/page.css'></head><body>"
                "<header><b>tapline</b>{2}</header><main><h1>{1}</h1>{3}{4}</main>{5}</body></"
                "html>\n",
-               {view.say.language(),
+               {view.translate.language(),
                 page.title,
                 view.admitted ? navigation(view) : Html(),
                 freshness(view, page.refreshes),
@@ -110,7 +114,7 @@ Table::Table(const View& view, std::initializer_list<std::string_view> headings)
     for (const std::string_view key : headings) {
         const bool numbers = key.starts_with('#');
         columns_.emplace_back(
-            view.say(key.substr(numbers ? 1 : 0)), numbers ? html(" class='number'") : Html()
+            view.translate(key.substr(numbers ? 1 : 0)), numbers ? html(" class='number'") : Html()
         );
     }
 }
@@ -125,9 +129,9 @@ void Table::add(std::initializer_list<Html> cells) {
     rows_ += html("<tr>{}</tr>", {row});
 }
 
-Html Table::whole(std::string_view without_rows) const {
+Html Table::whole(std::string_view strip_error_detail) const {
     if (rows_.empty()) {
-        return paragraph(view_.say(without_rows));
+        return paragraph(view_.translate(strip_error_detail));
     }
     Html head;
     for (const auto& [heading, kind] : columns_) {
@@ -157,7 +161,9 @@ Html device_link(const std::string& name) {
 }
 
 Html section(const View& view, const std::string& name, const Html& body) {
-    return html("<section id='{}'><h2>{}</h2>{}</section>", {name, view.say("part." + name), body});
+    return html(
+        "<section id='{}'><h2>{}</h2>{}</section>", {name, view.translate("part." + name), body}
+    );
 }
 
 Html fact(const Html& name, const Html& value) {
@@ -170,7 +176,8 @@ Html verbatim(const std::string& text) {
 
 Html bar_name(const View& view, const std::string& name) {
     return link_to(
-        "/devices?bar=" + url_encoded(name), name.empty() ? view.say("bars.unnamed") : Html(name)
+        "/devices?bar=" + url_encoded(name),
+        name.empty() ? view.translate("bars.unnamed") : Html(name)
     );
 }
 
@@ -179,39 +186,39 @@ Html time_of(When when) {
 }
 
 Html time_ago(const View& view, When when) {
-    return when.known()
-               ? view.say(
-                     "time.ago", {time_of(when), view.say.duration(view.now.utc_s - when.utc_s)}
-                 )
-               : view.say("time.never");
+    return when.known() ? view.translate(
+                              "time.ago",
+                              {time_of(when), view.translate.duration(view.now.utc_s - when.utc_s)}
+                          )
+                        : view.translate("time.never");
 }
 
 Html keep_time(const View& view, const KeepTimes& keeps, const std::string& device) {
     const auto found = keeps.find(device);
     if (found == keeps.end()) {
-        return view.say("time.unknown");
+        return view.translate("time.unknown");
     }
-    return found->second > 365 * day_s ? view.say("time.over_a_year")
-                                       : view.say.duration(found->second);
+    return found->second > 365 * day_s ? view.translate("time.over_a_year")
+                                       : view.translate.duration(found->second);
 }
 
 Html code_text(const View& view, const std::string& part, const std::string& code) {
     const std::string family =
         code.ends_with("_out_of_bounds") ? "bounds" : code.substr(0, code.find('_'));
     for (const std::string& key : {part + "." + code, part + "." + family}) {
-        if (view.say.has(key)) {
-            return view.say(key);
+        if (view.translate.has(key)) {
+            return view.translate(key);
         }
     }
-    return view.say(part + ".other");
+    return view.translate(part + ".other");
 }
 
-Html needs_list(const View& view, const std::vector<Need>& needs) {
+Html alert_list(const View& view, const std::vector<Alert>& alerts) {
     Html lines;
-    for (const Need& need : needs) {
-        lines += need_line(view, need);
+    for (const Alert& alert : alerts) {
+        lines += alert_line(view, alert);
     }
-    return lines.empty() ? html("<p class='well'>{}</p>", {view.say("needs.nothing")})
+    return lines.empty() ? html("<p class='well'>{}</p>", {view.translate("needs.nothing")})
                          : html("<ol class='needs'>{}</ol>", {lines});
 }
 
@@ -231,7 +238,7 @@ Html input(const Html& label, const char* name, Literal attributes) {
 }
 
 Html needs_role(const View& view, Role role) {
-    return note(view.say("frame.needs_role", {to_string(role)}));
+    return note(view.translate("frame.needs_role", {to_string(role)}));
 }
 
 Slice slice_of(const View& view, std::size_t rows) {
@@ -243,18 +250,20 @@ Slice slice_of(const View& view, std::size_t rows) {
     if (slice.end - slice.begin == rows) {
         return slice;
     }
-    Html line = view.say(
+    Html line = view.translate(
         "list.part",
         {std::to_string(slice.begin + 1), std::to_string(slice.end), std::to_string(rows)}
     );
     if (slice.begin > 0) {
         const std::size_t before = slice.begin - std::min(slice.begin, rows_per_page);
-        line += " · " +
-                link_to(view.here_with("from", std::to_string(before)), view.say("list.before"));
+        line +=
+            " · " +
+            link_to(view.here_with("from", std::to_string(before)), view.translate("list.before"));
     }
     if (slice.end < rows) {
-        line += " · " +
-                link_to(view.here_with("from", std::to_string(slice.end)), view.say("list.next"));
+        line +=
+            " · " +
+            link_to(view.here_with("from", std::to_string(slice.end)), view.translate("list.next"));
     }
     slice.links = paragraph(line);
     return slice;

@@ -12,7 +12,7 @@ namespace tapline::page {
 
 /// Who looks at which address, and in which language.
 struct View {
-    const Words& say;
+    const Translations& translate;
     std::string path = "/";
     Fields query{};
     std::string zone{};
@@ -44,8 +44,8 @@ class Table {
     /// headings: keys of texts; '#' in front of one aligns its column as numbers.
     Table(const View& view, std::initializer_list<std::string_view> headings);
     void add(std::initializer_list<Html> cells);
-    /// without_rows: the key of the sentence that stands for an empty table.
-    [[nodiscard]] Html whole(std::string_view without_rows) const;
+    /// strip_error_detail: the key of the sentence that stands for an empty table.
+    [[nodiscard]] Html whole(std::string_view strip_error_detail) const;
 
   private:
     const View& view_;
@@ -62,7 +62,7 @@ class Table {
 [[nodiscard]] Html section(const View& view, const std::string& name, const Html& body);
 /// One entry of a <dl>.
 [[nodiscard]] Html fact(const Html& name, const Html& value);
-/// What the verbs say, which is English in every language.
+/// What the commands say, which is English in every language.
 [[nodiscard]] Html verbatim(const std::string& text);
 
 [[nodiscard]] Html bar_name(const View& view, const std::string& name);
@@ -72,7 +72,7 @@ class Table {
 [[nodiscard]] Html keep_time(const View& view, const KeepTimes& keeps, const std::string& device);
 /// Why a pour with this code waits (part "why"), or what helps (part "fix").
 [[nodiscard]] Html code_text(const View& view, const std::string& part, const std::string& code);
-[[nodiscard]] Html needs_list(const View& view, const std::vector<Need>& needs);
+[[nodiscard]] Html alert_list(const View& view, const std::vector<Alert>& alerts);
 
 [[nodiscard]] Html form(
     const View& view, const std::string& action, const Html& fields, const Html& button

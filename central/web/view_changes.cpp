@@ -8,33 +8,37 @@ namespace tapline::page {
 namespace {
 
 Html state_text(const View& view, const std::string& state) {
-    const Html text = view.say.term("state.", state);
+    const Html text = view.translate.term("state.", state);
     return state == "failed" || state == "cut" || state == "broken" ? warning(text) : text;
 }
 
 Html approvals(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     const bool waits =
         summary.state == "planned" || summary.state == "rehearsed" || summary.state == "approved";
     const Html obstacle = !view.may(Role::approve) ? needs_role(view, Role::approve)
-                          : !summary.here          ? note(say("change.elsewhere"))
-                          : details.clipped        ? note(say("error.clipped"))
+                          : !summary.here          ? note(translate("change.elsewhere"))
+                          : details.clipped        ? note(translate("error.clipped"))
                                                    : Html();
     Html facts;
     for (const auto& [role, who] : details.people) {
-        Html value = who.empty() ? say("change.nobody") : Html(who);
+        Html value = who.empty() ? translate("change.nobody") : Html(who);
         if (waits && obstacle.empty() && who.empty() &&
             (role != "reviewer" || summary.state != "planned")) {
             const Html fields =
                 hidden("id", summary.id) + hidden("plan", details.digest) + hidden("as", role);
             value = form(
-                view, "/change/approve", fields, say("change.approve", {say.term("role.", role)})
+                view,
+                "/change/approve",
+                fields,
+                translate("change.approve", {translate.term("role.", role)})
             );
         }
-        facts += fact(say.term("role.", role), value);
+        facts += fact(translate.term("role.", role), value);
     }
     const Html list = html("<dl>{}</dl>", {facts});
-    return waits ? paragraph(say("change.terminal")) + list + obstacle + note(say("change.roles"))
+    return waits ? paragraph(translate("change.terminal")) + list + obstacle +
+                       note(translate("change.roles"))
                  : list;
 }
 
@@ -52,10 +56,10 @@ Html review_warnings(const View& view, const ChangeDetails& details) {
         for (const std::string_view table : tables) {
             names += html("{}<code>{}</code>", {names.empty() ? "" : ", ", table});
         }
-        warnings += tables.empty() ? Html() : paragraph(view.say(key, {names}));
+        warnings += tables.empty() ? Html() : paragraph(view.translate(key, {names}));
     }
     const std::string loss = "loss." + details.way_back;
-    return view.say.has(loss) ? warnings + paragraph(view.say(loss)) : warnings;
+    return view.translate.has(loss) ? warnings + paragraph(view.translate(loss)) : warnings;
 }
 
 }  // namespace
@@ -70,43 +74,48 @@ Page changes_page(const View& view, const std::vector<ChangeSummary>& changes) {
         );
     }
     return {
-        view.say("part.changes"),
+        view.translate("part.changes"),
         html("<section>{}</section>", {table.whole("change.none")}),
         true};
 }
 
 Page change_page(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     if (summary.state == "broken") {
         return {
             summary.id,
-            needs_list(
+            alert_list(
                 view, {{"change_broken", {}, summary.id, "", "tapline-central audit verify"}}
             )};
     }
-    Html facts =
-        fact(say("column.state"), state_text(view, summary.state) + verbatim(details.failure));
-    facts += fact(say("change.way_back"), say.term("way_back.", details.way_back));
+    Html facts = fact(
+        translate("column.state"), state_text(view, summary.state) + verbatim(details.failure)
+    );
+    facts += fact(translate("change.way_back"), translate.term("way_back.", details.way_back));
     if (!summary.window_from.empty() || !summary.window_until.empty()) {
         facts += fact(
-            say("change.window"),
+            translate("change.window"),
             time_of(when_of(summary.window_from)) + " … " + time_of(when_of(summary.window_until))
         );
     }
-    facts += fact(say("change.next"), verbatim(details.next));
+    facts += fact(translate("change.next"), verbatim(details.next));
     Table events(view, {"column.time", "column.action", "column.who"});
     for (const auto& event : details.events) {
-        events.add({time_of(when_of(event.at(0))), say.term("event.", event.at(1)), event.at(2)});
+        events.add(
+            {time_of(when_of(event.at(0))), translate.term("event.", event.at(1)), event.at(2)}
+        );
     }
     const Html sql = html(
-        "<details><summary>{}</summary>{}</details>", {say("change.sql"), verbatim(details.sql)}
+        "<details><summary>{}</summary>{}</details>",
+        {translate("change.sql"), verbatim(details.sql)}
     );
     const Html evidence =
-        paragraph(link_to("/change.md?id=" + url_encoded(summary.key()), say("change.report"))) +
-        note(say("change.digest", {details.digest}));
+        paragraph(link_to("/change.md?id=" + url_encoded(summary.key()), translate("change.report"))
+        ) +
+        note(translate("change.digest", {details.digest}));
     Html body = html(
         "<section><dl>{}</dl>{}</section>",
-        {facts, summary.here ? Html() : note(say("change.copy"))}
+        {facts, summary.here ? Html() : note(translate("change.copy"))}
     );
     body +=
         section(view, "review", review_warnings(view, details) + verbatim(details.review) + sql);

@@ -7,62 +7,65 @@ namespace tapline::page {
 
 namespace {
 
-constexpr std::size_t morning_kegs = 8;
+constexpr std::size_t dashboard_kegs = 8;
 
-Html part_of(const View& view, const Morning& morning, const std::string& name, const Html& body) {
-    const bool unread = morning.unread.contains(name == "bars" ? "devices" : name);
-    return section(view, name, unread ? paragraph(warning(view.say("frame.unread"))) : body);
+Html part_of(
+    const View& view, const DashboardData& dashboard, const std::string& name, const Html& body
+) {
+    const bool unread = dashboard.unread.contains(name == "bars" ? "devices" : name);
+    return section(view, name, unread ? paragraph(warning(view.translate("frame.unread"))) : body);
 }
 
 Slice first_rows(const View& view, std::size_t rows, std::size_t most, const char* list) {
     return {
         0,
         std::min(rows, most),
-        rows > most ? paragraph(link_to(list, view.say("list.more"))) : Html()};
+        rows > most ? paragraph(link_to(list, view.translate("list.more"))) : Html()};
 }
 
-Html troubles_of(const View& view, const Morning& morning, const BarState& state) {
+Html troubles_of(const View& view, const DashboardData& dashboard, const BarState& state) {
     Html lines;
-    const std::size_t shown = std::min(state.troubled.size(), morning_devices_per_bar);
+    const std::size_t shown = std::min(state.troubled.size(), dashboard_devices_per_bar);
     for (std::size_t i = 0; i < shown; ++i) {
-        const Device& device = morning.devices[state.troubled[i]];
-        const auto needs = needs_of(device, morning.now, morning.hold_since.known());
-        Html line = device_link(device.name) + ": " + troubles_in_short(view, needs);
+        const Device& device = dashboard.devices[state.troubled[i]];
+        const auto alerts = alerts_of(device, dashboard.now, dashboard.hold_since.known());
+        Html line = device_link(device.name) + ": " + troubles_in_short(view, alerts);
         // Beside a certificate's last day alone, the card's time would look like the deadline.
-        if (needs.front().kind != "certificate" && morning.keeps.contains(device.name)) {
-            line += "; " + view.say("bars.keeps", {keep_time(view, morning.keeps, device.name)});
+        if (alerts.front().kind != "certificate" && dashboard.keeps.contains(device.name)) {
+            line += "; " +
+                    view.translate("bars.keeps", {keep_time(view, dashboard.keeps, device.name)});
         }
         lines += html("<div>{}</div>", {line});
     }
-    const std::size_t kegs = std::min(state.empty_kegs.size(), morning_devices_per_bar);
+    const std::size_t kegs = std::min(state.empty_kegs.size(), dashboard_devices_per_bar);
     for (std::size_t i = 0; i < kegs; ++i) {
-        const Html tap = link_to("/kegs", morning.kegs[state.empty_kegs[i]].tap);
-        lines += html("<div>{}: {}</div>", {tap, view.say("bars.keg_empty")});
+        const Html tap = link_to("/kegs", dashboard.kegs[state.empty_kegs[i]].tap);
+        lines += html("<div>{}: {}</div>", {tap, view.translate("bars.keg_empty")});
     }
     return lines + (shown + kegs < state.troubles() ? "…" : "");
 }
 
 Html bars_table(
-    const View& view, const Morning& morning, const Findings& findings, const Slice& slice
+    const View& view, const DashboardData& dashboard, const Findings& findings, const Slice& slice
 ) {
     Table table(view, {"column.bar", "#part.devices", "#column.troubled", "column.which"});
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         const BarState& state = findings.bars[i];
-        const Html troubled = view.say.number(static_cast<std::int64_t>(state.troubles()));
+        const Html troubled = view.translate.number(static_cast<std::int64_t>(state.troubles()));
         table.add(
             {bar_name(view, state.name),
-             view.say.number(state.devices),
+             view.translate.number(state.devices),
              state.troubles() == 0 ? troubled : warning(troubled),
-             troubles_of(view, morning, state)}
+             troubles_of(view, dashboard, state)}
         );
     }
     return table.whole("devices.none") + slice.links;
 }
 
-Html kegs_table(const View& view, const Morning& morning, const Slice& slice) {
-    const auto& say = view.say;
-    if (!morning.kegs_on_tap) {
-        return paragraph(say("kegs.no_rules"));
+Html kegs_table(const View& view, const DashboardData& dashboard, const Slice& slice) {
+    const auto& translate = view.translate;
+    if (!dashboard.kegs_on_tap) {
+        return paragraph(translate("kegs.no_rules"));
     }
     Table table(
         view,
@@ -74,18 +77,26 @@ Html kegs_table(const View& view, const Morning& morning, const Slice& slice) {
          "column.empty"}
     );
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
-        const Keg& keg = morning.kegs[i];
+        const Keg& keg = dashboard.kegs[i];
         const auto lasts = keg.lasts_s();
-        const Html end = keg.left_ml <= 0 ? warning(say("kegs.empty"))
-                         : lasts          ? say("kegs.in", {say.duration(*lasts)})
-                                          : say("kegs.idle");
+        const Html end = keg.left_ml <= 0 ? warning(translate("kegs.empty"))
+                         : lasts          ? translate("kegs.in", {translate.duration(*lasts)})
+                                          : translate("kegs.idle");
         // The form that resolves a pour asks for the id. The morning page has no room for it.
         const Html beer =
             view.path == "/kegs" ? html("{} <code>{}</code>", {keg.beer, keg.id}) : Html(keg.beer);
-        table.add({keg.tap, beer, keg.bar, say.litres(keg.left_ml), say.litres(keg.day_ml), end});
+        table.add(
+            {keg.tap,
+             beer,
+             keg.bar,
+             translate.litres(keg.left_ml),
+             translate.litres(keg.day_ml),
+             end}
+        );
     }
-    return (morning.kegs.empty() ? Html()
-                                 : note(say("kegs.about", {say.number(*morning.kegs_on_tap)}))) +
+    return (dashboard.kegs.empty()
+                ? Html()
+                : note(translate("kegs.about", {translate.number(*dashboard.kegs_on_tap)}))) +
            table.whole("kegs.none") + slice.links;
 }
 
@@ -96,8 +107,8 @@ struct TakingsLine {
 };
 
 /// The largest difference first. A bar whose devices are all away has a line, too.
-std::vector<TakingsLine> takings_lines(const Morning& morning, const Findings& findings) {
-    std::map<std::string, Takings> left = morning.takings;
+std::vector<TakingsLine> takings_lines(const DashboardData& dashboard, const Findings& findings) {
+    std::map<std::string, Takings> left = dashboard.takings;
     std::vector<TakingsLine> lines;
     for (const BarState& state : findings.bars) {
         lines.push_back({state.name, left[state.name], state.behind});
@@ -113,25 +124,25 @@ std::vector<TakingsLine> takings_lines(const Morning& morning, const Findings& f
 }
 
 void add_takings(const View& view, Table& table, const Html& name, const TakingsLine& line) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     const Takings& one = line.takings;
     Html why;
     if (one.quarantined_ml > 0) {
-        why += say("yesterday.quarantined", {say.litres(one.quarantined_ml)}) + " ";
+        why += translate("yesterday.quarantined", {translate.litres(one.quarantined_ml)}) + " ";
     }
     if (one.altered > 0) {
-        why += say("yesterday.altered", {say.number(one.altered)}) + " ";
+        why += translate("yesterday.altered", {translate.number(one.altered)}) + " ";
     }
     if (line.behind > 0) {
-        why += say("yesterday.behind", {say.number(line.behind)});
+        why += translate("yesterday.behind", {translate.number(line.behind)});
     }
-    const Html difference = say.litres(one.difference_ml());
+    const Html difference = translate.litres(one.difference_ml());
     table.add(
         {name,
-         say.litres(one.poured_ml()),
-         say.litres(one.charged_ml),
-         say.number(one.charged_cents, 2),
-         say.litres(one.drawn_ml),
+         translate.litres(one.poured_ml()),
+         translate.litres(one.charged_ml),
+         translate.number(one.charged_cents, 2),
+         translate.litres(one.drawn_ml),
          one.difference_ml() == 0 ? difference : warning(difference),
          why}
     );
@@ -139,7 +150,7 @@ void add_takings(const View& view, Table& table, const Html& name, const Takings
 
 Html takings_table(
     const View& view,
-    const Morning& morning,
+    const DashboardData& dashboard,
     const std::vector<TakingsLine>& lines,
     const Slice& slice
 ) {
@@ -166,13 +177,13 @@ Html takings_table(
         all.behind += line.behind;
     }
     if (lines.size() > 1) {
-        add_takings(view, table, html("<b>{}</b>", {view.say("yesterday.all")}), all);
+        add_takings(view, table, html("<b>{}</b>", {view.translate("yesterday.all")}), all);
     }
     for (std::size_t i = slice.begin; i < slice.end; ++i) {
         add_takings(view, table, bar_name(view, lines[i].name), lines[i]);
     }
     return note(
-               view.say("yesterday.about", {morning.yesterday.day()}) + " " +
+               view.translate("yesterday.about", {dashboard.yesterday.day()}) + " " +
                link_to("/yesterday.csv", "CSV")
            ) +
            table.whole("pours.none") + slice.links;
@@ -186,7 +197,7 @@ Html arrival_chart(const View& view, const std::vector<Hour>& hours, std::int64_
     Html shapes = html(
         "<text y='14'>{0}</text><line x2='100%' y1='{1}' y2='{1}'/><line x2='100%' y1='{2}' "
         "y2='{2}'/>",
-        {view.say("arrival.scale", {view.say.number(most)}), top, bottom}
+        {view.translate("arrival.scale", {view.translate.number(most)}), top, bottom}
     );
     std::int64_t x = 0;
     for (const Hour& hour : hours) {
@@ -209,12 +220,12 @@ Html arrival_chart(const View& view, const std::vector<Hour>& hours, std::int64_
     }
     Html legend;
     for (const std::string delay : delays) {
-        legend += html("<li><i class='{}'></i>{}</li>", {delay, view.say("delay." + delay)});
+        legend += html("<li><i class='{}'></i>{}</li>", {delay, view.translate("delay." + delay)});
     }
     return html(
         "<svg class='chart' role='img' aria-label='{}' width='100%' height='190'>{}</svg><ul "
         "class='legend'>{}</ul>",
-        {view.say("part.arrival"), shapes, legend}
+        {view.translate("part.arrival"), shapes, legend}
     );
 }
 
@@ -228,72 +239,73 @@ Html arrival(const View& view, const std::vector<Hour>& hours) {
         table.add({time_of(start), pours[0], pours[1], pours[2], pours[3]});
     }
     if (most == 0) {
-        return paragraph(view.say("pours.none"));
+        return paragraph(view.translate("pours.none"));
     }
-    return note(view.say("arrival.about")) + arrival_chart(view, hours, most) +
+    return note(view.translate("arrival.about")) + arrival_chart(view, hours, most) +
            html(
                "<details><summary>{}</summary>{}</details>",
-               {view.say("arrival.table"), table.whole("pours.none")}
+               {view.translate("arrival.table"), table.whole("pours.none")}
            );
 }
 
-Html safety(const View& view, const Morning& morning) {
-    const auto& say = view.say;
+Html safety(const View& view, const DashboardData& dashboard) {
+    const auto& translate = view.translate;
     const auto period = [&](When from, When until, const std::string& what) {
         return from.known() ? time_of(from) + " … " + time_of(until) + ": " + what
-                            : say("safety.none");
+                            : translate("safety.none");
     };
-    Html last = say(morning.unread.contains("changes") ? "frame.unread" : "safety.none");
-    if (!morning.changes.empty()) {
-        const ChangeSummary& newest = morning.changes.front();
+    Html last = translate(dashboard.unread.contains("changes") ? "frame.unread" : "safety.none");
+    if (!dashboard.changes.empty()) {
+        const ChangeSummary& newest = dashboard.changes.front();
         last = link_to("/change?id=" + url_encoded(newest.key()), newest.id + " " + newest.title) +
-               ": " + say.term("state.", newest.state) + ", " + time_of(when_of(newest.at));
+               ": " + translate.term("state.", newest.state) + ", " + time_of(when_of(newest.at));
     }
     return html(
         "<dl>{}{}{}{}</dl>",
-        {fact(say("safety.backup"), time_ago(view, morning.backup)),
+        {fact(translate("safety.backup"), time_ago(view, dashboard.backup)),
          fact(
-             say("safety.hold"), period(morning.hold_since, morning.hold_until, morning.hold_reason)
+             translate("safety.hold"),
+             period(dashboard.hold_since, dashboard.hold_until, dashboard.hold_reason)
          ),
          fact(
-             say("safety.window"),
-             period(morning.window_from, morning.window_until, morning.window_title)
+             translate("safety.window"),
+             period(dashboard.window_from, dashboard.window_until, dashboard.window_title)
          ),
-         fact(say("safety.change"), last)}
+         fact(translate("safety.change"), last)}
     );
 }
 
 }  // namespace
 
-Page morning_page(const View& view, const Morning& morning, const Findings& findings) {
-    const auto lines = takings_lines(morning, findings);
-    const Slice bars = first_rows(view, findings.bars.size(), morning_bars, "/bars");
-    const Slice kegs = first_rows(view, morning.kegs.size(), morning_kegs, "/kegs");
-    const Slice takings = first_rows(view, lines.size(), morning_bars, "/bars#yesterday");
-    Html body = section(view, "needs", needs_list(view, findings.needs));
-    body += part_of(view, morning, "bars", bars_table(view, morning, findings, bars));
-    body += part_of(view, morning, "kegs", kegs_table(view, morning, kegs));
-    body += part_of(view, morning, "yesterday", takings_table(view, morning, lines, takings));
-    body += part_of(view, morning, "arrival", arrival(view, morning.hours));
-    body += part_of(view, morning, "safety", safety(view, morning));
-    return {view.say("part.morning"), body, true};
+Page dashboard_page(const View& view, const DashboardData& dashboard, const Findings& findings) {
+    const auto lines = takings_lines(dashboard, findings);
+    const Slice bars = first_rows(view, findings.bars.size(), dashboard_bars, "/bars");
+    const Slice kegs = first_rows(view, dashboard.kegs.size(), dashboard_kegs, "/kegs");
+    const Slice takings = first_rows(view, lines.size(), dashboard_bars, "/bars#yesterday");
+    Html body = section(view, "needs", alert_list(view, findings.alerts));
+    body += part_of(view, dashboard, "bars", bars_table(view, dashboard, findings, bars));
+    body += part_of(view, dashboard, "kegs", kegs_table(view, dashboard, kegs));
+    body += part_of(view, dashboard, "yesterday", takings_table(view, dashboard, lines, takings));
+    body += part_of(view, dashboard, "arrival", arrival(view, dashboard.hours));
+    body += part_of(view, dashboard, "safety", safety(view, dashboard));
+    return {view.translate("part.morning"), body, true};
 }
 
-Page bars_page(const View& view, const Morning& morning, const Findings& findings) {
-    const auto lines = takings_lines(morning, findings);
-    const Html bars = bars_table(view, morning, findings, slice_of(view, findings.bars.size()));
-    const Html takings = takings_table(view, morning, lines, slice_of(view, lines.size()));
+Page bars_page(const View& view, const DashboardData& dashboard, const Findings& findings) {
+    const auto lines = takings_lines(dashboard, findings);
+    const Html bars = bars_table(view, dashboard, findings, slice_of(view, findings.bars.size()));
+    const Html takings = takings_table(view, dashboard, lines, slice_of(view, lines.size()));
     return {
-        view.say("part.bars"),
-        part_of(view, morning, "devices", bars) + part_of(view, morning, "yesterday", takings),
+        view.translate("part.bars"),
+        part_of(view, dashboard, "devices", bars) + part_of(view, dashboard, "yesterday", takings),
         true};
 }
 
-Page kegs_page(const View& view, const Morning& morning) {
-    const Html body = morning.unread.contains("kegs")
-                          ? warning(view.say("frame.unread"))
-                          : kegs_table(view, morning, slice_of(view, morning.kegs.size()));
-    return {view.say("part.kegs"), html("<section>{}</section>", {body}), true};
+Page kegs_page(const View& view, const DashboardData& dashboard) {
+    const Html body = dashboard.unread.contains("kegs")
+                          ? warning(view.translate("frame.unread"))
+                          : kegs_table(view, dashboard, slice_of(view, dashboard.kegs.size()));
+    return {view.translate("part.kegs"), html("<section>{}</section>", {body}), true};
 }
 
 }  // namespace tapline::page

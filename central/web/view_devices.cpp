@@ -29,104 +29,110 @@ std::string in_lower_case(std::string text) {
 }
 
 Html device_state(const View& view, const Device& device, bool held) {
-    const Html troubles = troubles_in_short(view, needs_of(device, view.now, held));
-    return troubles.empty() ? view.say.term("status.", device.status) : warning(troubles);
+    const Html troubles = troubles_in_short(view, alerts_of(device, view.now, held));
+    return troubles.empty() ? view.translate.term("status.", device.status) : warning(troubles);
 }
 
 /// One link for each kind of trouble that some device has.
 Html trouble_links(const View& view, const Findings& findings) {
     Html links;
-    for (const std::string_view name : device_need_kinds) {
+    for (const std::string_view name : device_alert_kinds) {
         const std::string kind(name);
         if (findings.counts.contains(kind)) {
             links += Html(links.empty() ? "" : " · ") +
-                     link_to("/devices?need=" + kind, view.say("short." + kind));
+                     link_to("/devices?need=" + kind, view.translate("short." + kind));
         }
     }
-    return links.empty() ? links : paragraph(view.say("devices.only", {links}));
+    return links.empty() ? links : paragraph(view.translate("devices.only", {links}));
 }
 
 /// Central hears only what a hello says, so the section names the time of that.
 Html last_report(const View& view, const DeviceDetails& details) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     const Device& device = details.device;
-    const Html room = device.free_bytes <= 0
-                          ? say("time.unknown")
-                          : say("device.free",
-                                {say.number(device.free_bytes >> 20),
-                                 say.term("room.", std::string(room_of(device.free_bytes)))});
-    Html facts = fact(say("column.heard"), time_ago(view, device.heard));
+    const Html room =
+        device.free_bytes <= 0
+            ? translate("time.unknown")
+            : translate(
+                  "device.free",
+                  {translate.number(device.free_bytes >> 20),
+                   translate.term("room.", std::string(free_space_level(device.free_bytes)))}
+              );
+    Html facts = fact(translate("column.heard"), time_ago(view, device.heard));
     if (device.heard.known()) {
-        facts += fact(say("column.waiting"), say.number(device.waiting));
-        facts += fact(say("device.room"), room);
-        facts += fact(say("column.keeps"), keep_time(view, details.keeps, device.name));
+        facts += fact(translate("column.waiting"), translate.number(device.waiting));
+        facts += fact(translate("device.room"), room);
+        facts += fact(translate("column.keeps"), keep_time(view, details.keeps, device.name));
     }
-    facts += fact(say("device.examined"), time_ago(view, details.examined));
-    return html("<dl>{}</dl>", {facts}) + note(
-                                              say("device.more",
-                                                  {html("<code>tapline-agent status</code>"),
-                                                   html("<code>tapline-agent doctor</code>")})
-                                          );
+    facts += fact(translate("device.examined"), time_ago(view, details.examined));
+    return html("<dl>{}</dl>", {facts}) + note(translate(
+                                              "device.more",
+                                              {html("<code>tapline-agent status</code>"),
+                                               html("<code>tapline-agent doctor</code>")}
+                                          ));
 }
 
 Html identity(const View& view, const DeviceDetails& details) {
-    const auto& say = view.say;
-    Html facts = fact(say("column.bar"), bar_name(view, details.device.bar));
+    const auto& translate = view.translate;
+    Html facts = fact(translate("column.bar"), bar_name(view, details.device.bar));
     facts += fact(
-        say("device.taps"), details.taps.empty() ? say("device.every_tap") : Html(details.taps)
+        translate("device.taps"),
+        details.taps.empty() ? translate("device.every_tap") : Html(details.taps)
     );
-    facts += fact(say("device.access"), say.term("status.", details.device.status));
-    facts += fact(say("device.certificate"), time_of(details.certificate_until));
+    facts += fact(translate("device.access"), translate.term("status.", details.device.status));
+    facts += fact(translate("device.certificate"), time_of(details.certificate_until));
     facts += fact("tapline-agent", details.agent_version);
     for (const JournalLine& journal : details.journals) {
         facts += fact(
-            say("device.journal", {journal.revision}),
+            translate("device.journal", {journal.revision}),
             html("{}<br>{}", {journal.id, time_of(journal.reported)})
         );
     }
     const bool offered = view.may(Role::approve) && details.device.status != "retired";
     return html("<dl>{}</dl>", {facts}) +
-           (offered ? paragraph(link_to(
-                          "/enrol?name=" + url_encoded(details.device.name), say("enrol.again")
-                      ))
-                    : Html());
+           (offered
+                ? paragraph(link_to(
+                      "/enrol?name=" + url_encoded(details.device.name), translate("enrol.again")
+                  ))
+                : Html());
 }
 
 }  // namespace
 
-Html troubles_in_short(const View& view, const std::vector<Need>& needs) {
+Html troubles_in_short(const View& view, const std::vector<Alert>& alerts) {
     Html troubles;
     std::string_view last;
-    for (const Need& need : needs) {
-        if (std::exchange(last, need.kind) != need.kind) {
-            troubles += Html(troubles.empty() ? "" : "; ") + view.say("short." + need.kind);
+    for (const Alert& alert : alerts) {
+        if (std::exchange(last, alert.kind) != alert.kind) {
+            troubles += Html(troubles.empty() ? "" : "; ") + view.translate("short." + alert.kind);
         }
-        if (need.kind == "certificate") {
+        if (alert.kind == "certificate") {
             troubles +=
-                "; " + view.say("bars.certificate_ends", {html("<time>{}</time>", {need.detail})});
+                "; " +
+                view.translate("bars.certificate_ends", {html("<time>{}</time>", {alert.detail})});
         }
     }
     return troubles;
 }
 
-std::vector<const Device*> selected_devices(const View& view, const Morning& morning) {
+std::vector<const Device*> selected_devices(const View& view, const DashboardData& dashboard) {
     const std::string kind = view.query.text("need");
     const std::string part = in_lower_case(view.query.trimmed("find"));
     const auto only_bar =
         view.query.has("bar") ? std::optional(view.query.text("bar")) : std::nullopt;
     std::vector<std::pair<Urgency, const Device*>> ranked;
-    for (const Device& device : morning.devices) {
+    for (const Device& device : dashboard.devices) {
         const bool found = part.empty() ||
                            in_lower_case(device.name).find(part) != std::string::npos ||
                            in_lower_case(device.bar).find(part) != std::string::npos;
         if (!found || (only_bar && device.bar != *only_bar)) {
             continue;
         }
-        const auto needs = needs_of(device, morning.now, morning.hold_since.known());
-        const auto need =
-            kind.empty() ? needs.begin() : std::ranges::find(needs, kind, &Need::kind);
-        if (need != needs.end()) {
-            ranked.emplace_back(urgency_of(*need), &device);
+        const auto alerts = alerts_of(device, dashboard.now, dashboard.hold_since.known());
+        const auto alert =
+            kind.empty() ? alerts.begin() : std::ranges::find(alerts, kind, &Alert::kind);
+        if (alert != alerts.end()) {
+            ranked.emplace_back(urgency_of(*alert), &device);
         } else if (kind.empty()) {
             ranked.emplace_back(Urgency{INT64_MAX}, &device);
         }
@@ -143,12 +149,12 @@ std::vector<const Device*> selected_devices(const View& view, const Morning& mor
 
 Page devices_page(
     const View& view,
-    const Morning& morning,
+    const DashboardData& dashboard,
     const Findings& findings,
     const std::vector<const Device*>& devices,
     const KeepTimes& keeps
 ) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     const Slice slice = slice_of(view, devices.size());
     Table table(
         view,
@@ -164,28 +170,28 @@ Page devices_page(
         table.add(
             {device_link(device.name),
              bar_name(view, device.bar),
-             device_state(view, device, morning.hold_since.known()),
+             device_state(view, device, dashboard.hold_since.known()),
              time_ago(view, device.heard),
-             say.number(device.waiting),
+             translate.number(device.waiting),
              keep_time(view, keeps, device.name)}
         );
     }
     const Html search = html(
         "<form action='/devices' role='search'><label>{}<input name='find' value='{}' "
         "autocapitalize='none'></label><button>{}</button></form>",
-        {say("devices.find"), view.query.text("find"), say("devices.search")}
+        {translate("devices.find"), view.query.text("find"), translate("devices.search")}
     );
     const Html enrol =
-        view.may(Role::approve) ? paragraph(link_to("/enrol", say("part.enrol"))) : Html();
+        view.may(Role::approve) ? paragraph(link_to("/enrol", translate("part.enrol"))) : Html();
     const Html list =
-        table.whole(morning.unread.contains("devices") ? "frame.unread" : "devices.none");
-    Html title = say("part.devices");
+        table.whole(dashboard.unread.contains("devices") ? "frame.unread" : "devices.none");
+    Html title = translate("part.devices");
     if (view.query.has("bar")) {
         const std::string name = view.query.text("bar");
-        title += ": " + (name.empty() ? say("bars.unnamed") : Html(name));
+        title += ": " + (name.empty() ? translate("bars.unnamed") : Html(name));
     }
-    if (const std::string key = "short." + view.query.text("need"); say.has(key)) {
-        title += ": " + say(key);
+    if (const std::string key = "short." + view.query.text("need"); translate.has(key)) {
+        title += ": " + translate(key);
     }
     return {
         title,
@@ -196,19 +202,20 @@ Page devices_page(
 }
 
 Page device_page(const View& view, const DeviceDetails& details) {
-    const auto& say = view.say;
-    const auto needs = needs_of(details.device, view.now, details.held);
+    const auto& translate = view.translate;
+    const auto alerts = alerts_of(details.device, view.now, details.held);
     Html others;
-    if (const std::string key = "device." + details.device.status; say.has(key) && needs.empty()) {
-        others += paragraph(warning(say(key)));
+    if (const std::string key = "device." + details.device.status;
+        translate.has(key) && alerts.empty()) {
+        others += paragraph(warning(translate(key)));
     }
     if (details.held) {
-        others += paragraph(say("device.held"));
+        others += paragraph(translate("device.held"));
     }
     if (details.quarantined > 0) {
-        others += paragraph(
-            link_to("/quarantine", say("device.quarantined", {say.number(details.quarantined)}))
-        );
+        others += paragraph(link_to(
+            "/quarantine", translate("device.quarantined", {translate.number(details.quarantined)})
+        ));
     }
     Table pours(
         view, {"column.poured_at", "column.arrived", "#column.ml", "#column.money", "#column.seq"}
@@ -218,12 +225,14 @@ Page device_page(const View& view, const DeviceDetails& details) {
             {time_of(pour.poured),
              time_of(pour.arrived),
              pour.volume_ml,
-             say.number(pour.cents, 2),
+             translate.number(pour.cents, 2),
              pour.id}
         );
     }
     Html body = section(
-        view, "needs", needs.empty() && !others.empty() ? others : needs_list(view, needs) + others
+        view,
+        "needs",
+        alerts.empty() && !others.empty() ? others : alert_list(view, alerts) + others
     );
     body += section(view, "report", last_report(view, details));
     body += section(view, "identity", identity(view, details));
@@ -232,36 +241,37 @@ Page device_page(const View& view, const DeviceDetails& details) {
 }
 
 Page enrol_page(const View& view) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     const Html fields = html(
                             "<label>{}<input name='name' value='{}' required maxlength='64' "
                             "autocapitalize='none'></label>",
-                            {say("column.device"), view.query.text("name")}
+                            {translate("column.device"), view.query.text("name")}
                         ) +
-                        input(say("enrol.taps"), "taps", "");
+                        input(translate("enrol.taps"), "taps", "");
     return {
-        say("part.enrol"),
+        translate("part.enrol"),
         html(
             "<section>{}{}</section>",
-            {paragraph(warning(say("enrol.about"))),
-             form(view, "/enrol", fields, say("enrol.button"))}
+            {paragraph(warning(translate("enrol.about"))),
+             form(view, "/enrol", fields, translate("enrol.button"))}
         )};
 }
 
 Page token_page(const View& view, const std::string& name, const std::string& token, bool taken) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     return {
-        say("enrol.token", {name}),
+        translate("enrol.token", {name}),
         html(
             "<section>{}<p>{} {}</p>{}<p><code id='token'>{}</code></p><p>{} <code>tapline-agent "
             "enroll "
             "https://HOST:PORT</code></p><p>{}</p></section>",
-            {taken ? html("<p role='alert'>{}</p>", {warning(say("enrol.taken", {name}))}) : Html(),
-             say("enrol.valid", {token_minutes}),
-             say("enrol.about"),
-             qr_code(token, say("enrol.token", {name})),
+            {taken ? html("<p role='alert'>{}</p>", {warning(translate("enrol.taken", {name}))})
+                   : Html(),
+             translate("enrol.valid", {token_minutes}),
+             translate("enrol.about"),
+             qr_code(token, translate("enrol.token", {name})),
              token,
-             say("enrol.how"),
+             translate("enrol.how"),
              device_link(name)}
         )};
 }

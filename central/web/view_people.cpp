@@ -3,24 +3,27 @@
 namespace tapline::page {
 
 Page login_page(const View& view, const std::string& next, const Html& problem) {
-    const auto& say = view.say;
-    const Html fields =
-        hidden("next", next) +
-        input(say("login.name"), "name", "required autocomplete='username' autocapitalize='none'") +
-        input(
-            say("login.password"),
-            "password",
-            "required type='password' autocomplete='current-password'"
-        );
+    const auto& translate = view.translate;
+    const Html fields = hidden("next", next) +
+                        input(
+                            translate("login.name"),
+                            "name",
+                            "required autocomplete='username' autocapitalize='none'"
+                        ) +
+                        input(
+                            translate("login.password"),
+                            "password",
+                            "required type='password' autocomplete='current-password'"
+                        );
     return {
-        say("login.in"),
+        translate("login.in"),
         html(
             "<section>{}{}<p class='note'>{} <code>tapline-central people</code></p></section>",
-            {problem, form(view, "/login", fields, say("login.in")), say("login.about")}
+            {problem, form(view, "/login", fields, translate("login.in")), translate("login.about")}
         )};
 }
 
-Page record_page(const View& view, const std::vector<Deed>& deeds) {
+Page record_page(const View& view, const std::vector<AuditEntry>& entries) {
     Table table(
         view,
         {"column.time",
@@ -30,33 +33,38 @@ Page record_page(const View& view, const std::vector<Deed>& deeds) {
          "column.remark",
          "column.outcome"}
     );
-    for (const Deed& deed : std::span(deeds).first(std::min(deeds.size(), rows_per_page))) {
+    for (const AuditEntry& entry :
+         std::span(entries).first(std::min(entries.size(), rows_per_page))) {
         table.add(
-            {time_of(when_of(deed.at)),
-             deed.who,
-             deed.address,
-             deed.action,
-             deed.detail,
-             deed.outcome == "done" || deed.outcome == "previewed"
-                 ? view.say("outcome." + deed.outcome)
-                 : warning(deed.outcome)}
+            {time_of(when_of(entry.at)),
+             entry.who,
+             entry.address,
+             entry.action,
+             entry.detail,
+             entry.outcome == "done" || entry.outcome == "previewed"
+                 ? view.translate("outcome." + entry.outcome)
+                 : warning(entry.outcome)}
         );
     }
     Html list = table.whole("list.none");
-    if (deeds.size() > rows_per_page) {
+    if (entries.size() > rows_per_page) {
         list += paragraph(link_to(
-            view.here_with("before", std::to_string(deeds[rows_per_page - 1].id)),
-            view.say("list.next")
+            view.here_with("before", std::to_string(entries[rows_per_page - 1].id)),
+            view.translate("list.next")
         ));
     }
-    return {view.say("part.record"), html("<section>{}</section>", {list}), true};
+    return {view.translate("part.record"), html("<section>{}</section>", {list}), true};
 }
 
 Html error_text(const View& view, const Error& error) {
     const std::string key = "error." + error.code();
-    const bool translated = view.say.has(key);
+    const bool translated = view.translate.has(key);
     const bool refused = error.kind() == ErrorKind::usage || error.kind() == ErrorKind::refused;
-    const Html sentence = view.say(translated ? key : refused ? "error.refused" : "error.failed");
+    const Html sentence = view.translate(
+        translated ? key
+        : refused  ? "error.refused"
+                   : "error.failed"
+    );
     // What PostgreSQL says names hosts and roles, which are nothing for strangers.
     const Html details =
         view.admitted && !translated ? verbatim(error.what() + ("\n" + error.hint())) : Html();

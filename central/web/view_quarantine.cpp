@@ -15,8 +15,8 @@ Html why_it_waits(const View& view, const std::string& code) {
     return html("{} <code>{}</code>", {code_text(view, "why", code), code});
 }
 
-/// which: the hidden fields that name the pours. Each verb has a form of its own, so that Enter in
-/// a field can't trigger another one.
+/// which: the hidden fields that name the pours. Each command has a form of its own, so that Enter
+/// in a field can't trigger another one.
 Html decision_forms(
     const View& view,
     const Html& which,
@@ -24,34 +24,35 @@ Html decision_forms(
     std::int64_t pours,
     bool production
 ) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     if (!view.may(Role::settle)) {
         return section(view, "decide", needs_role(view, Role::settle));
     }
-    Html instead = input(say("decide.card"), "card", "autocomplete='off'") +
-                   input(say("decide.tap"), "tap", "inputmode='numeric'") +
-                   input(say("decide.keg"), "keg", "autocomplete='off'") +
-                   input(say("decide.volume"), "volume", "inputmode='numeric'");
+    Html instead = input(translate("decide.card"), "card", "autocomplete='off'") +
+                   input(translate("decide.tap"), "tap", "inputmode='numeric'") +
+                   input(translate("decide.keg"), "keg", "autocomplete='off'") +
+                   input(translate("decide.volume"), "volume", "inputmode='numeric'");
     if (code == settle::booking_ambiguous_code || code == settle::booking_volume_differs_code) {
-        instead += input(say("decide.separate"), "separate", "type='checkbox'");
+        instead += input(translate("decide.separate"), "separate", "type='checkbox'");
     }
-    const Html reason = input(say("column.reason"), "reason", "required maxlength='300'");
+    const Html reason = input(translate("column.reason"), "reason", "required maxlength='300'");
     Html forms;
     for (const std::string verb : {"retry", "resolve", "dismiss"}) {
         if (verb != "dismiss" || !production) {
             const Html fields = which + (verb == "resolve" ? instead : Html()) + reason;
-            const Html title =
-                pours == 1 ? say("decide." + verb) : say("decide_all." + verb, {say.number(pours)});
-            const Html button =
-                verb == "resolve" ? say("preview.show")
-                : pours <= max_decided_at_once
-                    ? title
-                    : say("decide." + verb) + " " + say("decide.count", {max_decided_at_once});
+            const Html title = pours == 1
+                                   ? translate("decide." + verb)
+                                   : translate("decide_all." + verb, {translate.number(pours)});
+            const Html button = verb == "resolve" ? translate("preview.show")
+                                : pours <= max_decided_at_once
+                                    ? title
+                                    : translate("decide." + verb) + " " +
+                                          translate("decide.count", {max_decided_at_once});
             forms += html(
                 "<details id='{}'><summary>{}</summary>{}{}</details>",
                 {verb,
                  title,
-                 paragraph(say("about." + verb)),
+                 paragraph(translate("about." + verb)),
                  form(view, "/quarantine/" + verb, fields, button)}
             );
         }
@@ -85,7 +86,7 @@ Html waiting_table(const View& view, const std::vector<PourLine>& pours) {
     if (pours.size() > rows_per_page) {
         list += paragraph(link_to(
             view.here_with("after", std::to_string(pours[rows_per_page - 1].id)),
-            view.say("list.next")
+            view.translate("list.next")
         ));
     }
     return section(view, "waiting", list);
@@ -99,7 +100,7 @@ Page quarantine_page(
     const std::vector<PourLine>& pours,
     bool production
 ) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     const std::string code = view.query.text("code");
     Table table(view, {"column.why", "#column.pours", "column.since", "column.fix"});
     Html forms;
@@ -110,7 +111,7 @@ Page quarantine_page(
             );
             table.add(
                 {html("{} <code>{}</code>", {why, kind.code}),
-                 say.number(kind.pours),
+                 translate.number(kind.pours),
                  time_ago(view, kind.since),
                  code_text(view, "fix", kind.code)}
             );
@@ -126,46 +127,49 @@ Page quarantine_page(
             );
         }
     }
-    const Html body =
-        section(view, "causes", note(say("quarantine.about")) + table.whole("quarantine.none"));
+    const Html body = section(
+        view, "causes", note(translate("quarantine.about")) + table.whole("quarantine.none")
+    );
     return {
-        say("part.quarantine"),
+        translate("part.quarantine"),
         body + forms + (pours.empty() ? Html() : waiting_table(view, pours)),
         code.empty()};
 }
 
 Page pour_page(const View& view, const PourStory& story, bool production) {
     const auto& [item, line, decisions, charges] = story;
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     const bool waits = item.state == "waiting";
-    Html facts = fact(say("column.state"), say.term("outcome.", item.state));
+    Html facts = fact(translate("column.state"), translate.term("outcome.", item.state));
     for (const auto& [id, charge] : charges) {
-        facts += fact(say("charged.guest"), charge.guest) +
-                 fact(say("charged.ml"), say.number(charge.volume_ml)) +
-                 fact(say("charged.money"), say.number(charge.cents, 2));
+        facts += fact(translate("charged.guest"), charge.guest) +
+                 fact(translate("charged.ml"), translate.number(charge.volume_ml)) +
+                 fact(translate("charged.money"), translate.number(charge.cents, 2));
     }
     facts += fact(
-        say(waits ? "column.why" : "column.had_waited"),
+        translate(waits ? "column.why" : "column.had_waited"),
         why_it_waits(view, item.code) + verbatim(item.detail)
     );
     if (waits) {
-        facts += fact(say("column.fix"), code_text(view, "fix", item.code));
-        facts += fact(say("column.poured_at"), time_of(line.poured));
-        facts += fact(say("column.since"), time_ago(view, line.arrived));
+        facts += fact(translate("column.fix"), code_text(view, "fix", item.code));
+        facts += fact(translate("column.poured_at"), time_of(line.poured));
+        facts += fact(translate("column.since"), time_ago(view, line.arrived));
     }
-    facts += fact(say("column.device"), device_link(item.controller));
+    facts += fact(translate("column.device"), device_link(item.controller));
     const bool by_word =
         item.state == "settled" && !decisions.empty() && decisions.back().action == "resolve";
-    const auto written = [&say, by_word](std::string_view key, const std::string& value) {
-        return fact(by_word ? say("quarantine.written", {say(key)}) : say(key), value);
+    const auto written = [&translate, by_word](std::string_view key, const std::string& value) {
+        return fact(
+            by_word ? translate("quarantine.written", {translate(key)}) : translate(key), value
+        );
     };
     facts += written("column.tap", line.tap) + written("column.card", line.card) +
              written("column.ml", line.volume_ml);
     Html body = html(
         "<section>{}<dl>{}</dl><details><summary>{}</summary>{}</details></section>",
-        {by_word && charges.empty() ? paragraph(warning(say("quarantine.replaced"))) : Html(),
+        {by_word && charges.empty() ? paragraph(warning(translate("quarantine.replaced"))) : Html(),
          facts,
-         say("quarantine.raw"),
+         translate("quarantine.raw"),
          verbatim(item.raw)}
     );
     if (waits) {
@@ -178,20 +182,20 @@ Page pour_page(const View& view, const PourStory& story, bool production) {
         table.add(
             {time_of(when_of(past.decided_at)),
              past.who,
-             say.term("decide.", past.action),
+             translate.term("decide.", past.action),
              past.reason,
-             say.term("outcome.", past.outcome)}
+             translate.term("outcome.", past.outcome)}
         );
     }
     return {
-        say("column.pour") + " № " + item.id,
+        translate("column.pour") + " № " + item.id,
         body + section(view, "history", table.whole("list.none"))};
 }
 
 Page preview_page(
     const View& view, const std::vector<settle::Preview>& previews, const Html& next
 ) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     Table table(
         view,
         {"column.pour",
@@ -209,28 +213,33 @@ Page preview_page(
         if (result.outcome == "settled") {
             ++charged;
             cents += one.amount_cents;
-            const Html amount = say.number(one.amount_cents, 2);
-            table.add({link, one.card_uid, one.guest_id, say.number(one.volume_ml), amount, ""});
+            const Html amount = translate.number(one.amount_cents, 2);
+            table.add(
+                {link, one.card_uid, one.guest_id, translate.number(one.volume_ml), amount, ""}
+            );
         } else {
             // The detail names the card or tap that was typed.
             const Html why = result.code.empty()
                                  ? Html()
                                  : why_it_waits(view, result.code) + verbatim(result.detail);
-            table.add({link, "", "", "", "", warning(say("preview." + result.outcome)) + " " + why}
+            table.add(
+                {link, "", "", "", "", warning(translate("preview." + result.outcome)) + " " + why}
             );
         }
     }
-    const Html sum = charged == 0 ? warning(say("preview.none"))
-                                  : say("preview.sum", {say.number(charged), say.number(cents, 2)});
+    const Html sum =
+        charged == 0
+            ? warning(translate("preview.none"))
+            : translate("preview.sum", {translate.number(charged), translate.number(cents, 2)});
     return {
-        say("preview.title"),
+        translate("preview.title"),
         html(
             "<section><p><b>{}</b></p>{}{}{}{}</section>",
-            {say("preview.not_yet"),
-             paragraph(sum) + (charged == 0 ? Html() : note(say("preview.names"))),
+            {translate("preview.not_yet"),
+             paragraph(sum) + (charged == 0 ? Html() : note(translate("preview.names"))),
              table.whole("quarantine.none"),
              next,
-             paragraph(link_to("/quarantine", say("quarantine.back")))}
+             paragraph(link_to("/quarantine", translate("quarantine.back")))}
         )};
 }
 
@@ -240,7 +249,7 @@ Page decided_page(
     const Charges& charges,
     const Html& more
 ) {
-    const auto& say = view.say;
+    const auto& translate = view.translate;
     std::map<std::string, std::int64_t> counts;
     Table table(view, {"column.pour", "column.outcome", "column.remark"});
     for (const settle::MoveResult& result : results) {
@@ -248,24 +257,26 @@ Page decided_page(
         Html remark = result.code.empty() ? Html() : why_it_waits(view, result.code);
         if (const auto found = charges.find(result.id); found != charges.end()) {
             const Charge& charge = found->second;
-            remark =
-                say("charged.line",
-                    {charge.card, say.number(charge.volume_ml), say.number(charge.cents, 2)});
+            remark = translate(
+                "charged.line",
+                {charge.card, translate.number(charge.volume_ml), translate.number(charge.cents, 2)}
+            );
         }
-        table.add({pour_link(result.id), say.term("outcome.", result.outcome), remark});
+        table.add({pour_link(result.id), translate.term("outcome.", result.outcome), remark});
     }
     Html sums;
     for (const auto& [outcome, count] : counts) {
-        const Html sum = say.term("outcome.", outcome) + " " + say("decide.count", {count});
+        const Html sum =
+            translate.term("outcome.", outcome) + " " + translate("decide.count", {count});
         sums += paragraph(outcome == "waiting" ? warning(sum) : html("<b>{}</b>", {sum}));
     }
     return {
-        say("column.outcome"),
+        translate("column.outcome"),
         html(
             "<section>{}{}{}{}</section>",
             {sums,
              more,
-             paragraph(link_to("/quarantine", say("quarantine.back"))),
+             paragraph(link_to("/quarantine", translate("quarantine.back"))),
              table.whole("quarantine.none")}
         )};
 }

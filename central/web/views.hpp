@@ -12,18 +12,24 @@ inline constexpr std::int64_t max_decided_at_once = 500;
 inline constexpr std::int64_t token_minutes = 60;
 
 // view_morning.cpp
-[[nodiscard]] Page morning_page(const View& view, const Morning& morning, const Findings& findings);
-[[nodiscard]] Page bars_page(const View& view, const Morning& morning, const Findings& findings);
-[[nodiscard]] Page kegs_page(const View& view, const Morning& morning);
+[[nodiscard]] Page dashboard_page(
+    const View& view, const DashboardData& dashboard, const Findings& findings
+);
+[[nodiscard]] Page bars_page(
+    const View& view, const DashboardData& dashboard, const Findings& findings
+);
+[[nodiscard]] Page kegs_page(const View& view, const DashboardData& dashboard);
 
 // view_devices.cpp
 /// The needs of one device, for a cell of a table.
-[[nodiscard]] Html troubles_in_short(const View& view, const std::vector<Need>& needs);
+[[nodiscard]] Html troubles_in_short(const View& view, const std::vector<Alert>& alerts);
 /// Those that the fields `bar`, `need` and `find` of the query select; the most urgent first.
-[[nodiscard]] std::vector<const Device*> selected_devices(const View& view, const Morning& morning);
+[[nodiscard]] std::vector<const Device*> selected_devices(
+    const View& view, const DashboardData& dashboard
+);
 [[nodiscard]] Page devices_page(
     const View& view,
-    const Morning& morning,
+    const DashboardData& dashboard,
     const Findings& findings,
     const std::vector<const Device*>& devices,
     const KeepTimes& keeps
@@ -72,7 +78,7 @@ struct PourStory {
 // view_people.cpp
 /// problem: why it is shown again; may be empty.
 [[nodiscard]] Page login_page(const View& view, const std::string& next, const Html& problem);
-[[nodiscard]] Page record_page(const View& view, const std::vector<Deed>& deeds);
+[[nodiscard]] Page record_page(const View& view, const std::vector<AuditEntry>& entries);
 [[nodiscard]] Html error_text(const View& view, const Error& error);
 
 }  // namespace tapline::page

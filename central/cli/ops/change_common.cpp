@@ -44,10 +44,10 @@ change::Record ChangeOptions::record(const Context& context, change::Record::Tru
         trust};
 }
 
-change::Site ChangeOptions::site(const Context& context) const {
+change::ChangeContext ChangeOptions::site(const Context& context) const {
     const Settings& settings = context.settings();
     const pg::DatabaseUrl url = context.database();
-    change::Site site;
+    change::ChangeContext site;
     site.connect = context.connect_options();
     site.named_by = url.source;
     site.settings = settings.change;
@@ -57,7 +57,7 @@ change::Site ChangeOptions::site(const Context& context) const {
     site.run = run_options(context);
     site.work = backup_work(context);
     site.run.stop = site.work.stop;
-    site.tell = [](const Error& error) { std::cerr << render_error(program_name, error); };
+    site.report_error = [](const Error& error) { std::cerr << render_error(program_name, error); };
     return site;
 }
 

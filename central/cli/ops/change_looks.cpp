@@ -97,7 +97,7 @@ void remind(const Context& context, const LookOptions& options) {
 void status(Context& context, const LookOptions& options) {
     const std::string directory = options.common.changes(context);
     const change::Record record = options.common.record(context, change::Record::Trust::any);
-    const change::Standing standing = change::standing_of(
+    const change::ChangeStatus standing = change::describe_status(
         [&context] { return context.connect_options(); },
         directory,
         context.settings().backup.directory,

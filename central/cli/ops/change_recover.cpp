@@ -85,15 +85,15 @@ void recover_phases(
     const std::string& target = back.rollback.target.value();
     const std::string database = change::identify(session).name;
     require_word(database, options.common.confirm, database + " will be rolled back to " + target);
-    const change::Site site = options.common.site(context);
+    const change::ChangeContext site = options.common.site(context);
     lock.work_on(record.id());
     if (back.earlier_change.empty()) {
-        change::take_phases_back(site, record, back.rollback);
+        change::roll_back_phases(site, record, back.rollback);
     } else {
         ChangeOptions earlier = options.common;
         earlier.id = back.earlier_change;
         change::Record other = earlier.record(context, change::Record::Trust::any);
-        change::take_phases_back(site, record, other, lock, back.rollback);
+        change::roll_back_phases(site, record, other, lock, back.rollback);
     }
     print(
         context,
@@ -125,11 +125,12 @@ void recover(const Context& context, const RecoverOptions& options) {
     if (!options.phases.empty()) {
         return recover_phases(context, options, session, record, lock);
     }
-    const change::WayBack choice = change::choose_way_back(session, record, options.by_restore);
+    const change::RollbackStrategy choice =
+        change::choose_rollback_strategy(session, record, options.by_restore);
     const std::string way = to_string(choice.way);
     std::cerr << fmt::format("{}: {} ({})\n", found.id, way, choice.why);
     change::Restored restored;
-    if (choice.way != change::Way::nothing) {
+    if (choice.way != change::RollbackMethod::nothing) {
         require_word(
             plan.database,
             options.common.confirm,
@@ -141,9 +142,10 @@ void recover(const Context& context, const RecoverOptions& options) {
             )
         );
         lock.work_on(record.id());
-        change::Site site = options.common.site(context);
+        change::ChangeContext site = options.common.site(context);
         // The run may have been given another directory by a flag.
-        if (choice.way == change::Way::restore && options.common.backups.directory.empty()) {
+        if (choice.way == change::RollbackMethod::restore &&
+            options.common.backups.directory.empty()) {
             const auto recorded = change::backups_of(record);
             site.backups = recorded.empty() ? site.backups : recorded;
         }

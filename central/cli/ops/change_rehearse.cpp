@@ -49,9 +49,9 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
                         : ""
         );
     }
-    text += result.way_back_proven
+    text += result.downgrade_proven
                 ? "  the rollback is a downgrade, which worked on this copy\n"
-                : fmt::format("  the rollback is a restore ({})\n", result.why_no_way_back);
+                : fmt::format("  the rollback is a restore ({})\n", result.downgrade_failure);
     return text + (result.passed ? fmt::format("{}: the rehearsal passed, {} ms\n", id, all)
                                  : fmt::format("{}: the rehearsal FAILED\n", id));
 }

@@ -89,11 +89,11 @@ void run_change(Context& context, const RunOptions& options) {
     check_options(found, options);
     const change::Plan& plan = found.planned();
     const revision::LineageSet set = change::files_to_run(plan);
-    const change::Site site = options.common.site(context);
+    const change::ChangeContext site = options.common.site(context);
     const change::DatabaseLock alone(site.connect);
     const change::GateInput input{
         site, found, set, std::chrono::minutes(options.hold.minutes), options.hold_all};
-    const auto gates = change::measure_gates(input);
+    const auto gates = change::evaluate_gates(input);
     const bool open = all_open(gates);
     const Json json{{"change", found.id}, {"gates", change::gates_json(gates)}, {"open", open}};
     if (!open || options.gates_only) {

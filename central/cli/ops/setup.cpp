@@ -227,7 +227,7 @@ class SetupCommand {
     }
 
     void migrate_database() {
-        change::Site site = options_.change.site(context_);
+        change::ChangeContext site = options_.change.site(context_);
         site.named_by = url_.source;
         site.is_service_database = true;
         // The rehearsal's steps would bury the summary. The real run reports its steps and lock

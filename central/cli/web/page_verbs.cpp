@@ -17,7 +17,7 @@
 #include "common/text_table.hpp"
 
 namespace tapline::page {
-TAPLINE_TO_JSON(Deed, at, who, address, action, detail, outcome)
+TAPLINE_TO_JSON(AuditEntry, at, who, address, action, detail, outcome)
 }  // namespace tapline::page
 
 namespace tapline::cli {
@@ -33,7 +33,7 @@ struct PeopleFlags {
 };
 
 std::string typed_password(const char* prompt) {
-    // NOLINTNEXTLINE(concurrency-mt-unsafe): the verb has one thread
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): the command has one thread
     const char* typed = ::getpass(prompt);
     return typed == nullptr ? "" : typed;
 }
@@ -128,11 +128,11 @@ void list_people(const Context& context, pg::Session& session, const PeopleFlags
     print(context, {{"people", json}}, text.empty() ? "no accounts\n" : text);
 }
 
-void print_deeds(const Context& context, pg::Session& session, const PeopleFlags& flags) {
-    const auto entries = page::list_deeds(session, INT64_MAX, flags.limit);
+void print_audit_log(const Context& context, pg::Session& session, const PeopleFlags& flags) {
+    const auto entries = page::list_audit_entries(session, INT64_MAX, flags.limit);
     const TextTable table({{.gap = 2}, {"", 16}, {"", 15}, {"", 20}, {"", 16}, {}});
     std::string text;
-    for (const page::Deed& one : entries) {
+    for (const page::AuditEntry& one : entries) {
         text += table.row(one.at, one.who, one.address, one.action, one.outcome, one.detail);
     }
     print(context, {{"events", entries}}, text.empty() ? "nothing is recorded\n" : text);
@@ -185,7 +185,7 @@ void add_people_verbs(Verb& app, Context& context) {
         ->type_name("NAME");
     role->add_option("role", flags->role, "the new role")->required()->one_of(roles);
     add("list", "list the accounts", list_people);
-    add("log", "list logins, actions and refusals, newest first", print_deeds)
+    add("log", "list logins, actions and refusals, newest first", print_audit_log)
         ->add_option("--limit", flags->limit, "show at most N lines")
         ->in_range(1, 100'000)
         ->type_name("N");

@@ -22,9 +22,9 @@ bool is_same_plan(const Plan& left, const Plan& right) {
            left.window.until == right.window.until;
 }
 
-Record plan_or_resume(const Site& site, PlanRequest request) {
-    const std::string& directory = site.settings.directory;
-    pg::Session session(site.connect);
+Record plan_or_resume(const ChangeContext& context, PlanRequest request) {
+    const std::string& directory = context.settings.directory;
+    pg::Session session(context.connect);
     const std::optional<Change> open = find_open_change(session, directory);
     if (open && open->planned().title == printable(request.title)) {
         if (open->state >= State::running) {
@@ -33,7 +33,7 @@ Record plan_or_resume(const Site& site, PlanRequest request) {
         request.replaces = open->id;
     }
     // This refuses if another change is open.
-    const Planned planned = make_plan(site.connect, site.settings, directory, request);
+    const Planned planned = make_plan(context.connect, context.settings, directory, request);
     if (open) {
         Record earlier(directory, open->id, change_author());
         if (is_same_plan(open->planned(), planned.plan)) {
@@ -41,16 +41,16 @@ Record plan_or_resume(const Site& site, PlanRequest request) {
         }
         earlier.add(EventKind::abandoned, {{"reason", "the plan is out of date and is replaced"}});
     }
-    return record_plan(site.connect, site.settings, directory, planned);
+    return record_plan(context.connect, context.settings, directory, planned);
 }
 
 class ApplySequence {
   public:
-    ApplySequence(const Site& site, const ApplyRequest& request)
-        : site_(site),
+    ApplySequence(const ChangeContext& context, const ApplyRequest& request)
+        : context_(context),
           request_(request),
-          lock_(site.settings.directory, request.command, change_author().who),
-          record_(plan_or_resume(site, request.plan)),
+          lock_(context.settings.directory, request.command, change_author().who),
+          record_(plan_or_resume(context, request.plan)),
           set_(files_to_run(recorded().planned())) {}
 
     ApplyResult run() {
@@ -66,11 +66,11 @@ class ApplySequence {
         }
         if (needs_rehearsal) {
             request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
-            if (!rehearse_on_backup(site_, record_, request_.open_scratch_server).passed) {
+            if (!rehearse_on_backup(context_, record_, request_.open_scratch_server).passed) {
                 return {ApplyOutcome::rehearsal_failed, recorded(), {}};
             }
         }
-        const DatabaseLock database_lock(site_.connect);
+        const DatabaseLock database_lock(context_.connect);
         check_gates();
         if (!failed_.empty()) {
             const bool only_roles = failed_except({"roles"}).empty();
@@ -82,7 +82,7 @@ class ApplySequence {
         request_.confirm(recorded(), summary());
         approve_vacant_roles();
         request_.on_stage("running " + record_.id());
-        const bool closed = run_confirmed(site_, request_.run, record_, set_, lock_).closed;
+        const bool closed = run_confirmed(context_, request_.run, record_, set_, lock_).closed;
         return {closed ? ApplyOutcome::closed : ApplyOutcome::run_failed, recorded(), {}};
     }
 
@@ -92,7 +92,7 @@ class ApplySequence {
     /// The change as it will be after the confirmation. Nobody approves before seeing the summary.
     [[nodiscard]] Change as_confirmed() const {
         Change change = recorded();
-        if (site_.settings.one_person) {
+        if (context_.settings.one_person) {
             for (const std::string& role : change.missing_roles()) {
                 change.people[role] = {change_author().who, ""};
             }
@@ -103,7 +103,7 @@ class ApplySequence {
     void check_gates() {
         const Change change = as_confirmed();
         const std::chrono::minutes hold(request_.run.hold.minutes);
-        failed_ = measure_gates({site_, change, set_, hold, request_.run.hold_all});
+        failed_ = evaluate_gates({context_, change, set_, hold, request_.run.hold_all});
         std::erase_if(failed_, [](const Gate& gate) { return gate.open; });
     }
 
@@ -119,12 +119,13 @@ class ApplySequence {
 
     void take_verified_backup() const {
         request_.on_stage("taking and verifying a backup");
-        const backup::Store store(site_.backups);
+        const backup::Store store(context_.backups);
         const ScratchServer server = request_.open_scratch_server();
         const std::string who = revision::who();
-        const auto manifest = backup::take(store, site_.work, {who, "", "before " + record_.id()});
+        const auto manifest =
+            backup::take(store, context_.work, {who, "", "before " + record_.id()});
         static_cast<void>(
-            backup::verify(store, manifest, site_.work, server.place, site_.restore_jobs, who)
+            backup::verify(store, manifest, context_.work, server.place, context_.restore_jobs, who)
         );
     }
 
@@ -140,20 +141,20 @@ class ApplySequence {
             plan.environment,
             review_text(record_, change),
             window_text(plan),
-            contacts_text(site_.settings),
-            site_.backups.string()
+            contacts_text(context_.settings),
+            context_.backups.string()
         );
     }
 
     void approve_vacant_roles() {
         const Change change = recorded();
         for (const std::string& role : change.missing_roles()) {
-            check_approval(change, role, change_author().who, site_.settings);
+            check_approval(change, role, change_author().who, context_.settings);
             approve(record_, change, role);
         }
     }
 
-    const Site& site_;
+    const ChangeContext& context_;
     const ApplyRequest& request_;
     Lock lock_;
     Record record_;
@@ -176,8 +177,8 @@ std::optional<Change> find_open_change(pg::Session& session, const std::string& 
     return std::nullopt;
 }
 
-ApplyResult apply_change(const Site& site, const ApplyRequest& request) {
-    return ApplySequence(site, request).run();
+ApplyResult apply_change(const ChangeContext& context, const ApplyRequest& request) {
+    return ApplySequence(context, request).run();
 }
 
 }  // namespace tapline::change

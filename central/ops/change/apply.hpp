@@ -32,8 +32,8 @@ struct [[nodiscard]] ApplyResult {
     pg::Session& session, const std::string& directory
 );
 
-/// Keeps the record in site.settings.directory. With `one_person`, the confirmation also approves
-/// the change in every vacant role. Throws what the stages throw.
-ApplyResult apply_change(const Site& site, const ApplyRequest& request);
+/// Keeps the record in context.settings.directory. With `one_person`, the confirmation also
+/// approves the change in every vacant role. Throws what the stages throw.
+ApplyResult apply_change(const ChangeContext& context, const ApplyRequest& request);
 
 }  // namespace tapline::change

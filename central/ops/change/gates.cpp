@@ -92,15 +92,15 @@ Gate unless_refused(const Gate& passed, const Check& attempt) {
     return passed;
 }
 
-class Measuring {
+class GateEvaluator {
   public:
-    explicit Measuring(const GateInput& input)
+    explicit GateEvaluator(const GateInput& input)
         : input_(input),
           plan_(input.change.planned()),
-          settings_(input.site.settings),
-          backups_(input.site.backups),
-          session_(input.site.connect),
-          heads_(heads_now(input.set, input.site.connect)),
+          settings_(input.context.settings),
+          backups_(input.context.backups),
+          session_(input.context.connect),
+          heads_(heads_now(input.set, input.context.connect)),
           half_done_(half_done_step(session_)) {}
 
     [[nodiscard]] std::vector<Gate> all() {
@@ -139,12 +139,15 @@ class Measuring {
         const DatabaseIdentity found = identify(session_);
         const bool same = found.name == plan_.database && found.cluster == plan_.cluster;
         const bool named =
-            input_.site.named_by == "DATABASE_URL" || input_.site.is_service_database;
+            input_.context.named_by == "DATABASE_URL" || input_.context.is_service_database;
         return {
             "database",
             same && named,
             fmt::format(
-                "{} on server {}, selected by {}", found.name, found.cluster, input_.site.named_by
+                "{} on server {}, selected by {}",
+                found.name,
+                found.cluster,
+                input_.context.named_by
             ),
             !same
                 ? fmt::format("set DATABASE_URL to {} on server {}", plan_.database, plan_.cluster)
@@ -434,7 +437,7 @@ class Measuring {
             found = drift_of(
                 input_.set,
                 plan_,
-                input_.site.connect,
+                input_.context.connect,
                 untouched ? Acceptance::planned : Acceptance::written
             );
         }
@@ -509,7 +512,7 @@ class Measuring {
 
     /// A restore takes the database's place only when nobody is in it.
     Gate sessions() {
-        if (const auto obstacles = restore_obstacles(session_, input_.site.connect);
+        if (const auto obstacles = restore_obstacles(session_, input_.context.connect);
             !obstacles.empty()) {
             return obstacles.front();
         }
@@ -653,15 +656,15 @@ std::vector<Gate> restore_obstacles(pg::Session& session, const pg::ConnectOptio
         obstacles.push_back(
             {"sessions",
              false,
-             "a restore needs a session in the database postgres: " + without_rows(refusal),
+             "a restore needs a session in the database postgres: " + strip_error_detail(refusal),
              "GRANT CONNECT ON DATABASE postgres to this role, and allow it in pg_hba.conf"}
         );
     }
     return obstacles;
 }
 
-std::vector<Gate> measure_gates(const GateInput& input) {
-    return Measuring(input).all();
+std::vector<Gate> evaluate_gates(const GateInput& input) {
+    return GateEvaluator(input).all();
 }
 
 Json gates_json(const std::vector<Gate>& gates) {

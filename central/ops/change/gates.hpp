@@ -17,7 +17,7 @@ struct Gate {
 };
 
 struct GateInput {
-    const Site& site;
+    const ChangeContext& context;
     const Change& change;
     const revision::LineageSet& set;
     std::chrono::seconds hold{};  ///< how long central will take no pours
@@ -33,7 +33,7 @@ struct GateInput {
 );
 
 /// All of them, in order. Asks the database; changes nothing. Throws as pg::Session.
-[[nodiscard]] std::vector<Gate> measure_gates(const GateInput& input);
+[[nodiscard]] std::vector<Gate> evaluate_gates(const GateInput& input);
 
 [[nodiscard]] Json gates_json(const std::vector<Gate>& gates);
 [[nodiscard]] std::string gates_text(const std::vector<Gate>& gates);

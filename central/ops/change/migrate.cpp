@@ -31,16 +31,19 @@ namespace {
 class Migration final : private revision::Company {
   public:
     Migration(
-        const Site& site, const MigrateOptions& options, Record& record, const LineageSet& set
+        const ChangeContext& context,
+        const MigrateOptions& options,
+        Record& record,
+        const LineageSet& set
     )
-        : site_(site),
+        : context_(context),
           options_(options),
           record_(record),
           set_(set),
           change_(fold(record)),
           settings_(change_.planned().settings),
-          run_(site.run),
-          watch_(site, record) {
+          run_(context.run),
+          watch_(context, record) {
         run_.table_lock_wait = options.lock_wait;
     }
 
@@ -48,21 +51,21 @@ class Migration final : private revision::Company {
     bool go() {
         try {
             if (!change_.planned().conversion.empty()) {
-                phases_.emplace(site_, record_);
+                phases_.emplace(context_, record_);
             }
             if (!apply() || !watch_on()) {
-                notify(site_.settings, record_, "failed", change_now().failure.message);
+                notify(context_.settings, record_, "failed", change_now().failure.message);
                 return false;
             }
             record_.add(EventKind::closed, {{"heads", heads_now(set_, run_.connect)}});
             drop_old_copy();
             announce(run_.connect, record_);
-            notify(site_.settings, record_, "finished");
+            notify(context_.settings, record_, "finished");
             return true;
         } catch (const Error& error) {
             hold_.reset();
             fail(phases_ ? phases_->objection().value_or(error) : error);
-            obey_watch();
+            react_to_monitoring();
             return false;
         }
     }
@@ -70,7 +73,7 @@ class Migration final : private revision::Company {
   private:
     [[nodiscard]] Change change_now() const { return fold(record_); }
 
-    void obey_watch() {
+    void react_to_monitoring() {
         try {
             if (phases_) {
                 phases_->react(options_.lock_wait);
@@ -80,7 +83,7 @@ class Migration final : private revision::Company {
         }
     }
 
-    /// Of a way back that was refused before this run.
+    /// Of a rollback that was refused before this run.
     void drop_old_copy() {
         try {
             pg::Session session(run_.connect);
@@ -89,7 +92,7 @@ class Migration final : private revision::Company {
             std::cerr << fmt::format(
                 "{} is kept and uses disk space: {}\n",
                 copy_name(change_),
-                without_rows(error.what())
+                strip_error_detail(error.what())
             );
         }
     }
@@ -134,7 +137,7 @@ class Migration final : private revision::Company {
     }
 
     /// At the first statement of each piece of a revision that has batch steps.
-    void tell_of_piece(const revision::StatementProgress& progress) {
+    void track_piece(const revision::StatementProgress& progress) {
         constexpr std::string_view name_sql =
             "SELECT format('%s.%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = "
             "to_regclass($1)";
@@ -159,7 +162,7 @@ class Migration final : private revision::Company {
     void end_piece() {
         if (std::exchange(in_pieces_, false)) {
             pg::Session session = scanning_session();
-            others_->look_at_new(session);
+            others_->inspect_new(session);
         }
     }
 
@@ -223,7 +226,7 @@ class Migration final : private revision::Company {
         } else {
             serve_taps();
         }
-        OthersWatch others = watch_others(from_the_start);
+        ExternalWriteTracker others = track_external_writes(from_the_start);
         // A rollback needs the first one, and a dump for each resumed fill would only slow
         // settling.
         if (from_the_start || has_one_hold()) {
@@ -234,7 +237,7 @@ class Migration final : private revision::Company {
         try {
             run_steps(others);
             if (phases_) {
-                phases_->look_at_everything();
+                phases_->inspect_everything();
             }
             give_grants(change_.planned(), run_.connect);
             if (!has_one_hold()) {
@@ -253,8 +256,8 @@ class Migration final : private revision::Company {
         return good;
     }
 
-    /// What was there when the taps came back: a way back compares with it.
-    void note_rows(OthersWatch& others) {
+    /// What was there when the taps came back: a rollback compares with it.
+    void note_rows(ExternalWriteTracker& others) {
         const Json columns = change_now().columns;
         if (columns.is_null()) {
             return;
@@ -264,7 +267,7 @@ class Migration final : private revision::Company {
             const pg::Transaction one_moment(
                 session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"
             );
-            const Fingerprint rows = others.look_at_all(session, columns.get<Columns>());
+            const Fingerprint rows = others.inspect_all(session, columns.get<Columns>());
             record_.add(
                 EventKind::left,
                 {{"rows", rows},
@@ -273,7 +276,7 @@ class Migration final : private revision::Company {
             );
         } catch (const Error& error) {
             std::cerr << fmt::format(
-                "the rows' checksums couldn't be recorded: {}\n", without_rows(error.what())
+                "the rows' checksums couldn't be recorded: {}\n", strip_error_detail(error.what())
             );
         }
     }
@@ -311,15 +314,15 @@ class Migration final : private revision::Company {
                backup::heads_of(session) == change_.planned().heads_text;
     }
 
-    OthersWatch watch_others(bool from_the_start) {
+    ExternalWriteTracker track_external_writes(bool from_the_start) {
         pg::Session session = scanning_session();
         const bool goes_on = !from_the_start && !change_.columns.is_null();
-        OthersWatch others(
+        ExternalWriteTracker others(
             change_.planned().writes,
             goes_on ? change_.columns.get<Columns>() : read_columns(session),
             goes_on ? record_.events() : std::vector<Event>{}
         );
-        others.look(session);
+        others.inspect(session);
         return others;
     }
 
@@ -327,12 +330,12 @@ class Migration final : private revision::Company {
         say(from_the_start ? "taking the backup for a rollback"
                            : "taking a backup of the current state; a rollback uses the backup of "
                              "the first run");
-        const backup::Store store(site_.backups);
+        const backup::Store store(context_.backups);
         pg::Session session = scanning_session();
         const Columns columns = read_columns(session);
         const auto rows = from_the_start ? fingerprint(session, columns) : Fingerprint();
         const backup::Manifest made = backup::take(
-            store, site_.work, {revision::who(), record_.id(), change_.planned().title}
+            store, context_.work, {revision::who(), record_.id(), change_.planned().title}
         );
         record_.add(
             EventKind::backup,
@@ -354,7 +357,7 @@ class Migration final : private revision::Company {
         }
     }
 
-    void run_steps(OthersWatch& others) {
+    void run_steps(ExternalWriteTracker& others) {
         revision::RunOptions run = run_;
         run.company = this;
         defer_announcements(run);
@@ -366,7 +369,7 @@ class Migration final : private revision::Company {
         write_stamp(change_.planned(), set_, run_);
         {
             pg::Session session = scanning_session();
-            others.look(session);
+            others.inspect(session);
             record_mode(session);
         }
         run.inside = [&](pg::Session& session, const std::string& step, bool done) {
@@ -391,11 +394,11 @@ class Migration final : private revision::Company {
                 return;
             }
             if (!progress.revision.upgrade.batches.empty() && !in_pieces_) {
-                tell_of_piece(progress);
+                track_piece(progress);
             }
             if (hourly_.is_due()) {
                 notify(
-                    site_.settings,
+                    context_.settings,
                     record_,
                     "progress",
                     fmt::format("{}, statement {}", current, progress.statement + 1)
@@ -434,7 +437,7 @@ class Migration final : private revision::Company {
             return has_item(options_.despite, statement);
         });
         const auto smoke = smoke_failures(asked, run_.connect);
-        const Judgement health = watch_.look();
+        const Judgement health = watch_.inspect();
         const bool sound = health.advice < Advice::recover;
         record_.add(
             EventKind::checked,
@@ -462,14 +465,14 @@ class Migration final : private revision::Company {
             EventKind::failed,
             {{"code", error.code()},
              {"sqlstate", error.sqlstate()},
-             {"message", without_rows(error.what())},
-             {"hint", without_rows(error.hint())}}
+             {"message", strip_error_detail(error.what())},
+             {"hint", strip_error_detail(error.hint())}}
         );
-        site_.tell(error);
-        notify(site_.settings, record_, "failed", without_rows(error.what()));
+        context_.report_error(error);
+        notify(context_.settings, record_, "failed", strip_error_detail(error.what()));
     }
 
-    const Site& site_;
+    const ChangeContext& context_;
     const MigrateOptions& options_;
     Record& record_;
     const LineageSet& set_;
@@ -479,7 +482,7 @@ class Migration final : private revision::Company {
     ChangeWatch watch_;
     std::optional<PhaseWatch> phases_;  ///< of a key conversion
     Hourly hourly_;
-    OthersWatch* others_ = nullptr;  ///< while the steps run
+    ExternalWriteTracker* others_ = nullptr;  ///< while the steps run
     bool in_pieces_ = false;
     std::string unannounced_;  ///< see defer_announcements()
     std::optional<ChangeHold> hold_;
@@ -488,9 +491,12 @@ class Migration final : private revision::Company {
 }  // namespace
 
 bool migrate(
-    const Site& site, const MigrateOptions& options, Record& record, const LineageSet& set
+    const ChangeContext& context,
+    const MigrateOptions& options,
+    Record& record,
+    const LineageSet& set
 ) {
-    return Migration(site, options, record, set).go();
+    return Migration(context, options, record, set).go();
 }
 
 }  // namespace tapline::change

@@ -21,7 +21,10 @@ struct MigrateOptions {
 
 /// false: it failed, and the record says how. Taps are served again either way.
 [[nodiscard]] bool migrate(
-    const Site& site, const MigrateOptions& options, Record& record, const revision::LineageSet& set
+    const ChangeContext& context,
+    const MigrateOptions& options,
+    Record& record,
+    const revision::LineageSet& set
 );
 
 }  // namespace tapline::change

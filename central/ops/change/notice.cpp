@@ -61,11 +61,11 @@ void notify(
     if (settings.webhooks.empty() && settings.slack_webhooks.empty()) {
         return;
     }
-    const Change found = fold(record);
+    const Change change = fold(record);
     const std::map<std::string, std::string> words{
-        {"change", found.id},
-        {"title", found.planned().title},
-        {"database", found.planned().database},
+        {"change", change.id},
+        {"title", change.planned().title},
+        {"database", change.planned().database},
         {"who", revision::who()},
         {"detail", detail}};
     const auto own = settings.texts.find(event);
@@ -79,7 +79,7 @@ void notify(
         {"database", words.at("database")},
         {"who", words.at("who")},
         {"detail", detail},
-        {"window", found.planned().window}};
+        {"window", change.planned().window}};
     Json told = Json::array();
     const auto tell = [&](const std::string& url, const Json& body) {
         const std::string why = post_json(url, json_text(body));
@@ -102,14 +102,14 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
     if (!has_table(session, "tapline.setting")) {
         return;
     }
-    const Change found = fold(record);
-    const Window& window = found.planned().window;
-    if (is_over(found.state) || window.from.empty()) {
+    const Change change = fold(record);
+    const Window& window = change.planned().window;
+    if (is_over(change.state) || window.from.empty()) {
         session.run("DELETE FROM tapline.setting WHERE key = 'planned_window'");
         return;
     }
     const std::string text = ascii_json_text(Json{
-        {"title", found.planned().title}, {"from", window.from}, {"until", window.until}});
+        {"title", change.planned().title}, {"from", window.from}, {"until", window.until}});
     session.query(
         "INSERT INTO tapline.setting (key, value) VALUES ('planned_window', $1) "
         "ON CONFLICT (key) DO UPDATE SET value = excluded.value, updated_at = now()",
@@ -118,14 +118,14 @@ void announce(const pg::ConnectOptions& connect, const Record& record) {
 }
 
 void send_due_reminder(const Settings& settings, Record& record) {
-    const Change found = fold(record);
-    const std::string& from = found.planned().window.from;
+    const Change change = fold(record);
+    const std::string& from = change.planned().window.from;
     // Both are ISO 8601 in UTC, which sorts by time.
     const auto opens_within = [&from](int hours) {
         return from < format_utc(system_clock().now_utc() + std::chrono::hours(hours));
     };
-    const int lead_hours = found.planned().conversion.empty() ? 24 : 7 * 24;
-    if (found.state > State::approved || opens_within(0) || !opens_within(lead_hours)) {
+    const int lead_hours = change.planned().conversion.empty() ? 24 : 7 * 24;
+    if (change.state > State::approved || opens_within(0) || !opens_within(lead_hours)) {
         return;
     }
     const auto event = opens_within(24) ? EventKind::soon : EventKind::ahead;

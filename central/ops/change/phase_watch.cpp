@@ -24,10 +24,10 @@ WHERE c.relkind = 'i' AND n.nspname !~ '^(pg_|tapline$|tapline_rekey)'
 constexpr int connection_tries = 3;
 
 /// One try a second.
-pg::Session connect_within(const Site& site, std::int64_t tries) {
+pg::Session connect_within(const ChangeContext& context, std::int64_t tries) {
     for (;;) {
         try {
-            return pg::Session(site.connect);
+            return pg::Session(context.connect);
         } catch (const Error&) {
             if (--tries <= 0) {
                 throw;
@@ -72,8 +72,9 @@ Json stored_baseline(const Record& own) {
 
 }  // namespace
 
-PhaseWatch::PhaseWatch(const Site& site, Record& record) : site_(site), record_(record) {
-    pg::Session session(site.connect);
+PhaseWatch::PhaseWatch(const ChangeContext& context, Record& record)
+    : context_(context), record_(record) {
+    pg::Session session(context.connect);
     if (const Json stored = stored_baseline(record); stored.is_null()) {
         baseline_ = Meter().read(health(session));
         baseline_.index_bytes = index_sizes(session, {});
@@ -91,12 +92,13 @@ PhaseWatch::PhaseWatch(const Site& site, Record& record) : site_(site), record_(
 Health PhaseWatch::health(pg::Session& session) const {
     return measure_counters(
         session,
-        site_.metrics.empty() ? "" : fetch("http://" + site_.metrics + "/metrics").value_or("")
+        context_.metrics.empty() ? ""
+                                 : fetch("http://" + context_.metrics + "/metrics").value_or("")
     );
 }
 
 Verdict PhaseWatch::observe(Moment moment) {
-    pg::Session session = connect_within(site_, connection_tries);
+    pg::Session session = connect_within(context_, connection_tries);
     session.run("SET max_parallel_workers_per_gather = 0; SET lock_timeout = '10s'");
     auto position = rekey::find_position(session);
     if (!position) {
@@ -110,15 +112,15 @@ Verdict PhaseWatch::observe(Moment moment) {
     }
     Figures now = meter_.read(counters);
     now.index_bytes = index_sizes(session, position->conversion);
-    Verdict verdict = compare(baseline_, now, site_.settings);
-    const auto slice = moment == Moment::after_steps ? std::nullopt : std::optional(looks_++);
+    Verdict verdict = compare(baseline_, now, context_.settings);
+    const auto slice = moment == Moment::after_steps ? std::nullopt : std::optional(polls_++);
     for (const rekey::Remark& finding : rekey::broken_integrity(session, *position, slice)) {
-        verdict.add(site_.settings.rekey.broken, finding.table, ": " + finding.message);
+        verdict.add(context_.settings.rekey.broken, finding.table, ": " + finding.message);
     }
     return verdict;
 }
 
-void PhaseWatch::look(Moment moment) {
+void PhaseWatch::inspect(Moment moment) {
     verdict_ = {};
     try {
         verdict_ = observe(moment);
@@ -126,57 +128,59 @@ void PhaseWatch::look(Moment moment) {
         // The change must not close without its one full check.
         const Reaction blind = moment == Moment::after_steps ? Reaction::ask : Reaction::warn;
         verdict_.add(
-            error.code() == "connect_failed" ? site_.settings.rekey.refused : blind,
+            error.code() == "connect_failed" ? context_.settings.rekey.refused : blind,
             "the database can't be queried",
-            ": " + without_rows(error.what())
+            ": " + strip_error_detail(error.what())
         );
     }
     halt_ = verdict_.reaction >= Reaction::ask;
     const std::lock_guard lock(record_mutex_);
     if (hourly_.is_due()) {
-        told_.clear();
-        notify(site_.settings, record_, "progress", phase_);
+        reported_.clear();
+        notify(context_.settings, record_, "progress", phase_);
     }
-    const std::size_t known = told_.size();
-    told_.insert(verdict_.subjects.begin(), verdict_.subjects.end());
-    if (halt_ || told_.size() > known) {
+    const std::size_t known = reported_.size();
+    reported_.insert(verdict_.subjects.begin(), verdict_.subjects.end());
+    if (halt_ || reported_.size() > known) {
         const char* word = reaction_words[static_cast<int>(verdict_.reaction)];
         const std::string text = fmt::format("{}: {}", word, joined(verdict_.reasons, "; "));
         record_.add(EventKind::watched, {{"advice", word}, {"reasons", verdict_.reasons}});
         std::cerr << text + "\n";
-        notify(site_.settings, record_, "watch", text);
+        notify(context_.settings, record_, "watch", text);
     }
 }
 
-void PhaseWatch::look_until(Moment moment, const std::function<bool()>& over) {
+void PhaseWatch::poll_until(Moment moment, const std::function<bool()>& over) {
     auto last = std::chrono::steady_clock::now();
     while (!halt_ && !over()) {
         if (std::chrono::steady_clock::now() - last >=
-            std::chrono::seconds(site_.settings.rekey.every_s)) {
-            look(moment);
+            std::chrono::seconds(context_.settings.rekey.every_s)) {
+            inspect(moment);
             last = std::chrono::steady_clock::now();
         }
         std::this_thread::sleep_for(std::chrono::milliseconds(50));
-        halt_ = halt_ || *site_.run.stop;
+        halt_ = halt_ || *context_.run.stop;
     }
 }
 
 std::jthread PhaseWatch::beside_steps() {
-    pg::Session session(site_.connect);
+    pg::Session session(context_.connect);
     meter_ = Meter(health(session));
     return std::jthread([this](const std::stop_token& over) {
         try {
-            look_until(Moment::beside_steps, [&over] { return over.stop_requested(); });
+            poll_until(Moment::beside_steps, [&over] { return over.stop_requested(); });
         } catch (const std::exception& error) {
-            verdict_.add(Reaction::ask, "monitoring has failed: ", without_rows(error.what()));
+            verdict_.add(
+                Reaction::ask, "monitoring has failed: ", strip_error_detail(error.what())
+            );
             halt_ = true;
         }
     });
 }
 
-void PhaseWatch::look_at_everything() {
+void PhaseWatch::inspect_everything() {
     if (!objection()) {
-        look(Moment::after_steps);
+        inspect(Moment::after_steps);
     }
     if (const auto error = objection()) {
         throw Error(*error);
@@ -185,16 +189,16 @@ void PhaseWatch::look_at_everything() {
 
 void PhaseWatch::watch(std::chrono::seconds length) {
     {
-        pg::Session session(site_.connect);
+        pg::Session session(context_.connect);
         meter_ = Meter(health(session));
     }
     std::cerr << fmt::format(
         "monitoring the bar for {} s; Ctrl-C closes the change now\n", length.count()
     );
     const auto end = std::chrono::steady_clock::now() + length;
-    look_until(Moment::later, [end] { return std::chrono::steady_clock::now() >= end; });
+    poll_until(Moment::later, [end] { return std::chrono::steady_clock::now() >= end; });
     if (!halt_) {
-        look(Moment::later);
+        inspect(Moment::later);
     }
     if (const auto error = objection()) {
         throw Error(*error);
@@ -224,13 +228,13 @@ void PhaseWatch::react(std::chrono::seconds patience) {
     if (verdict_.reaction < Reaction::back_phase) {
         return;
     }
-    pg::Session session = connect_within(site_, patience.count());
+    pg::Session session = connect_within(context_, patience.count());
     if (const auto position = rekey::find_position(session)) {
         const std::size_t phases = verdict_.reaction == Reaction::back_all ? position->whole : 1;
-        take_phases_back(
-            site_,
+        roll_back_phases(
+            context_,
             record_,
-            {Way::downgrade,
+            {RollbackMethod::downgrade,
              joined(verdict_.reasons, "; "),
              RollbackOption::none,
              rekey::step_before(*position, phases)}

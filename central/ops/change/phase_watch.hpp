@@ -18,7 +18,7 @@ namespace tapline::change {
 class PhaseWatch {
   public:
     /// Takes the baseline from the conversion's earlier runs, or measures it, and records it.
-    PhaseWatch(const Site& site, Record& record);
+    PhaseWatch(const ChangeContext& context, Record& record);
 
     /// Looks from a thread of its own, because one index build may take hours. Until the result is
     /// destroyed, the caller uses only halt(), and the record only under record_mutex().
@@ -30,13 +30,13 @@ class PhaseWatch {
     [[nodiscard]] std::mutex& record_mutex() { return record_mutex_; }
 
     /// Reads every row. Throws the objection, as watch() does.
-    void look_at_everything();
+    void inspect_everything();
     void watch(std::chrono::seconds length);
 
     /// Error{data, "decide" or "taken_back"} once a verdict has ended the run.
     [[nodiscard]] std::optional<Error> objection() const;
     /// Takes back what the verdict names, if anything. patience: for a server that refuses
-    /// connections. Throws as take_phases_back.
+    /// connections. Throws as roll_back_phases.
     void react(std::chrono::seconds patience);
 
   private:
@@ -44,18 +44,18 @@ class PhaseWatch {
 
     [[nodiscard]] Health health(pg::Session& session) const;
     [[nodiscard]] Verdict observe(Moment moment);
-    void look(Moment moment);
-    void look_until(Moment moment, const std::function<bool()>& over);
+    void inspect(Moment moment);
+    void poll_until(Moment moment, const std::function<bool()>& over);
 
-    const Site& site_;
+    const ChangeContext& context_;
     Record& record_;
     std::mutex record_mutex_;
     Figures baseline_;
     Meter meter_;
     Verdict verdict_;
-    std::set<std::string> told_;  ///< subjects, since the last hourly notice
-    std::string phase_;           ///< at the last look
-    std::int64_t looks_ = 0;
+    std::set<std::string> reported_;  ///< subjects, since the last hourly notice
+    std::string phase_;               ///< at the last look
+    std::int64_t polls_ = 0;
     Hourly hourly_;
     std::atomic<bool> halt_ = false;
 };

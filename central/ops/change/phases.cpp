@@ -36,16 +36,18 @@ class OpenBar final : public revision::Company {
     void before_last_pages() override {}
 };
 
-void retreat_to(const Site& site, const Plan& plan, const std::string& target) {
+void downgrade_phases_to(
+    const ChangeContext& context, const Plan& plan, const std::string& target
+) {
     OpenBar bar;
-    revision::RunOptions run = site.run;
+    revision::RunOptions run = context.run;
     run.company = &bar;
     run.discard_rows = true;  // of the maps, which the caller has looked at
     rekey::retreat(planned_files(plan), run, target);
 }
 
-void require_no_drift(const Site& site, const Plan& plan) {
-    if (const auto drift = drift_of(planned_files(plan), plan, site.connect); !drift.empty()) {
+void require_no_drift(const ChangeContext& context, const Plan& plan) {
+    if (const auto drift = drift_of(planned_files(plan), plan, context.connect); !drift.empty()) {
         throw Error(
             ErrorKind::data,
             "drift",
@@ -94,17 +96,18 @@ std::string progress_of(const pg::ConnectOptions& connect) {
 }
 
 /// One change's part of a rollback of phases. The constructor refuses one that isn't proven.
-class Retreat {
+class PhaseRollback {
   public:
-    Retreat(const Site& site, Record& record, RollbackStarted rollback)
-        : site_(site),
+    PhaseRollback(const ChangeContext& context, Record& record, RollbackStarted rollback)
+        : context_(context),
           record_(record),
           plan_(fold(record).planned()),
           rollback_(std::move(rollback)),
           target_(rollback_.target.value()),
           partly_(has_step(plan_, target_)) {
-        pg::Session session(site.connect);
-        if (const WayBack way = choose_way_back(session, record, false); way.way == Way::restore) {
+        pg::Session session(context.connect);
+        if (const RollbackStrategy way = choose_rollback_strategy(session, record, false);
+            way.way == RollbackMethod::restore) {
             throw Error(
                 ErrorKind::refused,
                 "no_way_back",
@@ -118,24 +121,24 @@ class Retreat {
 
     void begin() const { record_.add(EventKind::recovering, rollback_); }
 
-    void go() const { retreat_to(site_, plan_, partly_ ? target_ : start_of(plan_)); }
+    void go() const { downgrade_phases_to(context_, plan_, partly_ ? target_ : start_of(plan_)); }
 
     /// The same, but a failure that changed nothing leaves the change in its earlier state.
-    void go_or_stay() const {
-        const std::string before = progress_of(site_.connect);
+    void run_or_record_refusal() const {
+        const std::string before = progress_of(context_.connect);
         try {
             go();
         } catch (const Error& error) {
-            if (!before.empty() && progress_of(site_.connect) == before) {
-                record_.add(EventKind::stays, {{"why", without_rows(error.what())}});
+            if (!before.empty() && progress_of(context_.connect) == before) {
+                record_.add(EventKind::stays, {{"why", strip_error_detail(error.what())}});
             }
             throw;
         }
     }
 
     void check() const {
-        end_hold(site_.connect, record_.id());
-        require_no_drift(site_, plan_);
+        end_hold(context_.connect, record_.id());
+        require_no_drift(context_, plan_);
     }
 
     void end() const {
@@ -147,10 +150,10 @@ class Retreat {
             );
         } else {
             record_.add(EventKind::recovered, {{"way", "downgrade"}});
-            announce(site_.connect, record_);
+            announce(context_.connect, record_);
         }
         notify(
-            site_.settings,
+            context_.settings,
             record_,
             partly_ ? "failed" : "recovered",
             partly_ ? message : rollback_.why
@@ -158,7 +161,7 @@ class Retreat {
     }
 
   private:
-    const Site& site_;
+    const ChangeContext& context_;
     Record& record_;
     Plan plan_;
     RollbackStarted rollback_;
@@ -192,38 +195,44 @@ void place_phases(
     plan.writes.clear();
 }
 
-void take_conversion_back(
-    const Site& site, const Change& change, const std::vector<std::string>& lose
+void roll_back_conversion(
+    const ChangeContext& context, const Change& change, const std::vector<std::string>& lose
 ) {
     const Plan& plan = change.planned();
-    pg::Session session(site.connect);
+    pg::Session session(context.connect);
     const rekey::Conversion conversion = rekey::position_of(session).conversion;
     if (const std::string maps = conversion.steps().front();
         has_step(plan, maps) && !has_item(lose, conversion.schema())) {
         refuse_to_lose_keys(session, conversion);
-        retreat_to(site, plan, maps);
+        downgrade_phases_to(context, plan, maps);
         refuse_to_lose_keys(session, conversion);  // only now can no program add one
     }
-    retreat_to(site, plan, start_of(plan));
-    end_hold(site.connect, change.id);  // of a killed run with --hold-all
-    require_no_drift(site, plan);
+    downgrade_phases_to(context, plan, start_of(plan));
+    end_hold(context.connect, change.id);  // of a killed run with --hold-all
+    require_no_drift(context, plan);
 }
 
-void take_phases_back(const Site& site, Record& record, const RollbackStarted& rollback) {
-    const Retreat retreat(site, record, rollback);
+void roll_back_phases(
+    const ChangeContext& context, Record& record, const RollbackStarted& rollback
+) {
+    const PhaseRollback retreat(context, record, rollback);
     retreat.begin();
-    retreat.go_or_stay();
+    retreat.run_or_record_refusal();
     retreat.check();
     retreat.end();
 }
 
-void take_phases_back(
-    const Site& site, Record& later, Record& earlier, Lock& lock, const RollbackStarted& rollback
+void roll_back_phases(
+    const ChangeContext& context,
+    Record& later,
+    Record& earlier,
+    Lock& lock,
+    const RollbackStarted& rollback
 ) {
-    const Retreat first(site, later, rollback);
-    const Retreat second(site, earlier, rollback);
+    const PhaseRollback first(context, later, rollback);
+    const PhaseRollback second(context, earlier, rollback);
     first.begin();
-    first.go_or_stay();
+    first.run_or_record_refusal();
     first.check();
     // One of the records must hold the target at every moment. Otherwise a command that is repeated
     // after a kill would count its phases again from here.
@@ -235,7 +244,7 @@ void take_phases_back(
     second.end();
 }
 
-PhasesBack find_phases(pg::Session& session, const Record& record, RollbackOption option) {
+PhaseRollbackPlan find_phases(pg::Session& session, const Record& record, RollbackOption option) {
     const Change change = fold(record);
     const Plan& plan = change.planned();
     const auto refuse = [&](const char* reason) {
@@ -260,7 +269,8 @@ PhasesBack find_phases(pg::Session& session, const Record& record, RollbackOptio
     if (begun.empty() && target == rekey::step_before(*position, 0)) {
         throw refuse("only the conversion's key maps are left");
     }
-    const RollbackStarted rollback{Way::downgrade, legacy::reason_for(option), option, target};
+    const RollbackStarted rollback{
+        RollbackMethod::downgrade, legacy::reason_for(option), option, target};
     if (has_step(plan, target) || target == start_of(plan)) {
         return {rollback, ""};
     }

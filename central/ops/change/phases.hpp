@@ -1,5 +1,5 @@
 // A change that consists of generated phases of a key conversion (docs/rekey.md). These leave the
-// old columns alone, so it needs no hold, and its way back needn't compare rows under a lock.
+// old columns alone, so it needs no hold, and its rollback needn't compare rows under a lock.
 #pragma once
 
 #include <string>
@@ -16,29 +16,35 @@ void place_phases(
     const revision::LineageSet& set, const std::vector<revision::PartStep>& steps, Plan& plan
 );
 
-/// The whole way back. Throws Error{refused, "would_be_lost"} for uuids that programs chose, unless
+/// The whole rollback. Throws Error{refused, "would_be_lost"} for uuids that programs chose, unless
 /// `lose` names the conversion's schema, Error{data, "drift"}, and as rekey::retreat.
-void take_conversion_back(
-    const Site& site, const Change& change, const std::vector<std::string>& lose
+void roll_back_conversion(
+    const ChangeContext& context, const Change& change, const std::vector<std::string>& lose
 );
 
 /// Back to the target, or to where the change began if the target is below that; records and
 /// announces it. Throws Error{refused, "no_way_back"} without a proven downgrade, and as above.
-void take_phases_back(const Site& site, Record& record, const RollbackStarted& rollback);
-
-/// The same for a target that lies in the earlier of two changes.
-void take_phases_back(
-    const Site& site, Record& later, Record& earlier, Lock& lock, const RollbackStarted& rollback
+void roll_back_phases(
+    const ChangeContext& context, Record& record, const RollbackStarted& rollback
 );
 
-struct PhasesBack {
+/// The same for a target that lies in the earlier of two changes.
+void roll_back_phases(
+    const ChangeContext& context,
+    Record& later,
+    Record& earlier,
+    Lock& lock,
+    const RollbackStarted& rollback
+);
+
+struct PhaseRollbackPlan {
     RollbackStarted rollback;
     std::string earlier_change;  ///< that has one of the phases; empty: none
 };
 
 /// Plans the rollback of the newest one or two phases. Changes nothing. Throws
 /// Error{refused, "no_such_phase"}.
-[[nodiscard]] PhasesBack find_phases(
+[[nodiscard]] PhaseRollbackPlan find_phases(
     pg::Session& session, const Record& record, RollbackOption option
 );
 

@@ -282,7 +282,7 @@ void add_written_tables(
     }
 }
 
-/// Tables of the bar whose rows a step writes, by its id and as SQL has their names: a way back
+/// Tables of the bar whose rows a step writes, by its id and as SQL has their names: a rollback
 /// tells those writes from others' (external_write_tracker.hpp).
 Writes written_tables(pg::Session& session, const Json& statements) {
     Writes all;

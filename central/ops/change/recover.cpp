@@ -27,13 +27,13 @@ void report_retained_copy(pg::Session& session, const std::string& copy) {
 }  // namespace
 
 Restored roll_back(
-    const Site& site,
+    const ChangeContext& context,
     const RollbackRequest& request,
     pg::Session& session,
     Record& record,
-    const WayBack& choice
+    const RollbackStrategy& choice
 ) {
-    withdraw_cut_restore(site.connect, record);
+    withdraw_interrupted_restore(context.connect, record);
     const auto option = request.by_restore ? RollbackOption::restore : RollbackOption::none;
     record.add(
         EventKind::recovering,
@@ -42,23 +42,25 @@ Restored roll_back(
     );
     const std::string heads = backup::heads_of(session);
     // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
-    const std::string half_done = choice.way == Way::restore ? half_done_step(session) : "";
+    const std::string half_done =
+        choice.way == RollbackMethod::restore ? half_done_step(session) : "";
     const Change change = fold(record);
     try {
         Restored restored;
         Losses losses(change, record, request.lose);
-        losses.go_on_from(heads);
-        if (choice.way == Way::downgrade && !change.planned().conversion.empty()) {
-            take_conversion_back(site, change, request.lose);
-        } else if (choice.way == Way::downgrade) {
-            step_back(site, request.hold, record, change, losses);
+        losses.resume_from(heads);
+        if (choice.way == RollbackMethod::downgrade && !change.planned().conversion.empty()) {
+            roll_back_conversion(context, change, request.lose);
+        } else if (choice.way == RollbackMethod::downgrade) {
+            roll_back_by_downgrade(context, request.hold, record, change, losses);
         } else {
-            restored = restore_in_place(site, {request.hold, request.charge_again}, record, losses);
+            restored =
+                restore_in_place(context, {request.hold, request.charge_again}, record, losses);
         }
         return restored;
     } catch (const Error& error) {
-        if (is_untouched(site.connect, heads, half_done)) {
-            record.add(EventKind::stays, {{"why", without_rows(error.what())}});
+        if (is_untouched(context.connect, heads, half_done)) {
+            record.add(EventKind::stays, {{"why", strip_error_detail(error.what())}});
         }
         report_retained_copy(session, copy_name(change));
         throw;
@@ -66,9 +68,9 @@ Restored roll_back(
 }
 
 Restored clean_up_without_rollback(
-    const pg::ConnectOptions& connect, Record& record, const WayBack& choice
+    const pg::ConnectOptions& connect, Record& record, const RollbackStrategy& choice
 ) {
-    withdraw_cut_restore(connect, record);
+    withdraw_interrupted_restore(connect, record);
     end_hold(connect, record.id());
     return choice.swapped ? restored_before(record) : Restored();
 }

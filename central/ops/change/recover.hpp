@@ -18,16 +18,16 @@ struct RollbackRequest {
 /// Records the attempt, then downgrades or restores. A failure that changed nothing leaves the
 /// change in its earlier state.
 [[nodiscard]] Restored roll_back(
-    const Site& site,
+    const ChangeContext& context,
     const RollbackRequest& request,
     pg::Session& session,
     Record& record,
-    const WayBack& choice
+    const RollbackStrategy& choice
 );
 
 /// Ends what a killed process left open, when no step has to be undone.
 [[nodiscard]] Restored clean_up_without_rollback(
-    const pg::ConnectOptions& connect, Record& record, const WayBack& choice
+    const pg::ConnectOptions& connect, Record& record, const RollbackStrategy& choice
 );
 
 /// Retries the pours that the rolled-back schema refused, and returns how many left quarantine.

@@ -80,12 +80,12 @@ void must_settle(const pg::ConnectOptions& connect) {
 
 /// Down to where the change begins and up again: what a downgrade loses is seen in the rows.
 /// -> why not; empty: it is proven
-std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
+std::string verify_downgrade(const RehearsedCopy& copy, const Before& before) {
     std::string why;
     try {
         revision::RunOptions down = copy.run;
         down.discard_rows |= !copy.plan.conversion.empty();  // those of its own maps
-        take_down(copy.plan, copy.plan.begins_at, down);
+        downgrade_to(copy.plan, copy.plan.begins_at, down);
         const auto lost = backup::differences(before.rows, bar_sums(copy), true);
         if (!lost.empty()) {
             why = "the rows differ after the downgrade: " + lost.front();
@@ -98,7 +98,7 @@ std::string try_way_back(const RehearsedCopy& copy, const Before& before) {
         if (error.kind() == ErrorKind::unreachable) {
             throw;
         }
-        why = without_rows(error.what());
+        why = strip_error_detail(error.what());
     }
     return why;
 }
@@ -147,9 +147,9 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     must_settle(copy.run.connect);
     result.drift = drift_of(copy.set, copy.plan, copy.maker);
     result.smoke = smoke_failures(copy.plan.settings.smoke, copy.run.connect);
-    result.why_no_way_back = brings_tapline(copy.plan) ? "the change installs tapline itself"
-                                                       : try_way_back(copy, before);
-    result.way_back_proven = result.why_no_way_back.empty();
+    result.downgrade_failure = brings_tapline(copy.plan) ? "the change installs tapline itself"
+                                                         : verify_downgrade(copy, before);
+    result.downgrade_proven = result.downgrade_failure.empty();
     // Last, because it leaves pours.
     result.replayed = replay(copy.run.connect);
     const bool served = std::ranges::none_of(result.replayed, &ReplayedPours::broken);

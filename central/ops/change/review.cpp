@@ -118,10 +118,10 @@ std::vector<std::string> lint_allowances(const Record& record, const Json& steps
     return allowances;
 }
 
-std::map<std::string, std::int64_t> rehearsed_ms(const Change& found) {
+std::map<std::string, std::int64_t> rehearsed_ms(const Change& change) {
     std::map<std::string, std::int64_t> times;
-    if (found.rehearsal) {
-        for (const TimedStep& step : found.rehearsal->steps) {
+    if (change.rehearsal) {
+        for (const TimedStep& step : change.rehearsal->steps) {
             times[step.id] = step.ms;
         }
     }
@@ -159,11 +159,11 @@ std::string grants_and_lint_text(const Plan& plan) {
     return text;
 }
 
-std::string way_back_text(const Change& found) {
-    if (!found.rehearsal) {
+std::string rollback_text(const Change& change) {
+    if (!change.rehearsal) {
         return "rollback: known once a rehearsal has passed\n";
     }
-    if (found.rehearsal->way_back_proven) {
+    if (change.rehearsal->downgrade_proven) {
         return "rollback: a downgrade, proven on restored rows\n  it drops any data that others "
                "write into the tables and columns that this change adds\n";
     }
@@ -171,8 +171,8 @@ std::string way_back_text(const Change& found) {
         "rollback: a restore, {} s in the rehearsal ({})\n"
         "  it keeps pours and new rows of the tables in `carry`; other edits since the run are "
         "listed and lost\n",
-        (found.rehearsal->restore_ms + 999) / 1'000,
-        printable_message(found.rehearsal->why_no_way_back)
+        (change.rehearsal->restore_ms + 999) / 1'000,
+        printable_message(change.rehearsal->downgrade_failure)
     );
 }
 
@@ -192,14 +192,14 @@ std::string fenced_section(const char* title, const char* language, const std::s
 
 }  // namespace
 
-std::string review_text(const Record& record, const Change& found) {
+std::string review_text(const Record& record, const Change& change) {
     const Json steps = read_planned_steps(record);
     if (steps.is_null()) {
         return {};
     }
-    const auto times = rehearsed_ms(found);
-    std::string text = stamp_text(found.planned());
-    if (found.planned().keeps_alembic) {
+    const auto times = rehearsed_ms(change);
+    std::string text = stamp_text(change.planned());
+    if (change.planned().keeps_alembic) {
         text += "the bar's tables and alembic_version are left to the bar's own Alembic\n";
     }
     std::vector<std::string> own;
@@ -215,28 +215,28 @@ std::string review_text(const Record& record, const Change& found) {
             continue;
         }
         text += fmt::format("{}{}\n", id, took);
-        text += statements_text(step.at("statements"), found.planned(), id);
+        text += statements_text(step.at("statements"), change.planned(), id);
     }
     if (!own.empty()) {
         text += fmt::format(
             "{}{}: tapline's own tables{}\n",
             own.size() > 1 ? own.front() + " to " : "",
             own.back(),
-            found.rehearsal ? fmt::format(", {} ms in the rehearsal", own_ms) : ""
+            change.rehearsal ? fmt::format(", {} ms in the rehearsal", own_ms) : ""
         );
     }
-    text += grants_and_lint_text(found.planned());
-    for (const std::string& line : found.planned().kept_in_hold) {
+    text += grants_and_lint_text(change.planned());
+    for (const std::string& line : change.planned().kept_in_hold) {
         text += printable(line) + "\n";
     }
     for (const std::string& allowance : lint_allowances(record, steps)) {
         text += fmt::format("lint was silenced: {}\n", printable(allowance));
     }
-    return text + way_back_text(found) + found.several_roles();
+    return text + rollback_text(change) + change.several_roles();
 }
 
-std::string review_sections(const Record& record, const Change& found) {
-    return fenced_section("Locks and rollback", "", review_text(record, found)) +
+std::string review_sections(const Record& record, const Change& change) {
+    return fenced_section("Locks and rollback", "", review_text(record, change)) +
            fenced_section("SQL", "sql", read_record_file(record.directory() / "plan.sql"));
 }
 

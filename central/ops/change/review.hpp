@@ -10,10 +10,10 @@ namespace tapline::change {
 
 /// Of one that hasn't run. Empty where its record lacks the statements. Revisions of tapline's own
 /// are one line each.
-[[nodiscard]] std::string review_text(const Record& record, const Change& found);
+[[nodiscard]] std::string review_text(const Record& record, const Change& change);
 
 /// The same and the whole SQL as it was planned, in Markdown for the report.
-[[nodiscard]] std::string review_sections(const Record& record, const Change& found);
+[[nodiscard]] std::string review_sections(const Record& record, const Change& change);
 
 /// Returns the warnings of all steps except tapline's own.
 [[nodiscard]] LockWarnings lock_warnings(const Record& record);

@@ -37,7 +37,7 @@ Record record_plan(
 }
 
 Rehearsal rehearse_on_backup(
-    const Site& site, Record& record, const OpenScratchServer& open_server
+    const ChangeContext& context, Record& record, const OpenScratchServer& open_server
 ) {
     const Change change = fold(record);
     const Plan& plan = change.planned();
@@ -45,16 +45,16 @@ Rehearsal rehearse_on_backup(
     if (!steps_to_do(plan, set, plan.begins_at)) {
         refuse_other_plan(change);
     }
-    const backup::Store store(site.backups);
+    const backup::Store store(context.backups);
     const backup::Manifest manifest = backup_to_rehearse(store, plan);
-    backup::Work work = site.work;
+    backup::Work work = context.work;
     work.say("restoring " + manifest.id);
     const ScratchServer server = open_server();
     const auto database = backup::make_trial_database(server.place, manifest);
     work.connect = database->connect();
     const auto restore_time =
-        backup::restore_into(store, manifest, work, site.restore_jobs, server.place.purpose);
-    RehearsedCopy copy{plan, set, site.run, database->connect()};
+        backup::restore_into(store, manifest, work, context.restore_jobs, server.place.purpose);
+    RehearsedCopy copy{plan, set, context.run, database->connect()};
     copy.run.connect = server.connect_as_operator(*database);
     Rehearsal result;
     try {
@@ -64,9 +64,9 @@ Rehearsal rehearse_on_backup(
             throw;
         }
         // The record gets the first line only, because the others may quote rows.
-        result.error = without_rows(error.what());
+        result.error = strip_error_detail(error.what());
         if (result.error != error.what()) {
-            site.tell(Error(error.kind(), error.code(), error.what(), ""));
+            context.report_error(Error(error.kind(), error.code(), error.what(), ""));
         }
     }
     for (const auto& [name, sum] : manifest.tables) {
@@ -80,15 +80,15 @@ Rehearsal rehearse_on_backup(
 }
 
 RunResult run_confirmed(
-    const Site& site,
+    const ChangeContext& context,
     const MigrateOptions& options,
     Record& record,
     const revision::LineageSet& set,
     Lock& lock
 ) {
     const Change change = fold(record);
-    auto gates = measure_gates(
-        {site, change, set, std::chrono::minutes(options.hold.minutes), options.hold_all}
+    auto gates = evaluate_gates(
+        {context, change, set, std::chrono::minutes(options.hold.minutes), options.hold_all}
     );
     if (!std::ranges::all_of(gates, &Gate::open)) {
         std::cerr << gates_text(gates);
@@ -99,11 +99,11 @@ RunResult run_confirmed(
             "nothing was changed; the output above shows how to pass the gate"
         );
     }
-    withdraw_cut_restore(site.connect, record);
+    withdraw_interrupted_restore(context.connect, record);
     lock.work_on(record.id());
     record.add(EventKind::started, {{"gates", gates_json(gates)}});
-    notify(site.settings, record, "started");
-    return {migrate(site, options, record, set), std::move(gates)};
+    notify(context.settings, record, "started");
+    return {migrate(context, options, record, set), std::move(gates)};
 }
 
 }  // namespace tapline::change

@@ -32,7 +32,7 @@ using OpenScratchServer = std::function<ScratchServer()>;
 /// Rehearses on the newest verified backup and records the result, also a failure. Throws
 /// Error{refused, "no_backup" | "plan_changed"}.
 [[nodiscard]] Rehearsal rehearse_on_backup(
-    const Site& site, Record& record, const OpenScratchServer& open_server
+    const ChangeContext& context, Record& record, const OpenScratchServer& open_server
 );
 
 struct RunResult {
@@ -43,7 +43,7 @@ struct RunResult {
 /// Runs a change that the operator has confirmed; the caller holds the DatabaseLock. Hours may have
 /// passed at the prompt, so the gates are checked again: Error{refused, "gate_shut"}.
 [[nodiscard]] RunResult run_confirmed(
-    const Site& site,
+    const ChangeContext& context,
     const MigrateOptions& options,
     Record& record,
     const revision::LineageSet& set,

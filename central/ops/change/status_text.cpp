@@ -23,13 +23,13 @@ namespace tapline::change {
 
 namespace {
 
-struct PlaceInPlan {
+struct PlanProgress {
     std::string words;
     bool half_changed = false;
     bool half_rolled_back = false;  ///< a step's downgrade is half done, so no run can start
 };
 
-bool is_on_its_way_down(pg::Session& session, const std::string& step) {
+bool is_half_downgraded(pg::Session& session, const std::string& step) {
     return std::ranges::any_of(
         std::array{revision::LineageName::app, revision::LineageName::tapline},
         [&](revision::LineageName lineage) {
@@ -40,13 +40,13 @@ bool is_on_its_way_down(pg::Session& session, const std::string& step) {
 }
 
 /// How far the database has come in the plan. The record of a killed run can't know that.
-PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
+PlanProgress read_plan_progress(const Connect& connect, const Plan& plan) {
     try {
         pg::Session session(connect());
         require_planned_database(session, plan);
         if (const std::string half = half_done_step(session); !half.empty()) {
             return {
-                fmt::format("in the middle of {}", half), true, is_on_its_way_down(session, half)};
+                fmt::format("in the middle of {}", half), true, is_half_downgraded(session, half)};
         }
         const revision::LineageSet set = planned_files(plan);
         if (!has_planned_steps(plan, set)) {
@@ -67,7 +67,7 @@ PlaceInPlan place_of(const Connect& connect, const Plan& plan) {
             fmt::format("between two steps: {} of {} are left", left->size(), plan.steps.size()),
             true};
     } catch (const Error& error) {
-        return {"unknown, because it can't be queried: " + without_rows(error.what())};
+        return {"unknown, because it can't be queried: " + strip_error_detail(error.what())};
     }
 }
 
@@ -105,31 +105,31 @@ std::string hold_of(const Connect& connect) {
     }
 }
 
-void add_place_and_hold(
-    const Connect& connect, const Plan& plan, const PlaceInPlan& place, Standing& standing
+void add_progress_and_hold(
+    const Connect& connect, const Plan& plan, const PlanProgress& place, ChangeStatus& status
 ) {
-    standing.json["database_is"] = place.words;
-    standing.text += fmt::format("the database is {}\n", place.words);
+    status.json["database_is"] = place.words;
+    status.text += fmt::format("the database is {}\n", place.words);
     if (!plan.files.empty()) {
-        standing.text += fmt::format("its revision files are in {}\n", printable(plan.files));
+        status.text += fmt::format("its revision files are in {}\n", printable(plan.files));
     }
     if (const std::string hold = hold_of(connect); !hold.empty()) {
-        standing.json["hold"] = hold;
-        standing.text += fmt::format(
+        status.json["hold"] = hold;
+        status.text += fmt::format(
             "taps are on hold ({}) until the change is resumed or rolled back, or the hold "
             "expires. `hold close` releases them now, but pours may then be settled with partly "
             "migrated data\n",
             hold
         );
     } else if (!plan.writes.empty() && place.half_changed) {
-        standing.text +=
+        status.text +=
             "taps are not on hold, so pours are charged with prices and balances that may be only "
             "partly migrated; resume or roll back soon\n";
     }
 }
 
 /// A restore leaves the failed database, a refused restore its copy. Nothing removes them.
-void add_kept_databases(const Connect& connect, const Plan& plan, Standing& standing) {
+void add_retained_databases(const Connect& connect, const Plan& plan, ChangeStatus& status) {
     constexpr std::string_view kept_sql =
         "SELECT datname, pg_size_pretty(pg_database_size(oid)), format('DROP DATABASE %I', "
         "datname), current_date - to_date(substring(datname FROM "
@@ -146,7 +146,7 @@ void add_kept_databases(const Connect& connect, const Plan& plan, Standing& stan
                  {"size", row.text(1)},
                  {"age_days", days ? Json(*days) : Json()}}
             );
-            standing.text += fmt::format(
+            status.text += fmt::format(
                 "{} is kept, {}{}; when you no longer need it, run: {}\n",
                 row.text(0),
                 row.text(1),
@@ -157,14 +157,14 @@ void add_kept_databases(const Connect& connect, const Plan& plan, Standing& stan
     } catch (const Error&) {  // a change that is over is told of without its database, too
         return;
     }
-    standing.json["kept_databases"] = kept;
+    status.json["kept_databases"] = kept;
 }
 
 /// Some of these scripts wait for a later change, and after that nobody asks about theirs.
-void add_lost_files_of_others(const Record& record, Standing& standing) {
+void add_lost_files_of_others(const Record& record, ChangeStatus& status) {
     for (const std::string& id : others_with_lost_files(record)) {
-        standing.json["other_changes_with_lost_rows_files"].push_back(id);
-        standing.text += fmt::format(
+        status.json["other_changes_with_lost_rows_files"].push_back(id);
+        status.text += fmt::format(
             "a rollback of {0} saved SQL files that are still on disk: see `change status {0}`\n",
             printable(id)
         );
@@ -172,10 +172,10 @@ void add_lost_files_of_others(const Record& record, Standing& standing) {
 }
 
 /// Only losses that somebody has accepted already: nobody may be led to accept one unseen.
-std::string lose_options(const Change& found) {
+std::string lose_options(const Change& change) {
     std::string text;
     std::set<std::string> seen;
-    for (const auto& attempt : {found.interrupted, found.rollback}) {
+    for (const auto& attempt : {change.interrupted, change.rollback}) {
         for (const std::string& loss : attempt ? attempt->lose : std::vector<std::string>()) {
             if (seen.insert(loss).second) {
                 text += " --lose " + in_shell_quotes(printable(loss));
@@ -187,58 +187,58 @@ std::string lose_options(const Change& found) {
 
 /// Without the options of the first attempt, the second would take another way or be refused.
 /// Empty: no command of a person is unfinished.
-std::string finish_rollback(const Change& found) {
-    const auto& rollback = found.unfinished_rollback();
+std::string finish_rollback(const Change& change) {
+    const auto& rollback = change.unfinished_rollback();
     // A rollback of phases without an option was started by monitoring.
     if (!rollback || (rollback->target && rollback->option == RollbackOption::none)) {
         return {};
     }
     return fmt::format(
         "`change recover {}{}{}{}` finishes the rollback{}",
-        found.id,
+        change.id,
         rollback->option == RollbackOption::none ? "" : " " + to_cli_flags(rollback->option),
         rollback->charge_again ? " --charge-again" : "",
-        lose_options(found),
-        found.refusal.empty() ? "" : " (if it lists more losses, add the options that it prints)"
+        lose_options(change),
+        change.refusal.empty() ? "" : " (if it lists more losses, add the options that it prints)"
     );
 }
 
-std::string finish_half_done_rollback(const Change& found) {
-    if (std::string finish = finish_rollback(found); !finish.empty()) {
+std::string finish_half_done_rollback(const Change& change) {
+    if (std::string finish = finish_rollback(change); !finish.empty()) {
         return finish;
     }
-    return found.planned().conversion.empty()
-               ? fmt::format("`change recover {}` finishes the rollback", found.id)
+    return change.planned().conversion.empty()
+               ? fmt::format("`change recover {}` finishes the rollback", change.id)
                : fmt::format(
                      "`change recover {} --phases current` finishes the rollback of this phase",
-                     found.id
+                     change.id
                  );
 }
 
 /// Somebody has rolled back some phases of a key conversion on purpose.
-bool is_stepped_back_by_hand(const Change& found) {
-    return found.state == State::failed &&
-           found.failure.code == FailureCode::phases_undone_by_operator;
+bool were_phases_undone_by_operator(const Change& change) {
+    return change.state == State::failed &&
+           change.failure.code == FailureCode::phases_undone_by_operator;
 }
 
-void add_rollback_under_way(const Change& found, const std::string& way, Standing& standing) {
-    standing.text += fmt::format(
+void add_rollback_under_way(const Change& change, const std::string& way, ChangeStatus& status) {
+    status.text += fmt::format(
         "{} ({}) is being rolled back by {} since {}\n{}\n"
         "next: wait until the rollback has finished\n",
-        found.id,
-        found.planned().title,
-        printable(found.taken_back_by.who),
-        found.taken_back_by.at,
+        change.id,
+        change.planned().title,
+        printable(change.taken_back_by.who),
+        change.taken_back_by.at,
         way
     );
-    standing.json["next"] = "wait: it is being rolled back";
+    status.json["next"] = "wait: it is being rolled back";
 }
 
 /// -> what to do next
-std::string add_busy(const Holder& holder, Standing& standing) {
-    standing.json["busy"] = {
+std::string add_busy(const Holder& holder, ChangeStatus& status) {
+    status.json["busy"] = {
         {"verb", holder.verb}, {"who", holder.who}, {"since", holder.since}, {"pid", holder.pid}};
-    standing.text += holder.text() + "\n";
+    status.text += holder.text() + "\n";
     const bool may_ask =
         holder.change.empty() && (holder.verb == "run" || holder.verb == "recover");
     return may_ask ? "that command has changed nothing yet and may be waiting for its "
@@ -246,45 +246,47 @@ std::string add_busy(const Holder& holder, Standing& standing) {
                    : "wait for that command to end";
 }
 
-void add_rollback_attempts(const Change& found, Standing& standing) {
-    const bool unfinished = found.unfinished_rollback().has_value();
-    standing.json["rollback_unfinished"] = unfinished;
-    if (unfinished && found.state == State::closed) {
-        standing.text +=
+void add_rollback_attempts(const Change& change, ChangeStatus& status) {
+    const bool unfinished = change.unfinished_rollback().has_value();
+    status.json["rollback_unfinished"] = unfinished;
+    if (unfinished && change.state == State::closed) {
+        status.text +=
             "its rollback was interrupted and is unfinished: the change is still applied\n";
     }
-    if (!found.refusal.empty()) {
-        standing.json["rollback_refused"] = found.refusal;
-        standing.text +=
-            fmt::format("the last `change recover` changed nothing: {}\n", found.refusal);
+    if (!change.refusal.empty()) {
+        status.json["rollback_refused"] = change.refusal;
+        status.text +=
+            fmt::format("the last `change recover` changed nothing: {}\n", change.refusal);
     }
 }
 
-bool awaits_rehearsal(const Change& found) {
-    return found.state == State::planned && !found.is_stopped_by_rehearsal() &&
-           !is_blocked_by_lint(found.planned());
+bool awaits_rehearsal(const Change& change) {
+    return change.state == State::planned && !change.is_stopped_by_rehearsal() &&
+           !is_blocked_by_lint(change.planned());
 }
 
 void add_recorded_details(
-    const Record& record, const Change& found, bool is_alive, Standing& standing
+    const Record& record, const Change& change, bool is_alive, ChangeStatus& status
 ) {
-    if (found.state < State::running) {
-        standing.text += window_text(found.planned()) + review_text(record, found);
+    if (change.state < State::running) {
+        status.text += window_text(change.planned()) + review_text(record, change);
     }
-    if (found.is_stopped_by_rehearsal()) {
-        standing.json["rehearsal_failure"] = found.rehearsal_failure;
-        standing.text += fmt::format("the rehearsal FAILED: {}\n", found.rehearsal_failure);
+    if (change.is_stopped_by_rehearsal()) {
+        status.json["rehearsal_failure"] = change.rehearsal_failure;
+        status.text += fmt::format("the rehearsal FAILED: {}\n", change.rehearsal_failure);
     }
-    if (found.is_running() && is_alive) {
-        standing.text += activity_text(record);
+    if (change.is_running() && is_alive) {
+        status.text += activity_text(record);
     }
-    if (!found.failure.message.empty()) {
-        standing.json["failure"] = found.failure.message;
-        standing.text += fmt::format(
-            "{}{}\n", is_stepped_back_by_hand(found) ? "" : "it failed: ", found.failure.message
+    if (!change.failure.message.empty()) {
+        status.json["failure"] = change.failure.message;
+        status.text += fmt::format(
+            "{}{}\n",
+            were_phases_undone_by_operator(change) ? "" : "it failed: ",
+            change.failure.message
         );
     }
-    add_rollback_attempts(found, standing);
+    add_rollback_attempts(change, status);
 }
 
 }  // namespace
@@ -298,58 +300,58 @@ std::string after_failed_rehearsal(const std::string& id) {
     );
 }
 
-std::string next_among(const std::string& directory, const Change& found, bool cut) {
-    if (found.state == State::closed) {
-        if (const std::string newest = newest_begun(directory, found.planned());
-            newest != found.id) {
+std::string next_among(const std::string& directory, const Change& change, bool interrupted) {
+    if (change.state == State::closed) {
+        if (const std::string newest = newest_begun(directory, change.planned());
+            newest != change.id) {
             return fmt::format(
                 "nothing: the change is over. To roll it back, first roll back the later change {}",
                 newest
             );
         }
     }
-    return next_of(found, cut);
+    return next_of(change, interrupted);
 }
 
-std::string next_of(const Change& found, bool cut) {
-    if (const std::string finish = finish_rollback(found); !finish.empty()) {
-        return found.state == State::closed
+std::string next_of(const Change& change, bool interrupted) {
+    if (const std::string finish = finish_rollback(change); !finish.empty()) {
+        return change.state == State::closed
                    ? finish + "; to keep the change after all, do nothing"
                    : fmt::format(
                          "{}; only if you want to keep the change after all, run `change run {}`",
                          finish,
-                         found.id
+                         change.id
                      );
     }
-    if (is_stepped_back_by_hand(found)) {
+    if (were_phases_undone_by_operator(change)) {
         return fmt::format(
             "`change recover {0}` rolls back the rest; or, once the reason for the rollback is "
             "gone, `change run {0}` resumes the change",
-            found.id
+            change.id
         );
     }
-    if (cut) {
+    if (interrupted) {
         return fmt::format(
-            "`change run {0}` resumes the change, and `change recover {0}` rolls it back", found.id
+            "`change run {0}` resumes the change, and `change recover {0}` rolls it back", change.id
         );
     }
-    if (found.state < State::running && found.plan && is_blocked_by_lint(*found.plan)) {
+    if (change.state < State::running && change.plan && is_blocked_by_lint(*change.plan)) {
         return blocked_advice;
     }
-    if (found.is_stopped_by_rehearsal()) {
-        return after_failed_rehearsal(found.id);
+    if (change.is_stopped_by_rehearsal()) {
+        return after_failed_rehearsal(change.id);
     }
-    switch (found.state) {
+    switch (change.state) {
         case State::planned:
-            return fmt::format("`change rehearse {}`", found.id);
+            return fmt::format("`change rehearse {}`", change.id);
         case State::rehearsed:
             return fmt::format(
                 "`change approve {} --as ROLE`; these roles are missing: {}",
-                found.id,
-                joined(found.missing_roles())
+                change.id,
+                joined(change.missing_roles())
             );
         case State::approved:
-            return fmt::format("`change run {}`, in its window", found.id);
+            return fmt::format("`change run {}`, in its window", change.id);
         case State::running:
         case State::verifying:
             return "wait: the change is running";
@@ -357,8 +359,8 @@ std::string next_of(const Change& found, bool cut) {
             return fmt::format(
                 "`change recover {0}` rolls the change back; or fix the cause, and `change run "
                 "{0}` resumes it{1}",
-                found.id,
-                found.failure.code == FailureCode::post_checks
+                change.id,
+                change.failure.code == FailureCode::post_checks
                     ? " (--despite 'STATEMENT' skips a failing smoke check)"
                     : ""
             );
@@ -366,7 +368,7 @@ std::string next_of(const Change& found, bool cut) {
             return fmt::format(
                 "nothing: the change is over. `change recover {}` can roll it back until a later "
                 "change is applied",
-                found.id
+                change.id
             );
         case State::recovered:
         case State::abandoned:
@@ -416,66 +418,67 @@ std::string window_text(const Plan& plan) {
                                            );
 }
 
-Standing standing_of(
+ChangeStatus describe_status(
     const Connect& connect,
     const std::string& directory,
     const std::filesystem::path& backups,
     const Record& record
 ) {
-    const Change found = fold(record);
-    const Plan& plan = found.planned();
-    const bool held = Lock::is_at_work(directory, found.id);
-    const bool cut = found.is_running() && !held;
-    const bool taken_back = held && found.is_rolling_back();
-    Standing standing;
-    standing.attention = cut || (found.state == State::failed && !taken_back);
-    standing.json = {
-        {"change", found.id},
+    const Change change = fold(record);
+    const Plan& plan = change.planned();
+    const bool held = Lock::is_at_work(directory, change.id);
+    const bool interrupted = change.is_running() && !held;
+    const bool taken_back = held && change.is_rolling_back();
+    ChangeStatus status;
+    status.attention = interrupted || (change.state == State::failed && !taken_back);
+    status.json = {
+        {"change", change.id},
         {"title", plan.title},
         {"database", plan.database},
-        {"state", to_string(found.state)},
-        {"cut", cut},
+        {"state", to_string(change.state)},
+        {"cut", interrupted},
         {"taken_back_now", taken_back},
-        {"missing_roles", found.missing_roles()}};
-    const std::string way = way_text(found, record.events(), !held && standing.attention);
-    standing.json["way"] = way;
+        {"missing_roles", change.missing_roles()}};
+    const std::string way = way_text(change, record.events(), !held && status.attention);
+    status.json["way"] = way;
     if (taken_back) {
-        add_rollback_under_way(found, way, standing);
-        return standing;
+        add_rollback_under_way(change, way, status);
+        return status;
     }
-    standing.text = fmt::format(
+    status.text = fmt::format(
         "{} ({}): {}{}\n{}\n",
-        found.id,
+        change.id,
         plan.title,
-        to_string(found.state),
-        cut ? ", but its process has ended" : "",
+        to_string(change.state),
+        interrupted ? ", but its process has ended" : "",
         way
     );
-    add_recorded_details(record, found, held, standing);
-    const PlaceInPlan place = standing.attention ? place_of(connect, plan) : PlaceInPlan{};
-    if (standing.attention) {
-        add_place_and_hold(connect, plan, place, standing);
+    add_recorded_details(record, change, held, status);
+    const PlanProgress place =
+        status.attention ? read_plan_progress(connect, plan) : PlanProgress{};
+    if (status.attention) {
+        add_progress_and_hold(connect, plan, place, status);
     }
-    if (is_over(found.state)) {
-        add_kept_databases(connect, plan, standing);
-        add_lost_files_of_others(record, standing);
+    if (is_over(change.state)) {
+        add_retained_databases(connect, plan, status);
+        add_lost_files_of_others(record, status);
     }
-    if (found.state == State::recovered || found.rollback) {
+    if (change.state == State::recovered || change.rollback) {
         // The terminal that named them may be gone.
-        standing.json["lost_rows_files"] = lost_files_of(record);
-        standing.text += lost_files_text(record);
+        status.json["lost_rows_files"] = lost_files_of(record);
+        status.text += lost_files_text(record);
     }
-    std::string next = place.half_rolled_back ? finish_half_done_rollback(found)
-                                              : next_among(directory, found, cut);
-    if (awaits_rehearsal(found) && lacks_backup(backups, plan)) {
+    std::string next = place.half_rolled_back ? finish_half_done_rollback(change)
+                                              : next_among(directory, change, interrupted);
+    if (awaits_rehearsal(change) && lacks_backup(backups, plan)) {
         next = "`backup take`, then " + next;
     }
     if (const auto holder = Lock::holder(directory); holder && !held) {
-        next = add_busy(*holder, standing);
+        next = add_busy(*holder, status);
     }
-    standing.json["next"] = next;
-    standing.text += fmt::format("next: {}\n", next);
-    return standing;
+    status.json["next"] = next;
+    status.text += fmt::format("next: {}\n", next);
+    return status;
 }
 
 }  // namespace tapline::change

@@ -11,7 +11,7 @@
 namespace tapline::change {
 
 // NOLINTNEXTLINE(bugprone-exception-escape): a null Json is constructed without throwing.
-struct Standing {
+struct ChangeStatus {
     Json json;
     std::string text;
     bool attention = false;  ///< it was cut, or failed: somebody has to act
@@ -19,7 +19,7 @@ struct Standing {
 
 /// By the record, and by the database where a run was cut: whether it is complete, between two
 /// steps, or where it began. Changes nothing.
-[[nodiscard]] Standing standing_of(
+[[nodiscard]] ChangeStatus describe_status(
     const Connect& connect,
     const std::string& directory,
     const std::filesystem::path& backups,
@@ -33,11 +33,13 @@ inline constexpr const char* blocked_advice =
 
 [[nodiscard]] std::string after_failed_rehearsal(const std::string& id);
 
-/// What to do now. cut: whoever ran it is gone.
-[[nodiscard]] std::string next_of(const Change& found, bool cut);
+/// What to do now. interrupted: whoever ran it is gone.
+[[nodiscard]] std::string next_of(const Change& change, bool interrupted);
 
 /// As next_of(), but it knows whether a later change of the directory stands in a rollback's way.
-[[nodiscard]] std::string next_among(const std::string& directory, const Change& found, bool cut);
+[[nodiscard]] std::string next_among(
+    const std::string& directory, const Change& change, bool interrupted
+);
 
 /// One line that names the saved SQL of lost rows and says whether to run it; empty: there is none.
 [[nodiscard]] std::string lost_files_text(const Record& record);

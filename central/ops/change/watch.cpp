@@ -14,7 +14,7 @@ namespace tapline::change {
 namespace {
 
 constexpr std::chrono::seconds shortest_pause{5};
-constexpr int most_looks = 200;
+constexpr int max_polls = 200;
 
 const char* name_of(Advice advice) {
     constexpr const char* names[] = {"fine", "warn", "ask", "recover"};
@@ -33,13 +33,13 @@ void rest(std::chrono::microseconds length, const std::atomic<bool>* stop) {
 
 }  // namespace
 
-ChangeWatch::ChangeWatch(const Site& site, Record& record)
-    : connect_(site.connect), record_(record) {
-    metrics_ = site.metrics.empty() ? "" : fmt::format("http://{}/metrics", site.metrics);
+ChangeWatch::ChangeWatch(const ChangeContext& context, Record& record)
+    : connect_(context.connect), record_(record) {
+    metrics_ = context.metrics.empty() ? "" : fmt::format("http://{}/metrics", context.metrics);
     policy_ = {
-        site.settings.failing_percent,
-        site.settings.slower_ask_percent,
-        site.settings.slower_warn_percent};
+        context.settings.failing_percent,
+        context.settings.slower_ask_percent,
+        context.settings.slower_warn_percent};
     before_ = measure();
     // The counters of a resumed run include the slowdown that the earlier runs have caused.
     Health usual = before_;
@@ -58,10 +58,10 @@ Json ChangeWatch::baseline() const {
 }
 
 void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<bool>* stop) {
-    constexpr std::chrono::seconds between_looks{2};
+    constexpr std::chrono::seconds poll_interval{2};
     constexpr std::chrono::microseconds longest_rest = std::chrono::seconds(5);
     rest(std::min(page * pace_->rest_percent() / 100, longest_rest), stop);
-    if (!metrics_.empty() && std::chrono::steady_clock::now() - paced_at_ >= between_looks) {
+    if (!metrics_.empty() && std::chrono::steady_clock::now() - paced_at_ >= poll_interval) {
         Health now;
         read_metrics(fetch(metrics_).value_or(""), now);
         pace_->note(now);
@@ -75,7 +75,7 @@ Health ChangeWatch::measure() const {
     return measure_health(session, metrics.value_or(""));
 }
 
-Judgement ChangeWatch::look() {
+Judgement ChangeWatch::inspect() {
     const Health now = measure();
     return judge({}, before_, now, now, policy_);
 }
@@ -83,7 +83,7 @@ Judgement ChangeWatch::look() {
 Judgement ChangeWatch::watch(std::chrono::seconds length, const std::atomic<bool>* stop) {
     const Health released = measure();
     const auto end = std::chrono::steady_clock::now() + length;
-    const auto pause = std::max(shortest_pause, length / most_looks);
+    const auto pause = std::max(shortest_pause, length / max_polls);
     Judgement last;
     while (std::chrono::steady_clock::now() < end && (stop == nullptr || !*stop)) {
         const auto left =

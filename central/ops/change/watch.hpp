@@ -14,13 +14,13 @@ namespace tapline::change {
 class ChangeWatch {
   public:
     /// Measures how it was: since the server started.
-    ChangeWatch(const Site& site, Record& record);
+    ChangeWatch(const ChangeContext& context, Record& record);
 
     /// How long settling took before this run, for the member `settling` of the backup's event.
     [[nodiscard]] Json baseline() const;
 
     /// What is broken that wasn't before.
-    [[nodiscard]] Judgement look();
+    [[nodiscard]] Judgement inspect();
 
     /// Until the time is over, a person has to decide, or stop is set. Up to 200 looks, at least 5
     /// s apart; each that says something new is written down.

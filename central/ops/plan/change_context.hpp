@@ -1,4 +1,5 @@
-// The environment and options of the change engine. The verbs build them from flags and settings.
+// The environment and options of the change engine. The commands build them from flags and
+// settings.
 #pragma once
 
 #include <filesystem>
@@ -15,7 +16,7 @@ class Error;
 
 namespace tapline::change {
 
-struct Site {
+struct ChangeContext {
     pg::ConnectOptions connect;
     std::string named_by;  ///< what named the database: "DATABASE_URL", a file
     /// `setup` has verified that central's service uses this database, whatever named it.
@@ -24,9 +25,10 @@ struct Site {
     std::string metrics;            ///< HOST:PORT of central's /metrics; empty: none
     std::filesystem::path backups;  ///< directory
     int restore_jobs = 2;
-    revision::RunOptions run;                      ///< of each runner; also how a stop is asked for
-    backup::Work work;                             ///< of each backup and restore
-    std::function<void(const Error& error)> tell;  ///< what ends a run, while its rest is done
+    revision::RunOptions run;  ///< of each runner; also how a stop is asked for
+    backup::Work work;         ///< of each backup and restore
+    std::function<void(const Error& error)>
+        report_error;  ///< what ends a run, while its rest is done
 };
 
 }  // namespace tapline::change

@@ -60,7 +60,7 @@ EventKind Event::kind() const {
     return parse_code(event_codes, event, EventKind::unknown);
 }
 
-std::string to_string(Way method) {
+std::string to_string(RollbackMethod method) {
     return std::string(method_codes.at(static_cast<std::size_t>(method)));
 }
 
@@ -90,7 +90,7 @@ void to_json(Json& json, const RollbackStarted& rollback) {
 
 RollbackStarted read_rollback(const Event& event) {
     return {
-        parse_code(method_codes, member_or_default(event.data, "way"), Way::nothing),
+        parse_code(method_codes, member_or_default(event.data, "way"), RollbackMethod::nothing),
         member_or_default(event.data, "why"),
         read_rollback_option(event),
         member_or_default<std::optional<std::string>>(event.data, "to"),

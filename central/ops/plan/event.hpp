@@ -65,9 +65,9 @@ struct Event {
 
 TAPLINE_JSON(Event, n, at, who, from, event, data, files)
 
-enum class Way { nothing, downgrade, restore };
+enum class RollbackMethod { nothing, downgrade, restore };
 
-[[nodiscard]] std::string to_string(Way method);
+[[nodiscard]] std::string to_string(RollbackMethod method);
 
 /// The option with which the operator asked for a rollback. Monitoring uses `none`.
 enum class RollbackOption { none, restore, current_phase, two_phases };
@@ -77,7 +77,7 @@ enum class RollbackOption { none, restore, current_phase, two_phases };
 
 /// The contents of the event `recovering`.
 struct RollbackStarted {
-    Way way = Way::nothing;
+    RollbackMethod way = RollbackMethod::nothing;
     std::string why{};  ///< only for people
     RollbackOption option = RollbackOption::none;
     std::optional<std::string> target{};  ///< the revision at which a rollback of phases ends

@@ -137,7 +137,7 @@ ChangeHold::~ChangeHold() {
     } catch (const Error& error) {
         std::cerr << fmt::format(
             "the hold couldn't be closed ({}); wait until it expires, or run `hold close`\n",
-            without_rows(error.what())
+            strip_error_detail(error.what())
         );
     }
 }
@@ -155,7 +155,7 @@ void ChangeHold::release() {
         return;
     }
     held_ = false;
-    // Its time may have been over before; and a way back may have taken tapline's tables away.
+    // Its time may have been over before; and a rollback may have taken tapline's tables away.
     end_hold(connect_, owner_.change_id);
     record_.add(
         EventKind::released, {{"prolonged", prolonged_.load()}, {"closed_by_others", lost_.load()}}

@@ -159,7 +159,7 @@ void to_json(Json& json, const Rehearsal& rehearsal) {
         json["drift"] = rehearsal.drift;
         json["smoke"] = rehearsal.smoke;
         json["way_back"] = {
-            {"proven", rehearsal.way_back_proven}, {"why_not", rehearsal.why_no_way_back}};
+            {"proven", rehearsal.downgrade_proven}, {"why_not", rehearsal.downgrade_failure}};
         json["replayed"] = rehearsal.replayed;
     } else {
         json["error"] = rehearsal.error;
@@ -177,8 +177,8 @@ void from_json(const Json& json, Rehearsal& rehearsal) {
     take(json, "drift", rehearsal.drift);
     take(json, "smoke", rehearsal.smoke);
     if (const auto back = json.find("way_back"); back != json.end()) {
-        take(*back, "proven", rehearsal.way_back_proven);
-        take(*back, "why_not", rehearsal.why_no_way_back);
+        take(*back, "proven", rehearsal.downgrade_proven);
+        take(*back, "why_not", rehearsal.downgrade_failure);
     }
     take(json, "replayed", rehearsal.replayed);
     take(json, "rows", rehearsal.rows);

@@ -111,8 +111,8 @@ struct Rehearsal {
     std::vector<TimedStep> steps;
     std::vector<std::string> drift;
     std::vector<std::string> smoke;
-    bool way_back_proven = false;  ///< a downgrade does it
-    std::string why_no_way_back;
+    bool downgrade_proven = false;  ///< a downgrade does it
+    std::string downgrade_failure;
     std::vector<ReplayedPours> replayed;
     std::map<std::string, std::int64_t> rows;  ///< of each table in the backup
     std::string backup;

@@ -48,7 +48,7 @@ std::string describe_drift(const catalog::Finding& finding) {
 
 }  // namespace
 
-std::string without_rows(std::string_view text) {
+std::string strip_error_detail(std::string_view text) {
     return printable(std::string(text.substr(0, text.find('\n'))));
 }
 
@@ -341,7 +341,7 @@ std::vector<std::string> smoke_failures(
             if (error.kind() != ErrorKind::pg) {
                 throw;
             }
-            lines.push_back(fmt::format("{}: {}", statement, without_rows(error.what())));
+            lines.push_back(fmt::format("{}: {}", statement, strip_error_detail(error.what())));
         }
     }
     return lines;

@@ -14,7 +14,7 @@ namespace tapline::change {
 
 /// Of PostgreSQL's words only the first line: the others quote rows, and a guest's phone number has
 /// no business in a notice, or in a record that can't be changed.
-[[nodiscard]] std::string without_rows(std::string_view text);
+[[nodiscard]] std::string strip_error_detail(std::string_view text);
 
 /// Who sits there: the person, and from where they came.
 [[nodiscard]] Author change_author();
@@ -49,12 +49,12 @@ using Connect = std::function<pg::ConnectOptions()>;
 /// Throws Error{refused, "other_database"} unless it is the one that the change was planned for.
 void require_planned_database(pg::Session& session, const Plan& plan);
 
-/// Of a run or a way back: one at a time, whoever works from wherever. Throws Error{refused,
+/// Of a run or a rollback: one at a time, whoever works from wherever. Throws Error{refused,
 /// "change_busy"}.
 class DatabaseLock {
   public:
     explicit DatabaseLock(const pg::ConnectOptions& connect);
-    /// Whether a run or a way back is at work in this database, wherever from.
+    /// Whether a run or a rollback is at work in this database, wherever from.
     [[nodiscard]] static bool is_held(pg::Session& session);
 
   private:

@@ -13,7 +13,7 @@ namespace tapline::change {
 namespace {
 
 /// act: with the runner of each lineage that is further than it was before, and where it goes.
-void go_down(
+void for_each_lineage_to_downgrade(
     const Plan& plan,
     const revision::AppliedHeads& before,
     const revision::RunOptions& options,
@@ -48,15 +48,18 @@ void go_down(
 
 }  // namespace
 
-void take_down(
+void downgrade_to(
     const Plan& plan, const revision::AppliedHeads& before, const revision::RunOptions& options
 ) {
-    go_down(plan, before, options, [](revision::Runner& runner, const auto&, const auto& target) {
-        runner.downgrade(target);
-    });
+    for_each_lineage_to_downgrade(
+        plan,
+        before,
+        options,
+        [](revision::Runner& runner, const auto&, const auto& target) { runner.downgrade(target); }
+    );
 }
 
-Tried try_down(
+DowngradeTrialResult try_downgrade(
     pg::Session& session,
     const Plan& plan,
     const revision::AppliedHeads& before,
@@ -64,7 +67,7 @@ Tried try_down(
     const std::function<void(const std::string& step)>& after
 ) {
     std::vector<std::pair<std::string, revision::Section>> steps;
-    go_down(
+    for_each_lineage_to_downgrade(
         plan,
         before,
         options,

@@ -18,11 +18,11 @@ void write_stamp(
 
 /// Where a restored copy, or the database itself, goes back to. Throws as Runner; `why` of a way
 /// back that isn't there.
-void take_down(
+void downgrade_to(
     const Plan& plan, const revision::AppliedHeads& before, const revision::RunOptions& options
 );
 
-struct Tried {
+struct DowngradeTrialResult {
     std::size_t steps = 0;  ///< that there are
     bool whole = false;     ///< each was tried
 };
@@ -31,7 +31,7 @@ struct Tried {
 /// would refuse is known before the first one is done. after: called with each step's id. Ends
 /// before a step that can't be in a transaction, and doesn't begin where there is one only, which
 /// refuses for itself.
-Tried try_down(
+DowngradeTrialResult try_downgrade(
     pg::Session& session,
     const Plan& plan,
     const revision::AppliedHeads& before,

@@ -24,7 +24,9 @@ bool is_of(const std::set<std::string>& tables, const std::string& name) {
 
 }  // namespace
 
-OthersWatch::OthersWatch(const Writes& writes, Columns base, const std::vector<Event>& earlier)
+ExternalWriteTracker::ExternalWriteTracker(
+    const Writes& writes, Columns base, const std::vector<Event>& earlier
+)
     : writes_(writes), base_(std::move(base)) {
     bool ended = true;
     for (const Event& event : earlier) {
@@ -43,18 +45,18 @@ OthersWatch::OthersWatch(const Writes& writes, Columns base, const std::vector<E
     });
 }
 
-void OthersWatch::suspect_all() {
+void ExternalWriteTracker::suspect_all() {
     suspect_ = true;
     for (const auto& [step, tables] : writes_) {
         wrote_.insert(tables.begin(), tables.end());
     }
 }
 
-bool OthersWatch::is_new(const std::string& name) const {
+bool ExternalWriteTracker::is_new(const std::string& name) const {
     return !was_there(base_, name);
 }
 
-void OthersWatch::compare(const Fingerprint& now) {
+void ExternalWriteTracker::compare(const Fingerprint& now) {
     for (const auto& [name, sum] : now) {
         const auto [known, first] = last_.emplace(name, sum);
         if (first ? suspect_ && sum != no_rows
@@ -68,20 +70,20 @@ void OthersWatch::compare(const Fingerprint& now) {
     suspect_ = false;
 }
 
-bool OthersWatch::is_watched(const std::string& name) const {
+bool ExternalWriteTracker::is_watched(const std::string& name) const {
     return !wrote_.contains(name) && (is_written(writes_, name) || is_new(name));
 }
 
-void OthersWatch::look(pg::Session& session) {
+void ExternalWriteTracker::inspect(pg::Session& session) {
     compare(fingerprint(session, base_, [this](const std::string& name) {
         return is_watched(name);
     }));
 }
 
-Fingerprint OthersWatch::look_at_all(pg::Session& session, const Columns& base) {
+Fingerprint ExternalWriteTracker::inspect_all(pg::Session& session, const Columns& base) {
     Fingerprint all = fingerprint(session, base);
     if (base != base_) {  // somebody altered a table between the first look and the backup
-        look(session);
+        inspect(session);
         return all;
     }
     Fingerprint watched = all;
@@ -90,17 +92,17 @@ Fingerprint OthersWatch::look_at_all(pg::Session& session, const Columns& base) 
     return all;
 }
 
-void OthersWatch::look_at_new(pg::Session& session) {
+void ExternalWriteTracker::inspect_new(pg::Session& session) {
     compare(fingerprint(session, base_, [this](const std::string& name) {
         return !wrote_.contains(name) && is_new(name);
     }));
 }
 
-void OthersWatch::in_pieces(const std::string& table) {
+void ExternalWriteTracker::in_pieces(const std::string& table) {
     blind_ = table;
 }
 
-void OthersWatch::inside(pg::Session& session, const std::string& step, bool done) {
+void ExternalWriteTracker::inside(pg::Session& session, const std::string& step, bool done) {
     const auto written = writes_.find(step);
     const auto tables = written == writes_.end() ? std::set<std::string>() : written->second;
     const auto wanted = [&](const std::string& name) {

@@ -14,22 +14,22 @@
 
 namespace tapline::change {
 
-class OthersWatch {
+class ExternalWriteTracker {
   public:
     /// writes: of the plan, tables by step; base: columns before the first step; earlier: events of
     /// runs that this one goes on from. What was written since their end counts, and where one was
     /// killed everything does: nobody can tell any more.
-    OthersWatch(const Writes& writes, Columns base, const std::vector<Event>& earlier);
+    ExternalWriteTracker(const Writes& writes, Columns base, const std::vector<Event>& earlier);
 
     /// Outside the steps: what differs from the last look was written by others. What is known
     /// to be written by others isn't read again.
-    void look(pg::Session& session);
+    void inspect(pg::Session& session);
 
     /// The same, and it returns fingerprint(session, base) without reading the tables again.
-    [[nodiscard]] Fingerprint look_at_all(pg::Session& session, const Columns& base);
+    [[nodiscard]] Fingerprint inspect_all(pg::Session& session, const Columns& base);
 
-    /// The same as look() for the tables and columns that the change has added.
-    void look_at_new(pg::Session& session);
+    /// The same as inspect() for the tables and columns that the change has added.
+    void inspect_new(pg::Session& session);
 
     /// Until the next look the change commits in pieces. What it fills of its new tables and
     /// columns can't be told from others' writes. table: only there; empty: anywhere.

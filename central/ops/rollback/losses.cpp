@@ -18,7 +18,7 @@
 
 namespace tapline::change {
 
-void Losses::go_on_from(const std::string& heads) {
+void Losses::resume_from(const std::string& heads) {
     const Json* last = nullptr;
     for (const Event& event : record_.events()) {
         if (event.kind() == EventKind::left) {
@@ -60,7 +60,7 @@ bool Losses::is_newer(const std::string& name, const std::string& sum, bool same
            !is_written(change_.planned().writes, name);
 }
 
-void Losses::look_before_step(pg::Session& session) {
+void Losses::check_before_step(pg::Session& session) {
     if (change_.columns.is_null()) {
         return;
     }
@@ -73,7 +73,7 @@ void Losses::look_before_step(pg::Session& session) {
         }
     }
     const Fingerprint now = fingerprint(session, base, [&](const auto& name) {
-        return !looked_ || !was_there(base, name) || newer_.contains(name);
+        return !checked_ || !was_there(base, name) || newer_.contains(name);
     });
     std::vector<Loss> lost;
     for (const auto& [name, sum] : now) {
@@ -85,12 +85,12 @@ void Losses::look_before_step(pg::Session& session) {
             if (written && !change_.planned().keeps_alembic) {
                 lost.push_back({name, {}, dropped(session, name, now)});
             }
-        } else if (looked_ || is_newer(name, sum, same)) {
+        } else if (checked_ || is_newer(name, sum, same)) {
             newer_[name] = sum;
             before_step_.insert_or_assign(name, at_risk(name)).first->second.remember(session);
         }
     }
-    looked_ = true;
+    checked_ = true;
     refuse(lost);
 }
 
@@ -126,7 +126,7 @@ void Losses::note_trial(pg::Session& session, const std::string& step) {
     last_tried_ = step;
 }
 
-void Losses::judge_trial(pg::Session& session, bool whole) {
+void Losses::evaluate_trial(pg::Session& session, bool whole) {
     if (!whole) {
         tried_.clear();
     } else if (!tried_.empty()) {
@@ -134,7 +134,7 @@ void Losses::judge_trial(pg::Session& session, bool whole) {
     }
 }
 
-void Losses::look_after_step(pg::Session& session, const std::string& step) {
+void Losses::check_after_step(pg::Session& session, const std::string& step) {
     const Fingerprint now = newer_now(session);
     const auto tried = tried_.find(step);
     if (tried == tried_.end() || tried->second != now) {
@@ -142,7 +142,7 @@ void Losses::look_after_step(pg::Session& session, const std::string& step) {
     }
 }
 
-void Losses::look_at_restored(
+void Losses::check_restored(
     pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
 ) {
     const auto base = change_.columns.get<Columns>();
@@ -245,7 +245,7 @@ LostRows Losses::dropped(pg::Session& session, const std::string& name, const Fi
 /// The SQL is on disk before anything is dropped.
 void Losses::show(const Loss& loss) {
     constexpr std::size_t most_shown = 10;
-    if (!loss.rows || !shown_.insert(loss.name + word_for(*loss.rows)).second) {
+    if (!loss.rows || !shown_.insert(loss.name + confirmation_token(*loss.rows)).second) {
         return;
     }
     LostRows rows = *loss.rows;
@@ -299,12 +299,12 @@ void Losses::refuse(const std::vector<Loss>& lost) {
     std::string flags;
     for (const Loss& loss : lost) {
         show(loss);
-        const std::string word = loss.rows ? word_for(*loss.rows) : "";
+        const std::string word = loss.rows ? confirmation_token(*loss.rows) : "";
         const bool signed_off =
             has_item(signed_off_, loss.name) || (!word.empty() && has_item(signed_off_, word));
         const std::string what =
             loss.remark.empty() ? loss.name : fmt::format("{} ({})", loss.name, loss.remark);
-        if (told_.insert(what).second) {
+        if (reported_.insert(what).second) {
             record_.add(
                 EventKind::left_behind,
                 {{"what", what}, {"signed_off", signed_off}, {"listed", word}}

@@ -28,26 +28,26 @@ class Losses {
 
     /// In the transaction of a step that is taken down: nobody else writes until it has ended. Of
     /// what the change added, everything that wasn't in there when the taps came back.
-    void look_before_step(pg::Session& session);
+    void check_before_step(pg::Session& session);
 
-    /// A way back that was killed between two steps left rows that only it can know (note_step).
+    /// A rollback that was killed between two steps left rows that only it can know (note_step).
     /// heads: of the database now, as backup::heads_of has them.
-    void go_on_from(const std::string& heads);
+    void resume_from(const std::string& heads);
 
     /// Before that transaction commits, and after the look.
     void note_step(pg::Session& session, const std::string& step);
 
-    /// The same for a trial of all steps (try_down), which is judged by where it ends.
+    /// The same for a trial of all steps (try_downgrade), which is judged by where it ends.
     void note_trial(pg::Session& session, const std::string& step);
-    void judge_trial(pg::Session& session, bool whole);
+    void evaluate_trial(pg::Session& session, bool whole);
 
     /// Before that transaction commits. A downgrade is proven for the rows that the rehearsal had:
     /// a later name that the old column is too short for would be cut.
-    void look_after_step(pg::Session& session, const std::string& step);
+    void check_after_step(pg::Session& session, const std::string& step);
 
     /// Whatever the restored copy lacks and neither taps nor the change's own steps wrote. reasons:
     /// why, by table, where that is known.
-    void look_at_restored(
+    void check_restored(
         pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
     );
 
@@ -75,17 +75,17 @@ class Losses {
     Record& record_;
     const std::vector<std::string>& signed_off_;
     std::set<std::string> narrowed_;  ///< tables that lack a column of before the change
-    std::set<std::string> told_;
+    std::set<std::string> reported_;
     std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
     std::set<std::string> shown_;
     LostFiles files_{record_};
-    bool looked_ = false;
+    bool checked_ = false;
     std::map<std::string, Fingerprint> tried_;  ///< after each step of the trial
     std::string last_tried_;
     int steps_down_ = 0;
     Fingerprint began_;  ///< before the first step
     Fingerprint left_;   ///< what was in there when nobody but the change had written
-    std::set<std::string> newer_before_;  ///< newer_ of the way back that was killed
+    std::set<std::string> newer_before_;  ///< newer_ of the rollback that was killed
     Fingerprint newer_;  ///< what was written since the run, of what was there before it
 };
 

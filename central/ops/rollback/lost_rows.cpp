@@ -51,7 +51,7 @@ LostRows listed_if_possible(pg::Session& session, const std::function<LostRows()
         if (error.kind() != ErrorKind::pg && error.code() != "unlisted") {
             throw;
         }
-        return {without_rows(error.what())};
+        return {strip_error_detail(error.what())};
     }
 }
 
@@ -70,7 +70,7 @@ std::string as_literal(const std::string& text) {
 
 }  // namespace
 
-std::string word_for(const LostRows& rows) {
+std::string confirmation_token(const LostRows& rows) {
     if (rows.lines.empty()) {
         return {};
     }

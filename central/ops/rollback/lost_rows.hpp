@@ -29,7 +29,7 @@ struct LostRows {
 };
 
 /// "3-rows-1a2b3c4d" accepts the loss of these values and no others. Empty without rows.
-[[nodiscard]] std::string word_for(const LostRows& rows);
+[[nodiscard]] std::string confirmation_token(const LostRows& rows);
 
 /// The rows of one name of a Fingerprint, as they are before the rollback. The session is in a
 /// transaction that keeps writers out.

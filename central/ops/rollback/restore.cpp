@@ -66,16 +66,18 @@ struct CopyAtWork {
     std::string triggers;  ///< what switches them on again
 };
 
-class Restoring {
+class RestoreSequence {
   public:
-    Restoring(const Site& site, const RestoreOptions& options, Record& record, Losses& losses)
-        : site_(site),
+    RestoreSequence(
+        const ChangeContext& context, const RestoreOptions& options, Record& record, Losses& losses
+    )
+        : context_(context),
           options_(options),
           record_(record),
           losses_(losses),
           change_(fold(record)),
-          store_(site.backups),
-          connect_(pg::at_one_host(site.connect)),
+          store_(context.backups),
+          connect_(pg::at_one_host(context.connect)),
           live_(change_.planned().database),
           copy_(copy_name(change_)) {
         carry_anew();
@@ -96,13 +98,13 @@ class Restoring {
         }
         std::optional<ChangeHold> hold;
         if (was_held) {
-            hold.emplace(site_.connect, record_, freeze, options_.hold).stay_on_failure();
+            hold.emplace(context_.connect, record_, freeze, options_.hold).stay_on_failure();
         }
         end_hold(at_copy(), std::nullopt);
         auto copy = std::make_unique<CopyAtWork>(at_copy());
         carry_ahead(copy->session);
         if (!hold) {
-            hold.emplace(site_.connect, record_, freeze, options_.hold);
+            hold.emplace(context_.connect, record_, freeze, options_.hold);
         }
         for (int tries = 1;; ++tries) {
             try {
@@ -123,7 +125,7 @@ class Restoring {
         return options;
     }
 
-    /// What only a superuser may set stops no way back: it is told, for the name that the copy
+    /// What only a superuser may set stops no rollback: it is told, for the name that the copy
     /// gets.
     void take_properties(pg::Session& session, bool is_held) {
         pg::Session live(connect_);
@@ -155,7 +157,7 @@ class Restoring {
 
     void carry_anew() {
         carrier_.emplace(
-            site_.settings.carry,
+            context_.settings.carry,
             change_.planned().writes,
             options_.charge_again ? settle::Pours::sent_again : settle::Pours::taken
         );
@@ -196,7 +198,7 @@ class Restoring {
             carry_anew();
         }
         carry(failed, copy->session);
-        losses_.look_at_restored(failed, copy->session, carrier_->reasons());
+        losses_.check_restored(failed, copy->session, carrier_->reasons());
         const std::string kept = kept_name(failed);
         record_.add(
             EventKind::swapping,
@@ -256,7 +258,7 @@ class Restoring {
         }
         const backup::Manifest manifest = store_.read(change_.backup);
         static_cast<void>(
-            backup::restore_as(store_, manifest, site_.work, site_.restore_jobs, copy_)
+            backup::restore_as(store_, manifest, context_.work, context_.restore_jobs, copy_)
         );
         record_.add(EventKind::restored, {{"backup", manifest.id}, {"into", copy_}});
     }
@@ -277,7 +279,7 @@ class Restoring {
         return restored == backup && !carried;
     }
 
-    const Site& site_;
+    const ChangeContext& context_;
     const RestoreOptions& options_;
     Record& record_;
     Losses& losses_;
@@ -319,9 +321,9 @@ void drop_copy(pg::Session& session, const std::string& copy) {
 }
 
 Restored restore_in_place(
-    const Site& site, const RestoreOptions& options, Record& record, Losses& losses
+    const ChangeContext& context, const RestoreOptions& options, Record& record, Losses& losses
 ) {
-    return Restoring(site, options, record, losses).run();
+    return RestoreSequence(context, options, record, losses).run();
 }
 
 }  // namespace tapline::change

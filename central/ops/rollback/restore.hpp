@@ -23,12 +23,12 @@ struct Restored {
     std::vector<std::string> settings_left;  ///< SQL: of the database, and a superuser's to set
 };
 
-/// site: with the directory of the change's backup. The copy is made beside the live database, and
-/// most of what came since goes along, while the bar goes on; only what is left of it, the
+/// context: with the directory of the change's backup. The copy is made beside the live database,
+/// and most of what came since goes along, while the bar goes on; only what is left of it, the
 /// comparison and the swap hold it up. Throws as Losses; nothing of the live database was changed
 /// then.
 Restored restore_in_place(
-    const Site& site, const RestoreOptions& options, Record& record, Losses& losses
+    const ChangeContext& context, const RestoreOptions& options, Record& record, Losses& losses
 );
 
 /// Where the change's own run put its backup; empty: nowhere that is still there.
@@ -37,7 +37,7 @@ Restored restore_in_place(
 /// "bar_c0007_restored"
 [[nodiscard]] std::string copy_name(const Change& change);
 
-/// One that an earlier way back made and nobody needs any more.
+/// One that an earlier rollback made and nobody needs any more.
 void drop_copy(pg::Session& session, const std::string& copy);
 
 }  // namespace tapline::change

@@ -30,10 +30,10 @@ bool is_swapped(pg::Session& session, const Record& record) {
                .integer(0) == restored;
 }
 
-void require_files(const Change& found) {
+void require_files(const Change& change) {
     std::string why = "they differ from the planned files";
     try {
-        if (has_planned_steps(found.planned(), planned_files(found.planned()))) {
+        if (has_planned_steps(change.planned(), planned_files(change.planned()))) {
             return;
         }
     } catch (const Error& error) {
@@ -46,7 +46,7 @@ void require_files(const Change& found) {
         fmt::format(
             "nothing was changed; restore the planned files, or run `tapline-central change "
             "recover {} --restore`",
-            found.id
+            change.id
         )
     );
 }
@@ -56,28 +56,28 @@ std::vector<std::string> tapline_heads(pg::Session& session) {
 }
 
 /// Asks the files only where a downgrade may be the way: they may be gone.
-WayBack choose(pg::Session& session, const Change& found) {
+RollbackStrategy choose(pg::Session& session, const Change& change) {
     const std::string half = half_done_step(session);
-    const Plan& plan = found.planned();
+    const Plan& plan = change.planned();
     const bool at_start = plan.keeps_alembic ? tapline_heads(session) == plan.rows_before.at(0)
                                              : backup::heads_of(session) == plan.heads_text;
     if (half.empty() && at_start) {
-        return {Way::nothing, "no step is done: the schema is as it was"};
+        return {RollbackMethod::nothing, "no step is done: the schema is as it was"};
     }
-    if (!half.empty() && found.planned().conversion.empty()) {
-        return {Way::restore, half + " is half done; `change run` could finish it"};
+    if (!half.empty() && change.planned().conversion.empty()) {
+        return {RollbackMethod::restore, half + " is half done; `change run` could finish it"};
     }
-    if (brings_tapline(found.planned())) {
-        return {Way::restore, "the change installed tapline itself"};
+    if (brings_tapline(change.planned())) {
+        return {RollbackMethod::restore, "the change installed tapline itself"};
     }
-    if (!found.rehearsal) {
-        return {Way::restore, "the last rehearsal failed, so no downgrade is proven"};
+    if (!change.rehearsal) {
+        return {RollbackMethod::restore, "the last rehearsal failed, so no downgrade is proven"};
     }
-    if (!found.rehearsal->way_back_proven) {
-        return {Way::restore, "no downgrade: " + found.rehearsal->why_no_way_back};
+    if (!change.rehearsal->downgrade_proven) {
+        return {RollbackMethod::restore, "no downgrade: " + change.rehearsal->downgrade_failure};
     }
-    require_files(found);
-    return {Way::downgrade, "proven by the rehearsal on restored rows"};
+    require_files(change);
+    return {RollbackMethod::downgrade, "proven by the rehearsal on restored rows"};
 }
 
 }  // namespace
@@ -92,14 +92,18 @@ std::string newest_begun(const std::string& directory, const Plan& plan) {
     return newest;
 }
 
-WayBack choose_way_back(pg::Session& session, const Record& record, bool by_restore) {
+RollbackStrategy choose_rollback_strategy(
+    pg::Session& session, const Record& record, bool by_restore
+) {
     if (is_swapped(session, record)) {
-        return {Way::nothing, "the restored database is in its place already", true};
+        return {RollbackMethod::nothing, "the restored database is in its place already", true};
     }
     const Change change = fold(record);
-    WayBack choice = by_restore ? WayBack{Way::restore, legacy::reason_for(RollbackOption::restore)}
-                                : choose(session, change);
-    if (choice.way == Way::restore && has_alembic_moved(session, change.planned())) {
+    RollbackStrategy choice =
+        by_restore
+            ? RollbackStrategy{RollbackMethod::restore, legacy::reason_for(RollbackOption::restore)}
+            : choose(session, change);
+    if (choice.way == RollbackMethod::restore && has_alembic_moved(session, change.planned())) {
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
@@ -116,20 +120,20 @@ WayBack choose_way_back(pg::Session& session, const Record& record, bool by_rest
 }
 
 void require_recoverable(
-    const std::string& directory, const Change& found, const std::string& phases
+    const std::string& directory, const Change& change, const std::string& phases
 ) {
-    const std::string newest = newest_begun(directory, found.planned());
+    const std::string newest = newest_begun(directory, change.planned());
     // Without the option, the advice would roll back much more than was asked for.
     const std::string instead = phases.empty() ? newest : newest + " --phases " + phases;
-    const bool begun = found.state >= State::running && found.state <= State::failed;
-    if (begun && newest != found.id) {
+    const bool begun = change.state >= State::running && change.state <= State::failed;
+    if (begun && newest != change.id) {
         throw Error(
             ErrorKind::refused,
             "not_the_newest",
             fmt::format(
                 "change {1} can't be rolled back, because the later change {0} has been run",
                 newest,
-                found.id
+                change.id
             ),
             fmt::format(
                 "changes are rolled back newest first: begin with `change recover {}`. To keep "
@@ -143,7 +147,7 @@ void require_recoverable(
             ErrorKind::refused,
             "wrong_state",
             fmt::format(
-                "{} is {}, so there is nothing to roll back", found.id, to_string(found.state)
+                "{} is {}, so there is nothing to roll back", change.id, to_string(change.state)
             ),
             newest.empty()
                 ? "`tapline-central change list` shows all changes"
@@ -155,29 +159,29 @@ void require_recoverable(
     }
 }
 
-void require_own_heads(pg::Session& session, const Change& found) {
+void require_own_heads(pg::Session& session, const Change& change) {
     std::set<std::string> own;
-    for (const auto& heads : found.planned().begins_at) {
+    for (const auto& heads : change.planned().begins_at) {
         own.insert(heads.begin(), heads.end());
     }
     // Also of a lineage whose files the plan didn't have.
-    std::istringstream before(found.planned().heads_text);
+    std::istringstream before(change.planned().heads_text);
     for (std::string head; before >> head;) {
         own.insert(head);
     }
-    for (const PlannedStep& step : found.planned().steps) {
+    for (const PlannedStep& step : change.planned().steps) {
         own.insert(step.id);
     }
     std::istringstream heads(
-        found.planned().keeps_alembic ? joined(tapline_heads(session), " ")
-                                      : backup::heads_of(session)
+        change.planned().keeps_alembic ? joined(tapline_heads(session), " ")
+                                       : backup::heads_of(session)
     );
     for (std::string head; heads >> head;) {
         if (!own.contains(head)) {
             throw Error(
                 ErrorKind::refused,
                 "not_the_newest",
-                fmt::format("the database is at {}, which came after {}", head, found.id),
+                fmt::format("the database is at {}, which came after {}", head, change.id),
                 "a rollback would also revert that revision; fix forward instead: "
                 "docs/runbooks/hotfix.md"
             );
@@ -196,17 +200,17 @@ bool is_untouched(
     }
 }
 
-void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record) {
-    const Change found = fold(record);
-    if (!found.is_rolling_back() || found.rollback->way != Way::restore) {
+void withdraw_interrupted_restore(const pg::ConnectOptions& connect, Record& record) {
+    const Change change = fold(record);
+    if (!change.is_rolling_back() || change.rollback->way != RollbackMethod::restore) {
         return;
     }
     if (pg::Session session(connect); is_swapped(session, record)) {
         return;
     }
-    if (found.before_recovering.first == State::closed) {
+    if (change.before_recovering.first == State::closed) {
         // Nobody looks for the hold of a closed change.
-        end_hold(connect, found.id);
+        end_hold(connect, change.id);
     }
     record.add(
         EventKind::stays,
@@ -215,43 +219,47 @@ void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record) {
     );
 }
 
-void step_back(
-    const Site& site, const HoldTimes& times, Record& record, const Change& change, Losses& losses
+void roll_back_by_downgrade(
+    const ChangeContext& context,
+    const HoldTimes& times,
+    Record& record,
+    const Change& change,
+    Losses& losses
 ) {
     const Plan& plan = change.planned();
-    const bool was_held = has_hold_of_killed_run(site.connect, change);
-    ChangeHold hold(site.connect, record, plan.settings.freeze_role, times);
+    const bool was_held = has_hold_of_killed_run(context.connect, change);
+    ChangeHold hold(context.connect, record, plan.settings.freeze_role, times);
     if (was_held) {
         hold.stay_on_failure();
     }
     const revision::LineageSet set = planned_files(plan);
-    revision::RunOptions run = site.run;
+    revision::RunOptions run = context.run;
     // What is dropped is compared, and signed off where it isn't what the change itself left.
     run.discard_rows = true;
     std::size_t steps = 0;
     {
-        pg::Session session(site.connect);
+        pg::Session session(context.connect);
         const pg::Transaction writers_wait(session);
-        losses.look_before_step(session);
-        const Tried tried =
-            try_down(session, plan, plan.begins_at, run, [&](const std::string& step) {
+        losses.check_before_step(session);
+        const DowngradeTrialResult tried =
+            try_downgrade(session, plan, plan.begins_at, run, [&](const std::string& step) {
                 losses.note_trial(session, step);
             });
-        losses.judge_trial(session, tried.whole);
+        losses.evaluate_trial(session, tried.whole);
         steps = tried.steps;
     }
     run.inside = [&losses, &steps](pg::Session& session, const std::string& step, bool done) {
         if (done) {
-            losses.look_after_step(session, step);
+            losses.check_after_step(session, step);
             if (--steps > 0) {
                 losses.note_step(session, step);
             }
         } else {
-            losses.look_before_step(session);
+            losses.check_before_step(session);
         }
     };
-    take_down(plan, plan.begins_at, run);
-    const auto drift = drift_of(set, plan, site.connect);
+    downgrade_to(plan, plan.begins_at, run);
+    const auto drift = drift_of(set, plan, context.connect);
     if (!drift.empty()) {
         throw Error(
             ErrorKind::data,
@@ -264,7 +272,7 @@ void step_back(
         );
     }
     hold.release();
-    pg::Session session(site.connect);
+    pg::Session session(context.connect);
     drop_copy(session, copy_name(change));
 }
 

@@ -10,35 +10,41 @@
 
 namespace tapline::change {
 
-struct WayBack {
-    Way way = Way::restore;
+struct RollbackStrategy {
+    RollbackMethod way = RollbackMethod::restore;
     std::string why;
     bool swapped = false;  ///< by a recovery that was killed afterwards
 };
 
 /// by_restore: asked for, although a downgrade may do. Changes nothing. Throws Error{refused,
 /// "other_files"} when a downgrade is the way and the planned files aren't there.
-[[nodiscard]] WayBack choose_way_back(pg::Session& session, const Record& record, bool by_restore);
+[[nodiscard]] RollbackStrategy choose_rollback_strategy(
+    pg::Session& session, const Record& record, bool by_restore
+);
 
-/// One that ended well is taken back as well, until the next one begins. directory: of the changes.
-/// phases: the value of --phases, or empty. Throws Error{refused, "not_the_newest" or
+/// One that ended well is rolled back as well, until the next one begins. directory: of the
+/// changes. phases: the value of --phases, or empty. Throws Error{refused, "not_the_newest" or
 /// "wrong_state"}.
 void require_recoverable(
-    const std::string& directory, const Change& found, const std::string& phases
+    const std::string& directory, const Change& change, const std::string& phases
 );
 
 /// A change with another record, of another machine, may have come after it. Throws Error{refused,
 /// "not_the_newest"}.
-void require_own_heads(pg::Session& session, const Change& found);
+void require_own_heads(pg::Session& session, const Change& change);
 
-/// heads, half_done: of before a way back that failed. true: the change is what it was then.
+/// heads, half_done: of before a rollback that failed. true: the change is what it was then.
 [[nodiscard]] bool is_untouched(
     const pg::ConnectOptions& connect, const std::string& heads, const std::string& half_done
 );
 
 /// By downgrade, on hold. Throws as Losses, before the step that would lose something.
-void step_back(
-    const Site& site, const HoldTimes& times, Record& record, const Change& change, Losses& losses
+void roll_back_by_downgrade(
+    const ChangeContext& context,
+    const HoldTimes& times,
+    Record& record,
+    const Change& change,
+    Losses& losses
 );
 
 /// What a recovery that was killed after its swap had written down before it.
@@ -49,6 +55,6 @@ void step_back(
 
 /// If the last restore was interrupted before its swap, records that it has changed nothing. The
 /// next attempt then replaces its saved SQL: both scripts would apply a balance's difference twice.
-void withdraw_cut_restore(const pg::ConnectOptions& connect, Record& record);
+void withdraw_interrupted_restore(const pg::ConnectOptions& connect, Record& record);
 
 }  // namespace tapline::change

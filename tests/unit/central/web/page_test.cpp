@@ -59,15 +59,15 @@ TEST_CASE("When.KeepsTheInstantAndTheLocalTime") {
 }
 
 TEST_CASE("Words.HaveTheSameTextsAndValuesInEveryLanguage") {
-    const auto values = [](const Words& say, std::string_view key) {
-        std::string text = say(key, {"\t", "\n", "\r"}).markup();
+    const auto values = [](const Translations& translate, std::string_view key) {
+        std::string text = translate(key, {"\t", "\n", "\r"}).markup();
         std::erase_if(text, [](unsigned char c) { return c >= ' '; });
         std::ranges::sort(text);
         return text;
     };
-    const Words& english = words_for("fr");
+    const Translations& english = translations_for("fr");
     CHECK(all_languages().size() == 3);
-    for (const Words& other : all_languages()) {
+    for (const Translations& other : all_languages()) {
         CHECK(other.texts().size() == english.texts().size());
         for (const auto& [key, text] : english.texts()) {
             INFO(other.language() << ' ' << key);
@@ -77,52 +77,52 @@ TEST_CASE("Words.HaveTheSameTextsAndValuesInEveryLanguage") {
 }
 
 TEST_CASE("Words.NeverShowADifferenceAsZero") {
-    CHECK(words_for("de").number(-123456789, 2).markup() == "−1\u202F234\u202F567,89");
-    CHECK(words_for("en").litres(1).markup() == "0.01\u00A0L");
-    CHECK(words_for("en").litres(0).markup() == "0.00\u00A0L");
+    CHECK(translations_for("de").number(-123456789, 2).markup() == "−1\u202F234\u202F567,89");
+    CHECK(translations_for("en").litres(1).markup() == "0.01\u00A0L");
+    CHECK(translations_for("en").litres(0).markup() == "0.00\u00A0L");
 }
 
 TEST_CASE("Needs.NameTheCauseOfADeviceAndNotItsSymptom") {
     Device device;
     device.heard = {noon.utc_s - 180};
     device.free_bytes = 256 << 20;
-    CHECK(needs_of(device, noon, false).empty());
+    CHECK(alerts_of(device, noon, false).empty());
     --device.heard.utc_s;
-    CHECK(needs_of(device, noon, false).at(0).kind == "silent");
+    CHECK(alerts_of(device, noon, false).at(0).kind == "silent");
     device.pending_since = noon;
-    CHECK(needs_of(device, noon, false).back().kind == "pending");
+    CHECK(alerts_of(device, noon, false).back().kind == "pending");
     device.status = "retired";
-    CHECK(needs_of(device, noon, false).empty());
+    CHECK(alerts_of(device, noon, false).empty());
 }
 
 TEST_CASE("Needs.WarnBeforeAKegOrACertificateEnds") {
-    Morning morning;
-    morning.now = morning.backup = noon;
-    morning.kegs = {
+    DashboardData dashboard;
+    dashboard.now = dashboard.backup = noon;
+    dashboard.kegs = {
         {"1", "", "", 1'000, 4'000, {}}, {"2", "", "", 999, 4'000, {}}, {"3", "", "", 1, 0, {}}};
-    morning.server_certificate_ends = {noon.utc_s + 29 * day_s};
-    morning.changes = {{"c0002", "", "failed", "", "", ""}, {"c0001", "", "closed", "", "", ""}};
-    morning.devices.emplace_back().pending_since = noon;
-    const Findings found = judge(morning, 24);
+    dashboard.server_certificate_ends = {noon.utc_s + 29 * day_s};
+    dashboard.changes = {{"c0002", "", "failed", "", "", ""}, {"c0001", "", "closed", "", "", ""}};
+    dashboard.devices.emplace_back().pending_since = noon;
+    const Findings found = evaluate(dashboard, 24);
     CHECK(
         found.counts ==
         decltype(found.counts){
             {"keg_low", 1}, {"server_certificate", 1}, {"change_failed", 1}, {"pending", 1}}
     );
     CHECK_THAT(
-        needs_list(View{words_for("en")}, found.needs).markup(),
+        alert_list(View{translations_for("en")}, found.alerts).markup(),
         Catch::Contains("The keg on 2 is nearly empty")
     );
 }
 
 TEST_CASE("Exports.HaveNoFormulaAndABoundedNumberOfSeries") {
-    Morning morning;
-    morning.takings[" =a;\"@b\n-c-d"] = {};
-    CHECK_THAT(takings_csv(morning), Catch::Contains("\" '=a;\"\"'@b\n'-c-d\""));
+    DashboardData dashboard;
+    dashboard.takings[" =a;\"@b\n-c-d"] = {};
+    CHECK_THAT(takings_csv(dashboard), Catch::Contains("\" '=a;\"\"'@b\n'-c-d\""));
     for (std::size_t i = 0; i < max_labelled_bars; ++i) {
-        morning.takings[std::to_string(i)] = {};
+        dashboard.takings[std::to_string(i)] = {};
     }
-    CHECK(gauges_of(morning, {}).at(3).values.size() == max_labelled_bars);
+    CHECK(gauges_of(dashboard, {}).at(3).values.size() == max_labelled_bars);
 }
 
 TEST_CASE("Passwords.AreCountedInCharactersAndLimitedInBytes") {

@@ -71,7 +71,9 @@ TEST_CASE("Reworded or imitated sentences don't change the advice", "[change]") 
         "it was rolled back to a: asked for by --phases current"
     );
     const auto after_rollback = [&](RollbackOption option) {
-        return advice_after(EventKind::recovering, RollbackStarted{Way::restore, text, option});
+        return advice_after(
+            EventKind::recovering, RollbackStarted{RollbackMethod::restore, text, option}
+        );
     };
     CHECK(after_rollback(RollbackOption::restore).starts_with("`change recover c0001 --restore`"));
     CHECK(after_rollback(RollbackOption::none).starts_with("`change recover c0001` finishes"));
