@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdlib>
-#include <fstream>
-#include <sstream>
 #include <utility>
 
 #include <fmt/format.h>
@@ -13,6 +11,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline {
 
@@ -156,16 +155,14 @@ std::string ConfigFile::text_of(const std::filesystem::path& path, bool required
             "check that this is the right file"
         );
     }
-    std::ifstream file(path, std::ios::binary);
-    std::ostringstream text;
-    text << file.rdbuf();
-    if (!file) {
+    auto text = try_read_file(path, max_config_bytes);
+    if (!text) {
         throw config_error(
             fmt::format("cannot read the configuration {}", path.string()),
             "check its read permissions"
         );
     }
-    return text.str();
+    return std::move(*text);
 }
 
 ConfigFile ConfigFile::read(const std::filesystem::path& path, bool required) {

@@ -18,6 +18,7 @@
 #include "common/strings.hpp"
 #include "common/system/child.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/files.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {
@@ -49,18 +50,6 @@ std::chrono::milliseconds since(std::chrono::steady_clock::time_point begin) {
     return std::chrono::duration_cast<std::chrono::milliseconds>(
         std::chrono::steady_clock::now() - begin
     );
-}
-
-/// The last `most` bytes, from the beginning of a line.
-std::string tail_of(std::ifstream& file, std::size_t most) {
-    file.seekg(0, std::ios::end);
-    const auto size = static_cast<std::size_t>(std::max<std::streamoff>(file.tellg(), 0));
-    const auto skipped = size - std::min(size, most);
-    file.seekg(static_cast<std::streamoff>(skipped));
-    std::string text(size - skipped, '\0');
-    file.read(text.data(), static_cast<std::streamsize>(text.size()));
-    text.resize(static_cast<std::size_t>(file.gcount()));
-    return skipped == 0 ? text : text.substr(std::min(text.find('\n'), text.size() - 1) + 1);
 }
 
 std::string pretty(const std::string& text) {
@@ -173,15 +162,18 @@ Part PartMaker::file(const std::string& name, const std::string& path) const {
     Part part{name, "", "", 0ms};
     std::error_code missing;
     // A pipe would never end.
-    std::ifstream file;
-    if (std::filesystem::is_regular_file(path, missing)) {
-        file.open(path, std::ios::binary);
-    }
-    if (!file.is_open()) {
+    const auto tail = std::filesystem::is_regular_file(path, missing)
+                          ? read_file_tail(path, max_log_bytes + 1)
+                          : std::nullopt;
+    if (!tail) {
         part.note = fmt::format("{} can't be read", path);
         return part;
     }
-    part.text = tail_of(file, max_log_bytes);
+    part.text = *tail;
+    if (tail->size() > max_log_bytes) {
+        // The first line of a truncated file is incomplete.
+        part.text.erase(0, std::min(tail->find('\n', 1), max_log_bytes) + 1);
+    }
     return finished(std::move(part));
 }
 
@@ -269,10 +261,7 @@ Part PartMaker::system_part() const {
           "/proc/loadavg",
           "/proc/meminfo",
           "/proc/partitions"}) {
-        std::ifstream file(path, std::ios::binary);
-        std::string text(max_system_bytes, '\0');
-        file.read(text.data(), static_cast<std::streamsize>(text.size()));
-        text.resize(static_cast<std::size_t>(file.gcount()));
+        const auto text = read_file_head(path, max_system_bytes).value_or("");
         part.text += fmt::format("\n== {}\n{}\n", path, text);
     }
     part.text += "\n== mounts\n" + mounts();

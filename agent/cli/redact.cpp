@@ -8,7 +8,7 @@
 
 #include "common/error.hpp"
 #include "common/strings.hpp"
-#include "common/system/secret_file.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::cli {
 
@@ -262,7 +262,7 @@ Redactor::Redactor(const std::filesystem::path& state_dir) {
     for (const auto* file : {"identity.pem", "enrolling.key"}) {
         std::string text;
         try {
-            text = read_small_file(state_dir / file).value_or("");
+            text = read_file_if_exists(state_dir / file).value_or("");
         } catch (const Error&) {  // who can't read a key can't give it away either
             continue;
         }

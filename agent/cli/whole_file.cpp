@@ -5,7 +5,6 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
-#include <fstream>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -20,7 +19,9 @@
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
+#include "common/system/pipe.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
@@ -42,27 +43,6 @@ constexpr unsigned max_piece_bytes = 1U << 30U;
         "nothing was left behind; give -o a writable location with enough room"
     );
 }
-
-class Descriptor {
-  public:
-    explicit Descriptor(int value) : value_(value) {}
-
-    ~Descriptor() { close(); }
-
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-
-    [[nodiscard]] int get() const noexcept { return value_; }
-
-    void close() noexcept {
-        if (value_ >= 0) {
-            ::close(std::exchange(value_, -1));
-        }
-    }
-
-  private:
-    int value_;
-};
 
 /// zlib writes plain bytes too ("T"), so there is one way out.
 class Output {
@@ -131,40 +111,21 @@ json fill_in(
     }
 }
 
-std::string read_all(int descriptor) {
-    std::string text;
-    std::array<char, 4096> piece{};
-    while (text.size() <= max_words_bytes) {
-        const auto got = ::read(descriptor, piece.data(), piece.size());
-        if (got == 0 || (got < 0 && errno != EINTR)) {
-            break;
-        }
-        text.append(piece.data(), static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
-    }
-    return text;
-}
-
 std::string in_a_child(
     int file, const fs::path& path, bool packed, const std::function<std::string(const Put&)>& fill
 ) {
-    std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
-        fail("start a process for", path, errno);
-    }
-    Descriptor reader(ends[0]);
-    Descriptor writer(ends[1]);
-    const pid_t child = ::fork();
+    Pipe pipe;
+    const pid_t child = pipe.open() ? ::fork() : -1;
     if (child < 0) {
         fail("start a process for", path, errno);
     }
     if (child == 0) {
-        reader.close();
+        pipe.reader.reset();
         const auto said = fill_in(file, path, packed, fill);
-        write_to_pipe(writer.get(), json_text(said));
-        ::_exit(0);
+        ::_exit(write_all(pipe.writer.get(), json_text(said)) ? 0 : 1);
     }
-    writer.close();
-    const auto text = read_all(reader.get());
+    pipe.writer.reset();
+    const auto text = read_up_to(pipe.reader.get(), max_words_bytes).value_or("");
     int status = 0;
     while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
     }
@@ -191,14 +152,6 @@ std::string in_a_child(
     return said.at("words");
 }
 
-void sync_directory_of(const fs::path& path) {
-    const auto parent = path.has_parent_path() ? path.parent_path() : fs::path(".");
-    const Descriptor directory(::open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    if (directory.get() < 0 || ::fsync(directory.get()) != 0) {
-        fail("sync the directory of", path, errno);
-    }
-}
-
 bool has_companions_name(const std::string& name) {
     constexpr std::array<std::string_view, 3> endings{"-wal", "-shm", "-journal"};
     return name.find(".tapline") != std::string::npos ||
@@ -209,10 +162,7 @@ bool has_companions_name(const std::string& name) {
 
 /// An earlier export, bundle, or what mktemp(1) made.
 bool may_be_replaced(const fs::path& path) {
-    std::array<char, 512> bytes{};
-    std::ifstream file(path, std::ios::binary);
-    file.read(bytes.data(), bytes.size());
-    const std::string_view begin(bytes.data(), static_cast<std::size_t>(file.gcount()));
+    const auto begin = read_file_head(path, 512).value_or("");
     constexpr std::size_t tar_magic_at = 257;  // ustar, POSIX.1 pax
     return begin.empty() || begin.starts_with("\x1f\x8b") ||
            begin.starts_with(R"({"tapline_export":)") ||
@@ -281,10 +231,10 @@ std::string write_whole_file(
     }
     check_place(path);
     const Beside beside(path);
-    Descriptor file(
+    FileDescriptor file(
         ::open(beside.name().c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600)
     );
-    if (file.get() < 0) {
+    if (!file) {
         fail("write", beside.name(), errno);
     }
     auto words = in_a_child(file.get(), path, packed, fill);
@@ -292,13 +242,15 @@ std::string write_whole_file(
     if (::fsync(file.get()) != 0) {
         fail("sync", beside.name(), errno);
     }
-    file.close();
+    file.reset();
     test_stop_at("whole_file.rename");
     if (!empty) {
         if (::rename(beside.name().c_str(), path.c_str()) != 0) {
             fail("move the finished file to", path, errno);
         }
-        sync_directory_of(path);
+        if (!sync_path(path.parent_path())) {
+            fail("sync the directory of", path, errno);
+        }
     }
     return words;
 }

@@ -1,7 +1,6 @@
 #include "agent/cli/writer_sql.hpp"
 
 #include <filesystem>
-#include <fstream>
 #include <system_error>
 
 #include <fmt/format.h>
@@ -10,19 +9,21 @@
 #include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
-constexpr std::uintmax_t max_file_bytes =
+constexpr std::size_t max_file_bytes =
     2 * journal::max_writer_statements * journal::max_writer_statement_bytes;
 
-std::string read_file(const std::string& path) {
+std::string read_statements_file(const std::string& path) {
     std::error_code failure;
-    const auto bytes = std::filesystem::file_size(path, failure);
-    if (failure || !std::ifstream(path) || bytes > max_file_bytes) {
+    auto text = std::filesystem::is_regular_file(path, failure)
+                    ? try_read_file(path, max_file_bytes)
+                    : std::nullopt;
+    if (!text) {
         throw Error(
             ErrorKind::usage,
             "writer_sql",
@@ -30,7 +31,7 @@ std::string read_file(const std::string& path) {
             "Give a text file with the statements of the tap's program, each ended by ';'."
         );
     }
-    return file_text(path);
+    return std::move(*text);
 }
 
 }  // namespace
@@ -56,7 +57,7 @@ std::vector<std::string> writer_statements(const WriterSql& options) {
     }
     auto statements = service::load_settings(flags, process_environment(), false).writer_statements;
     if (!options.file.empty()) {
-        for (auto& text : journal::split_statements(read_file(options.file))) {
+        for (auto& text : journal::split_statements(read_statements_file(options.file))) {
             statements.push_back(std::move(text));
         }
     }

@@ -24,6 +24,8 @@
 #include "agent/journal/schema/adopt.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace fs = std::filesystem;
@@ -66,39 +68,34 @@ constexpr std::string_view sql_as_a_writer = "PRAGMA wal_autocheckpoint=1000";
     );
 }
 
-/// Closed at the end of a scope.
+/// Reports each failure with the path.
 class File {
   public:
     File(fs::path path, int flags)
         : path_(std::move(path)), descriptor_(::open(path_.c_str(), flags | O_CLOEXEC, 0600)) {
-        if (descriptor_ < 0) {
+        if (!descriptor_) {
             fail("open", path_);
         }
     }
 
-    ~File() { ::close(descriptor_); }
-
-    File(const File&) = delete;
-    File& operator=(const File&) = delete;
-
     void write_at(std::int64_t offset, const std::string& bytes) const {
-        if (::pwrite(descriptor_, bytes.data(), bytes.size(), offset) !=
+        if (::pwrite(descriptor_.get(), bytes.data(), bytes.size(), offset) !=
             static_cast<ssize_t>(bytes.size())) {
             fail("write", path_);
         }
     }
 
     void sync() const {
-        if (::fdatasync(descriptor_) != 0) {
+        if (::fdatasync(descriptor_.get()) != 0) {
             fail("sync", path_);
         }
     }
 
-    [[nodiscard]] bool lock() const { return ::flock(descriptor_, LOCK_EX | LOCK_NB) == 0; }
+    [[nodiscard]] bool lock() const { return ::flock(descriptor_.get(), LOCK_EX | LOCK_NB) == 0; }
 
   private:
     fs::path path_;
-    int descriptor_;
+    FileDescriptor descriptor_;
 };
 
 /// The directory of one run. The lock dies with its process, so what lies there without one is a
@@ -224,10 +221,8 @@ void measure_commits(CardFigures& figures, const fs::path& place, Moment end) {
 }
 
 std::string first_line_of_file(const fs::path& path) {
-    std::ifstream file(path);
-    std::string line;
-    std::getline(file, line);
-    return printable(line, 60);
+    const auto text = try_read_file(path).value_or("");
+    return printable(text.substr(0, text.find('\n')), 60);
 }
 
 /// /proc/self/mountinfo (proc(5)): id, parent, device, root, mount point, options, …, "-", type,

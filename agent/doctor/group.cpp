@@ -18,7 +18,8 @@
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
+#include "common/system/pipe.hpp"
 
 namespace tapline::doctor {
 
@@ -40,14 +41,15 @@ struct End {
     std::optional<Check> error;
 };
 
-std::string line_of(const char* kind, const Check& check) {
+void send_check(int descriptor, const char* kind, const Check& check) {
     const json line{
         {"kind", kind},
         {"id", check.id},
         {"verdict", static_cast<int>(check.verdict)},
         {"measured", check.measured.substr(0, max_text_bytes)},
         {"what_to_do", check.what_to_do.substr(0, max_text_bytes)}};
-    return json_text(line) + "\n";
+    // It fails only if the parent has stopped listening.
+    static_cast<void>(write_all(descriptor, json_text(line) + "\n"));
 }
 
 /// The child's whole life.
@@ -57,12 +59,12 @@ std::string line_of(const char* kind, const Check& check) {
     const auto limit_s = std::chrono::duration_cast<std::chrono::seconds>(group.limit).count();
     ::alarm(static_cast<unsigned>(limit_s) + spare_s);
     try {
-        group.look([words](const Check& check) { write_to_pipe(words, line_of("check", check)); });
+        group.look([words](const Check& check) { send_check(words, "check", check); });
     } catch (const Error& failure) {
         const bool busy = failure.kind() == ErrorKind::storage_busy;
         Check error{"", busy ? Verdict::unknown : Verdict::fail, failure.what(), "", ""};
         error.what_to_do = busy ? "" : failure.hint();
-        write_to_pipe(words, line_of("error", error));
+        send_check(words, "error", error);
     }
     ::_exit(0);
 }
@@ -251,25 +253,24 @@ Report look_at(const Group& group, const Report& before, Moment end) {
         how.died = "the time limit of all checks";
         return complete(group, {}, how, "");
     }
-    std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
+    Pipe pipe;
+    if (!pipe.open()) {
         how.died = std::strerror(errno);
         return complete(group, {}, how, "");
     }
     const pid_t child = ::fork();
     if (child == 0) {
-        ::close(ends[0]);
-        live(group, ends[1]);
+        pipe.reader.reset();
+        live(group, pipe.writer.get());
     }
-    ::close(ends[1]);
+    pipe.writer.reset();
     if (child < 0) {
-        ::close(ends[0]);
         how.died = "lack of memory or processes";
         return complete(group, {}, how, "");
     }
     ::setpgid(child, child);
-    const auto text = listen(ends[0], std::chrono::steady_clock::now() + limit, how.late);
-    ::close(ends[0]);
+    const auto text = listen(pipe.reader.get(), std::chrono::steady_clock::now() + limit, how.late);
+    pipe.reader.reset();
     how.died = end_child(child, how.late || text.size() >= max_words_bytes);
     const auto told = read_words(text, how);
     return complete(group, told, how, seconds_text(limit));

@@ -3,15 +3,17 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdlib>
-#include <fstream>
 #include <sstream>
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
 #include <fmt/format.h>
 
 #include "agent/journal/file/lock_holder.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace fs = std::filesystem;
 
@@ -73,14 +75,11 @@ bool Look::exists(const std::string& path) const {
 }
 
 std::optional<std::string> Look::text(const std::string& path) const {
-    std::ifstream file(at(path), std::ios::binary);
+    const FileDescriptor file(::open(at(path).c_str(), O_RDONLY | O_CLOEXEC));
     if (!file) {
         return std::nullopt;
     }
-    std::string text(max_bytes, '\0');
-    file.read(text.data(), static_cast<std::streamsize>(text.size()));
-    text.resize(static_cast<std::size_t>(file.gcount()));
-    return text;
+    return read_up_to(file.get(), max_bytes).value_or("");
 }
 
 std::optional<std::int64_t> Look::number(const std::string& path) const {

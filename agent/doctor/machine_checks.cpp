@@ -13,6 +13,7 @@
 #include "agent/doctor/looks.hpp"
 #include "common/counted.hpp"
 #include "common/system/child.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::doctor {
 
@@ -83,14 +84,15 @@ std::optional<std::uint64_t> ask_firmware(const Look& look) {
 /// that driver asks. nullopt: this user may not read the kernel's log.
 std::optional<int> drops_in_kernel_log(const Look& look) {
     constexpr int most_lines = 50'000;
-    const int log = ::open(look.at("/dev/kmsg").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (log < 0) {
+    const FileDescriptor log(::open(look.at("/dev/kmsg").c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+    );
+    if (!log) {
         return std::nullopt;
     }
     int drops = 0;
     std::array<char, 8192> line{};
     for (int lines = 0; lines < most_lines; ++lines) {
-        const auto bytes = ::read(log, line.data(), line.size());
+        const auto bytes = ::read(log.get(), line.data(), line.size());
         if (bytes > 0) {
             const std::string_view text(line.data(), static_cast<std::size_t>(bytes));
             // Older kernels write "Under-voltage", newer ones "Undervoltage".
@@ -99,7 +101,6 @@ std::optional<int> drops_in_kernel_log(const Look& look) {
             break;
         }
     }
-    ::close(log);
     return drops;
 }
 

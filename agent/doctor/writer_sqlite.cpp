@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
 
 namespace fs = std::filesystem;
 
@@ -15,7 +15,7 @@ namespace tapline::doctor {
 
 namespace {
 
-constexpr std::uintmax_t max_library_bytes = std::uintmax_t{16} * 1024 * 1024;
+constexpr std::size_t max_library_bytes = std::size_t{16} * 1024 * 1024;
 constexpr std::int64_t max_map_lines = 65'536;  // Linux, vm.max_map_count
 
 /// "3.40.1"
@@ -33,7 +33,7 @@ std::string read_library(const fs::path& file) {
     if (missing || bytes > max_library_bytes || !fs::is_regular_file(file, missing)) {
         return {};
     }
-    return file_text(file);
+    return try_read_file(file, max_library_bytes).value_or("");
 }
 
 /// The path is the sixth field, with blanks before it.

@@ -5,7 +5,8 @@
 #include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
-#include <unistd.h>
+
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::handover {
 
@@ -13,29 +14,11 @@ namespace {
 
 constexpr int max_addresses = 8;
 
-class Socket {
-  public:
-    explicit Socket(int family)
-        : value_(::socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)) {}
-
-    ~Socket() {
-        if (value_ >= 0) {
-            ::close(value_);
-        }
-    }
-
-    Socket(const Socket&) = delete;
-    Socket& operator=(const Socket&) = delete;
-
-    [[nodiscard]] int get() const noexcept { return value_; }
-
-  private:
-    int value_;
-};
-
 bool connects(const addrinfo& address, std::chrono::milliseconds limit) {
-    const Socket socket(address.ai_family);
-    if (socket.get() < 0) {
+    const FileDescriptor socket(
+        ::socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
+    );
+    if (!socket) {
         return false;
     }
     if (::connect(socket.get(), address.ai_addr, address.ai_addrlen) == 0) {

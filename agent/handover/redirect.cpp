@@ -11,6 +11,7 @@
 #include "agent/handover/texts.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -24,7 +25,7 @@ constexpr std::chrono::seconds endpoint_start_timeout{10};
 
 /// Returns whether the file changed.
 bool update_file(const std::filesystem::path& path, const std::string& text) {
-    if (read_small_file(path) == text) {
+    if (read_file_if_exists(path) == text) {
         return false;
     }
     std::error_code ignored;  // replace_file reports a missing directory
@@ -79,7 +80,7 @@ std::string start_endpoint(const RedirectPlan& plan) {
     const auto owner = journal::owner_names(plan.tap.journal);
     const auto drop_in = drop_in_text(
         {owner.user, owner.group, plan.tap.journal.parent_path().string()},
-        read_small_file(look.at(endpoint_service_drop_in))
+        read_file_if_exists(look.at(endpoint_service_drop_in))
     );
     if (!drop_in.refusal.empty()) {
         throw Error(

@@ -13,6 +13,7 @@
 #include "agent/service/living.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/log.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 
@@ -42,11 +43,11 @@ bool same_file(const std::string& one, const std::string& other) {
 NewText drop_in_of(const SwitchOn& order) {
     const auto owner = journal::owner_names(order.journal);
     const DropIn wanted{owner.user, owner.group, order.journal.parent_path().string()};
-    return drop_in_text(wanted, read_small_file(order.look.at(drop_in_file)));
+    return drop_in_text(wanted, read_file_if_exists(order.look.at(drop_in_file)));
 }
 
 NewText settings_of(const SwitchOn& order) {
-    return settings_text(read_small_file(order.config), order.journal.string(), &same_file);
+    return settings_text(read_file_if_exists(order.config), order.journal.string(), &same_file);
 }
 
 /// Puts it in place; the word of the check.

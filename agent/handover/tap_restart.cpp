@@ -1,7 +1,6 @@
 #include "agent/handover/tap_restart.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <csignal>
 #include <thread>
@@ -15,6 +14,8 @@
 #include "agent/handover/systemctl.hpp"
 #include "common/error.hpp"
 #include "common/system/child.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/pipe.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::handover {
@@ -37,8 +38,8 @@ constexpr auto pause_timeout = 200ms;
 class ScopedPause {
   public:
     explicit ScopedPause(pid_t pid) {
-        std::array<int, 2> ends{};
-        if (::pipe2(ends.data(), O_CLOEXEC) != 0) {
+        Pipe pipe;
+        if (!pipe.open()) {
             return;
         }
         child_ = ::fork();
@@ -47,21 +48,18 @@ class ScopedPause {
             ::sigfillset(&all);
             ::sigprocmask(SIG_BLOCK, &all, nullptr);
             ::setsid();
-            ::close(ends[1]);
+            pipe.writer.reset();
             ::kill(pid, SIGSTOP);
-            for (char byte = 0; ::read(ends[0], &byte, 1) < 0 && errno == EINTR;) {
+            for (char byte = 0; ::read(pipe.reader.get(), &byte, 1) < 0 && errno == EINTR;) {
             }
             ::kill(pid, SIGCONT);
             ::_exit(0);
         }
-        ::close(ends[0]);
-        pipe_ = ends[1];
+        writer_ = std::move(pipe.writer);
     }
 
     ~ScopedPause() {
-        if (pipe_ >= 0) {
-            ::close(pipe_);
-        }
+        writer_.reset();
         if (child_ > 0) {
             static_cast<void>(wait_for_child(child_));
         }
@@ -72,7 +70,7 @@ class ScopedPause {
 
   private:
     pid_t child_ = -1;
-    int pipe_ = -1;
+    FileDescriptor writer_;
 };
 
 bool wait_until_paused(const doctor::Look& look, std::int64_t pid) {

@@ -16,7 +16,7 @@
 #include "agent/journal/reading.hpp"
 #include "agent/service/systemd_unit.hpp"
 #include "common/counted.hpp"
-#include "common/system/secret_file.hpp"
+#include "common/system/files.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::handover {
@@ -138,7 +138,7 @@ std::string disable_agent(const doctor::Look& look, const std::vector<std::strin
     }
     systemctl(look, {"disable", service::unit});
     systemctl(look, {"stop", "tapline-report.timer"});
-    if (is_generated_drop_in(read_small_file(look.at(service::drop_in_file)).value_or(""))) {
+    if (is_generated_drop_in(read_file_if_exists(look.at(service::drop_in_file)).value_or(""))) {
         remove_file(look.at(service::drop_in_file));
     }
     systemctl(look, {"daemon-reload"});

@@ -5,6 +5,7 @@
 
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
 namespace tapline::identity {
@@ -21,7 +22,7 @@ CentralClock::CentralClock(
     Clock& clock, std::function<bool()> synchronized, std::filesystem::path file
 )
     : clock_(clock), synchronized_(std::move(synchronized)), file_(std::move(file)) {
-    const std::string text = read_small_file(file_).value_or("");
+    const std::string text = read_file_if_exists(file_).value_or("");
     std::int64_t ms = 0;
     const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), ms);
     if (failure == std::errc{} && end != text.data() && ms > 0 && ms < latest_ms) {

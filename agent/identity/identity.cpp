@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
 namespace tapline::identity {
@@ -62,7 +63,7 @@ Identity assemble(const std::string& central, sync::Credentials credentials) {
 }
 
 std::optional<Identity> load(const std::filesystem::path& directory) {
-    const auto text = read_small_file(identity_file(directory));
+    const auto text = read_file_if_exists(identity_file(directory));
     if (!text) {
         return std::nullopt;
     }
@@ -102,7 +103,7 @@ pki::Key enrolling_key(const std::filesystem::path& directory) {
     if (create_secret_file(file, fresh.pem())) {
         return fresh;
     }
-    return pki::Key::from_pem(read_small_file(file).value_or(""));
+    return pki::Key::from_pem(read_file_if_exists(file).value_or(""));
 }
 
 void forget_enrolling_key(const std::filesystem::path& directory) {

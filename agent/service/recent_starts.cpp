@@ -63,13 +63,13 @@ RecentStarts::RecentStarts(
     const std::string& status_file, const std::string& name, const Environment& environment
 )
     : descriptor_(open_memory(status_file, name, environment)) {
-    if (descriptor_ < 0) {
+    if (!descriptor_) {
         return;
     }
     std::array<char, 64> text{};
     long starts = 0;
     long long last = 0;
-    const auto bytes = ::pread(descriptor_, text.data(), text.size() - 1, 0);
+    const auto bytes = ::pread(descriptor_.get(), text.data(), text.size() - 1, 0);
     const auto now = seconds_since_boot();
     const bool known = bytes > 0 && std::sscanf(text.data(), "%ld %lld", &starts, &last) == 2 &&
                        starts > 0 && now - last < forgotten_after.count();
@@ -77,21 +77,15 @@ RecentStarts::RecentStarts(
     write(fmt::format("{} {}\n", in_a_row_, now));
 }
 
-RecentStarts::~RecentStarts() {
-    if (descriptor_ >= 0) {
-        ::close(descriptor_);
-    }
-}
-
 void RecentStarts::mark_stable() const {
-    if (descriptor_ >= 0) {
+    if (descriptor_) {
         write("");
     }
 }
 
 void RecentStarts::write(const std::string& text) const {
-    const bool empty = ::ftruncate(descriptor_, 0) == 0;
-    if (!empty || ::pwrite(descriptor_, text.data(), text.size(), 0) < 0) {
+    const bool empty = ::ftruncate(descriptor_.get(), 0) == 0;
+    if (!empty || ::pwrite(descriptor_.get(), text.data(), text.size(), 0) < 0) {
         spdlog::debug("the record of recent starts can't be written");
     }
 }

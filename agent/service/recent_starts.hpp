@@ -9,6 +9,7 @@
 
 #include "common/config.hpp"
 #include "common/net/backoff.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::service {
 
@@ -25,9 +26,6 @@ class RecentStarts {
     RecentStarts(
         const std::string& status_file, const std::string& name, const Environment& environment
     );
-    ~RecentStarts();
-    RecentStarts(const RecentStarts&) = delete;
-    RecentStarts& operator=(const RecentStarts&) = delete;
 
     /// Starts in a row, this one too; 1 when nothing is known.
     [[nodiscard]] int in_a_row() const noexcept { return in_a_row_; }
@@ -38,7 +36,7 @@ class RecentStarts {
   private:
     void write(const std::string& text) const;
 
-    int descriptor_ = -1;
+    FileDescriptor descriptor_;
     int in_a_row_ = 1;
 };
 

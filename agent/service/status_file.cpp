@@ -1,7 +1,6 @@
 #include "agent/service/status_file.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <system_error>
 #include <utility>
@@ -14,6 +13,8 @@
 #include <fmt/format.h>
 
 #include "common/spdlog.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::service {
 
@@ -22,31 +23,22 @@ namespace {
 constexpr std::size_t max_files = 64;
 constexpr std::size_t max_bytes = std::size_t{1024} * 1024;
 
-int open_locked(const std::filesystem::path& file) {
-    const int descriptor = ::open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
-    if (descriptor >= 0 && ::flock(descriptor, LOCK_EX | LOCK_NB) != 0) {
-        ::close(descriptor);
+FileDescriptor open_locked(const std::filesystem::path& path) {
+    FileDescriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644));
+    if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
+        file.reset();
         errno = EBUSY;
-        return -1;
     }
-    return descriptor;
+    return file;
 }
 
-std::optional<FoundStatus> read_one(const std::filesystem::path& file) {
-    const int descriptor = ::open(file.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (descriptor < 0) {
+std::optional<FoundStatus> read_one(const std::filesystem::path& path) {
+    const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
+    if (!file) {
         return std::nullopt;
     }
-    FoundStatus found;
-    found.alive = ::flock(descriptor, LOCK_SH | LOCK_NB) != 0;
-    std::array<char, 4096> chunk{};
-    ssize_t bytes = 0;
-    while (found.text.size() < max_bytes &&
-           (bytes = ::read(descriptor, chunk.data(), chunk.size())) > 0) {
-        found.text.append(chunk.data(), static_cast<std::size_t>(bytes));
-    }
-    ::close(descriptor);
-    return found;
+    const bool alive = ::flock(file.get(), LOCK_SH | LOCK_NB) != 0;
+    return FoundStatus{read_up_to(file.get(), max_bytes).value_or(""), alive};
 }
 
 }  // namespace
@@ -90,12 +82,11 @@ std::optional<StatusFile> StatusFile::open(
     }
     std::error_code why = std::make_error_code(std::errc::no_such_file_or_directory);
     for (const auto& file : candidates) {
-        const int descriptor = open_locked(file);
-        if (descriptor >= 0) {
-            if (::ftruncate(descriptor, 0) != 0) {  // what the one before said isn't ours
+        if (auto descriptor = open_locked(file)) {
+            if (::ftruncate(descriptor.get(), 0) != 0) {  // what the one before said isn't ours
                 spdlog::debug("the status file can't be emptied");
             }
-            return StatusFile(descriptor);
+            return StatusFile(std::move(descriptor));
         }
         why = std::error_code(errno, std::generic_category());
     }
@@ -106,21 +97,13 @@ std::optional<StatusFile> StatusFile::open(
     return std::nullopt;
 }
 
-StatusFile::StatusFile(StatusFile&& other) noexcept
-    : descriptor_(std::exchange(other.descriptor_, -1)), length_(other.length_) {}
-
-StatusFile::~StatusFile() {
-    if (descriptor_ >= 0) {
-        ::close(descriptor_);
-    }
-}
-
 /// In place: after root became the journal's owner a new file couldn't be made any more. It never
 /// gets shorter: a reader would meet the end of an earlier text behind this one.
 void StatusFile::write(std::string text) {
     length_ = std::max(length_, text.size());
     text.resize(length_, ' ');
-    if (::pwrite(descriptor_, text.data(), text.size(), 0) != static_cast<ssize_t>(text.size())) {
+    if (::pwrite(descriptor_.get(), text.data(), text.size(), 0) !=
+        static_cast<ssize_t>(text.size())) {
         spdlog::debug("the status file can't be written");
     }
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/config.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::service {
 
@@ -20,16 +21,12 @@ class StatusFile {
         const std::string& path, const std::string& name, const Environment& environment
     );
 
-    ~StatusFile();
-    StatusFile(StatusFile&& other) noexcept;
-    StatusFile& operator=(StatusFile&&) = delete;
-
     void write(std::string text);
 
   private:
-    explicit StatusFile(int descriptor) : descriptor_(descriptor) {}
+    explicit StatusFile(FileDescriptor descriptor) : descriptor_(std::move(descriptor)) {}
 
-    int descriptor_;
+    FileDescriptor descriptor_;
     std::size_t length_ = 0;
 };
 

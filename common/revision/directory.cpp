@@ -16,6 +16,8 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::revision {
 namespace {
@@ -56,38 +58,17 @@ std::vector<std::string> list(const fs::path& directory) {
     return names;
 }
 
-/// A directory or file, closed at the end of its scope.
-class Descriptor {
-  public:
-    Descriptor(int directory, const char* name, int flags)
-        : fd_(openat(directory, name, flags | O_RDONLY | O_CLOEXEC)) {}
-
-    ~Descriptor() {
-        if (fd_ >= 0) {
-            close(fd_);
-        }
-    }
-
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-
-    [[nodiscard]] int get() const noexcept { return fd_; }
-
-  private:
-    int fd_;
-};
-
 [[noreturn]] void fail_errno(const fs::path& path) {
     fail(path, std::generic_category().message(errno));
 }
 
 /// From the opened directory: a thousand walks down the same path show.
 std::string read(int directory, const fs::path& path, const std::string& name) {
-    const Descriptor file(directory, name.c_str(), 0);
+    const FileDescriptor file(::openat(directory, name.c_str(), O_RDONLY | O_CLOEXEC));
 
     struct stat facts {};
 
-    if (file.get() < 0 || fstat(file.get(), &facts) != 0) {
+    if (!file || fstat(file.get(), &facts) != 0) {
         fail_errno(path / name);
     }
     const auto size = static_cast<std::size_t>(facts.st_size);
@@ -96,29 +77,21 @@ std::string read(int directory, const fs::path& path, const std::string& name) {
             path / name, fmt::format("the file has {} bytes; the limit is {}", size, max_file_bytes)
         );
     }
-    std::string bytes(size, '\0');
-    std::size_t done = 0;
-    while (done < size) {
-        const ssize_t got = ::read(file.get(), bytes.data() + done, size - done);
-        if (got < 0 && errno == EINTR) {
-            continue;
-        }
-        if (got < 0) {
-            fail_errno(path / name);
-        }
-        if (got == 0) {
-            fail(path / name, "it became shorter while it was read");
-        }
-        done += static_cast<std::size_t>(got);
+    auto bytes = read_up_to(file.get(), size);
+    if (!bytes) {
+        fail_errno(path / name);
     }
-    return bytes;
+    if (bytes->size() < size) {
+        fail(path / name, "it became shorter while it was read");
+    }
+    return std::move(*bytes);
 }
 
 }  // namespace
 
 std::vector<SourceFile> read_directory(const std::filesystem::path& directory) {
-    const Descriptor opened(AT_FDCWD, directory.c_str(), O_DIRECTORY);
-    if (opened.get() < 0) {
+    const FileDescriptor opened(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (!opened) {
         fail_errno(directory);
     }
     std::vector<SourceFile> files;

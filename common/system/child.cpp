@@ -19,6 +19,7 @@
 
 #include "common/error.hpp"
 #include "common/strings.hpp"
+#include "common/system/pipe.hpp"
 
 namespace tapline {
 
@@ -40,39 +41,9 @@ constexpr std::chrono::milliseconds wait_after_kill{1'000};
     );
 }
 
-/// Both ends closed at the end.
-class Pipe {
-  public:
-    explicit Pipe(const std::string& program) {
-        if (pipe2(ends_.data(), O_CLOEXEC) != 0) {
-            fail_spawn(program);
-        }
-    }
-
-    ~Pipe() {
-        close_end(0);
-        close_end(1);
-    }
-
-    Pipe(const Pipe&) = delete;
-    Pipe& operator=(const Pipe&) = delete;
-
-    [[nodiscard]] int reader() const noexcept { return ends_[0]; }
-
-    [[nodiscard]] int writer() const noexcept { return ends_[1]; }
-
-    void close_end(std::size_t which) noexcept {
-        if (ends_.at(which) >= 0) {
-            close(std::exchange(ends_.at(which), -1));
-        }
-    }
-
-  private:
-    std::array<int, 2> ends_{-1, -1};
-};
-
 std::vector<char*> pointers(std::vector<std::string>& texts) {
     std::vector<char*> result;
+    result.reserve(texts.size() + 1);
     for (std::string& text : texts) {
         result.push_back(text.data());
     }
@@ -88,16 +59,16 @@ int code_of_status(int status) noexcept {
 class Running {
   public:
     Running(const std::vector<std::string>& arguments, ChildSetup setup, const ChildLimits& limits)
-        : out_(arguments.front()),
-          err_(arguments.front()),
-          deadline_(steady_clock::now() + limits.time),
-          max_bytes_(limits.bytes) {
-        setup.out = out_.writer();
-        setup.err = err_.writer();
+        : deadline_(steady_clock::now() + limits.time), max_bytes_(limits.bytes) {
+        if (!out_.open() || !err_.open()) {
+            fail_spawn(arguments.front());
+        }
+        setup.out = out_.writer.get();
+        setup.err = err_.writer.get();
         setup.death_signal = SIGKILL;
         pid_ = start_child(arguments, setup);
-        out_.close_end(1);
-        err_.close_end(1);
+        out_.writer.reset();
+        err_.writer.reset();
     }
 
     ~Running() {
@@ -123,12 +94,12 @@ class Running {
         if (end_.late) {
             return false;
         }
-        if (out_.reader() < 0 && err_.reader() < 0) {
+        if (!out_.reader && !err_.reader) {
             reap();
             return pid_ > 0;
         }
         std::array<pollfd, 2> ready{
-            pollfd{out_.reader(), POLLIN, 0}, pollfd{err_.reader(), POLLIN, 0}};
+            pollfd{out_.reader.get(), POLLIN, 0}, pollfd{err_.reader.get(), POLLIN, 0}};
         poll(ready.data(), ready.size(), static_cast<int>(std::min(left, look_for_stop).count()));
         if (ready[0].revents != 0) {
             take(out_, end_.out);
@@ -144,13 +115,13 @@ class Running {
   private:
     void take(Pipe& from, std::string& into) {
         std::array<char, 16'384> piece{};
-        const ssize_t count = ::read(from.reader(), piece.data(), piece.size());
+        const ssize_t count = ::read(from.reader.get(), piece.data(), piece.size());
         if (count > 0) {
             const auto kept = std::min(max_bytes_ - into.size(), static_cast<std::size_t>(count));
             into.append(piece.data(), kept);
             end_.cut = end_.cut || kept < static_cast<std::size_t>(count);
         } else if (count == 0 || errno != EINTR) {
-            from.close_end(0);
+            from.reader.reset();
         }
     }
 
@@ -220,6 +191,7 @@ int wait_for_child(pid_t child) noexcept {
 
 ChildEnd run_child(const Child& child, const ChildLimits& limits) {
     std::vector<std::string> variables;
+    variables.reserve(child.environment.size());
     for (const auto& [name, value] : child.environment) {
         variables.push_back(fmt::format("{}={}", name, value));
     }

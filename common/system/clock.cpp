@@ -1,7 +1,5 @@
 #include "common/system/clock.hpp"
 
-#include <fstream>
-
 #include <sys/timex.h>
 #include <time.h>
 
@@ -10,6 +8,8 @@
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <fmt/format.h>
+
+#include "common/system/files.hpp"
 
 namespace tapline {
 
@@ -43,10 +43,8 @@ const Clock& system_clock() noexcept {
 }
 
 std::string boot_id() {
-    std::ifstream file("/proc/sys/kernel/random/boot_id");
-    std::string id;
-    std::getline(file, id);
-    return id;
+    const auto text = try_read_file("/proc/sys/kernel/random/boot_id").value_or("");
+    return text.substr(0, text.find('\n'));
 }
 
 bool clock_synchronized() noexcept {

@@ -11,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include "common/system/file_descriptor.hpp"
+
 namespace tapline {
 
 Notifier::Notifier(const Environment& environment)
@@ -38,8 +40,8 @@ void Notifier::send(const std::string& message) const {
     if (socket_.empty() || socket_.size() >= sizeof address.sun_path) {
         return;
     }
-    const int descriptor = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (descriptor < 0) {
+    const FileDescriptor descriptor(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    if (!descriptor) {
         return;
     }
     address.sun_family = AF_UNIX;
@@ -49,14 +51,13 @@ void Notifier::send(const std::string& message) const {
     }
     const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + socket_.size());
     static_cast<void>(::sendto(
-        descriptor,
+        descriptor.get(),
         message.data(),
         message.size(),
         MSG_NOSIGNAL | MSG_DONTWAIT,
         reinterpret_cast<const sockaddr*>(&address),
         length
     ));
-    ::close(descriptor);
 }
 
 }  // namespace tapline

@@ -18,6 +18,7 @@
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::journal {
 
@@ -149,19 +150,10 @@ std::string utc_stamp() {
 }
 
 void sync_file(const fs::path& file) {
-    const int descriptor = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
-    if (descriptor < 0) {
-        if (errno == ENOENT) {
-            return;
-        }
+    if (sync_path(file)) {
+        count_sync();
+    } else if (errno != ENOENT) {
         fail(file, std::strerror(errno));
-    }
-    count_sync();
-    const int result = ::fsync(descriptor);
-    const int reason = errno;
-    ::close(descriptor);
-    if (result != 0) {
-        fail(file, std::strerror(reason));
     }
 }
 

@@ -63,8 +63,8 @@ FileLock::FileLock(const std::filesystem::path& journal) {
         );
     }
     const mode_t mode = exists ? (status.st_mode & 0666U) : 0644U;
-    descriptor_ = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, mode);
-    if (descriptor_ < 0) {
+    descriptor_.reset(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, mode));
+    if (!descriptor_) {
         if (errno == EROFS) {
             throw read_only_error(journal.parent_path(), path);
         }
@@ -88,10 +88,9 @@ FileLock::FileLock(const std::filesystem::path& journal) {
     }
     // The umask took bits away. Fails only for a lock that somebody else made, which then works as
     // it is.
-    [[maybe_unused]] const int widened = ::fchmod(descriptor_, mode);
-    if (::flock(descriptor_, LOCK_EX | LOCK_NB) != 0) {
-        const auto pid = holder(descriptor_);
-        ::close(descriptor_);
+    [[maybe_unused]] const int widened = ::fchmod(descriptor_.get(), mode);
+    if (::flock(descriptor_.get(), LOCK_EX | LOCK_NB) != 0) {
+        const auto pid = holder(descriptor_.get());
         throw Error(
             ErrorKind::refused,
             "locked",
@@ -101,27 +100,27 @@ FileLock::FileLock(const std::filesystem::path& journal) {
         );
     }
     wal_ = journal.string() + "-wal";
-    const auto before = holder(descriptor_);
+    const auto before = holder(descriptor_.get());
     const bool told_end = before.starts_with(ended);
     left_behind_ = before != unknown_holder && !told_end;
     wal_moved_ = told_end && before != end_with(wal_);
     const auto pid = fmt::format("{}", ::getpid());
     // For the message of the next one who comes, and for left_behind(); the lock doesn't depend on
     // it. On the disk at once: a power cut is what the mark is for.
-    if (::ftruncate(descriptor_, 0) == 0) {
-        [[maybe_unused]] const auto written = ::pwrite(descriptor_, pid.data(), pid.size(), 0);
-        [[maybe_unused]] const auto synced = ::fdatasync(descriptor_);
+    if (::ftruncate(descriptor_.get(), 0) == 0) {
+        [[maybe_unused]] const auto written =
+            ::pwrite(descriptor_.get(), pid.data(), pid.size(), 0);
+        [[maybe_unused]] const auto synced = ::fdatasync(descriptor_.get());
     }
 }
 
 FileLock::~FileLock() {
     if (!keep_mark_) {
         const auto end = end_with(wal_);
-        const bool emptied = ::ftruncate(descriptor_, 0) == 0;
+        const bool emptied = ::ftruncate(descriptor_.get(), 0) == 0;
         [[maybe_unused]] const auto written =
-            emptied ? ::pwrite(descriptor_, end.data(), end.size(), 0) : 0;
+            emptied ? ::pwrite(descriptor_.get(), end.data(), end.size(), 0) : 0;
     }
-    ::close(descriptor_);
 }
 
 }  // namespace tapline::journal

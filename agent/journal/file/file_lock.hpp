@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <string>
 
+#include "common/system/file_descriptor.hpp"
+
 namespace tapline::journal {
 
 /// flock on `<real path>.tapline.lock`, made with the journal's owner and mode. The kernel drops it
@@ -30,7 +32,7 @@ class FileLock {
 
   private:
     std::string wal_;
-    int descriptor_ = -1;
+    FileDescriptor descriptor_;
     bool left_behind_ = false;
     bool wal_moved_ = false;
     bool keep_mark_ = false;

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdio>
 #include <map>
-#include <memory>
 #include <string_view>
 #include <system_error>
 
@@ -15,7 +13,8 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::journal {
 
@@ -52,10 +51,8 @@ std::filesystem::path shm_of(const std::filesystem::path& journal) {
     return journal.string() + "-shm";
 }
 
-using OpenFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
-
-OpenFile open_to_ask(const std::filesystem::path& file) {
-    return {std::fopen(file.c_str(), "rbe"), &std::fclose};
+FileDescriptor open_read_only(const std::filesystem::path& file) {
+    return FileDescriptor(::open(file.c_str(), O_RDONLY | O_CLOEXEC));
 }
 
 /// https://sqlite.org/fileformat2.html#file_format_version_numbers
@@ -126,8 +123,8 @@ std::optional<Pid> user_with_other_companions(const std::filesystem::path& journ
     if (!key || !std::filesystem::is_regular_file(journal, missing) || own_descriptor(*key) >= 0) {
         return std::nullopt;
     }
-    const auto file = open_to_ask(journal);
-    const int descriptor = file ? ::fileno(file.get()) : -1;
+    const auto file = open_read_only(journal);
+    const int descriptor = file.get();
     // A connection in WAL mode keeps a shared lock on both the journal and its -shm while it lives.
     const auto user = lock_holder(descriptor, F_WRLCK, journal_lock_bytes);
     if (!file || (user && (lock_holder(descriptor, F_RDLCK, journal_lock_bytes) ||
@@ -142,9 +139,9 @@ std::optional<Pid> user_with_other_companions(const std::filesystem::path& journ
     if (own_descriptor(*shm_key) >= 0) {
         return std::nullopt;
     }
-    const auto shm = open_to_ask(shm_of(real));
-    const auto of_shm = shm ? lock_holder(::fileno(shm.get()), F_WRLCK, shm_lock_bytes) : user;
-    if (shm && of_shm && lacks_frames(real.string() + "-wal", ::fileno(shm.get()))) {
+    const auto shm = open_read_only(shm_of(real));
+    const auto of_shm = shm ? lock_holder(shm.get(), F_WRLCK, shm_lock_bytes) : user;
+    if (shm && of_shm && lacks_frames(real.string() + "-wal", shm.get())) {
         return of_shm;
     }
     if (!user) {
@@ -201,7 +198,8 @@ std::string describe_process(Pid pid, const std::string& command) {
 
 std::string describe_process(Pid pid) {
     return describe_process(
-        pid, pid > 0 ? file_text(fmt::format("/proc/{}/cmdline", pid)) : std::string()
+        pid,
+        read_file_head(fmt::format("/proc/{}/cmdline", pid), default_max_file_bytes).value_or("")
     );
 }
 

@@ -16,13 +16,14 @@
 #include <linux/magic.h>
 
 #include "common/strings.hpp"
-#include "common/system/plain_io.hpp"
+#include "common/system/files.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::journal {
 
 namespace {
 
+constexpr std::size_t max_mountinfo_bytes = std::size_t{16} * 1024 * 1024;
 constexpr std::array<std::string_view, 3> stopped{"ro", "emergency_ro", "shutdown"};
 
 bool has_stopped(const std::string& options) {
@@ -122,7 +123,7 @@ bool stands_in_its_place(
 }
 
 std::string own_mountinfo() {
-    return file_text("/proc/self/mountinfo");
+    return read_file_head("/proc/self/mountinfo", max_mountinfo_bytes).value_or("");
 }
 
 /// 0, which no mount has, when the kernel doesn't say.
@@ -144,7 +145,7 @@ std::uint32_t kind_of_system(const std::filesystem::path& path) {
 /// What makes the whole card an overlay in memory: overlayroot (Bookworm), and raspi-config's own
 /// script before that, whose upper directory can't be seen once the system runs.
 bool was_started_in_memory() {
-    const auto words = file_text("/proc/cmdline");
+    const auto words = try_read_file("/proc/cmdline").value_or("");
     return words.find("overlayroot=tmpfs") != std::string::npos ||
            words.find("boot=overlay") != std::string::npos;
 }
@@ -203,7 +204,8 @@ std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file
         if (read.ec != std::errc() || ++looked_at > most_processes) {
             continue;
         }
-        const auto text = file_text(entry.path() / "mountinfo");
+        const auto text =
+            read_file_head(entry.path() / "mountinfo", max_mountinfo_bytes).value_or("");
         const auto places = places_of_file(text, mount->device, path);
         if (!places.empty()) {
             return MountedAlone{pid, places.front()};

@@ -1,11 +1,12 @@
 #include "agent/journal/file/probe.hpp"
 
-#include <fstream>
 #include <string>
 #include <string_view>
 
 #include <SQLiteCpp/SQLiteCpp.h>
 #include <fmt/format.h>
+
+#include "common/system/files.hpp"
 
 namespace tapline::journal {
 
@@ -41,10 +42,7 @@ bool has_table(const std::filesystem::path& file, const char* name) {
 
 /// A program that made its table and was killed before a checkpoint left an empty file.
 bool in_the_wal(const std::filesystem::path& file) {
-    std::ifstream wal(file.string() + "-wal", std::ios::binary);
-    std::string bytes(max_wal_bytes, '\0');
-    wal.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-    bytes.resize(static_cast<std::size_t>(wal.gcount()));
+    const auto bytes = read_file_head(file.string() + "-wal", max_wal_bytes).value_or("");
     for (const auto* made : {"CREATE TABLE pours", "CREATE TABLE \"pours\""}) {
         if (bytes.find(made) != std::string::npos) {
             return true;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/journal/file/wal_file.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::journal {
 
@@ -112,12 +113,11 @@ void Reserve::take(std::int64_t bytes) noexcept {
         return;
     }
     const auto now = size_and_blocks_of(file_).bytes;
-    const int file = open_to_write(file_, O_CREAT);
-    if (::posix_fallocate(file, 0, now + bytes) != 0) {
+    const FileDescriptor file(open_to_write(file_, O_CREAT));
+    if (::posix_fallocate(file.get(), 0, now + bytes) != 0) {
         // Somebody was quicker; a part of it may have been taken.
-        [[maybe_unused]] const auto cut = ::ftruncate(file, now);
+        [[maybe_unused]] const auto cut = ::ftruncate(file.get(), now);
     }
-    ::close(file);
 }
 
 void Reserve::hold_wal() noexcept {
@@ -134,10 +134,9 @@ void Reserve::hold_wal() noexcept {
     if (missing > free) {
         room.emplace(*this);
     }
-    const int wal = open_to_write(wal_, 0);
+    const FileDescriptor wal(open_to_write(wal_, 0));
     // Where the file system can't, the -wal grows as it always did.
-    [[maybe_unused]] const auto held = ::fallocate(wal, FALLOC_FL_KEEP_SIZE, 0, wanted);
-    ::close(wal);
+    [[maybe_unused]] const auto held = ::fallocate(wal.get(), FALLOC_FL_KEEP_SIZE, 0, wanted);
 }
 
 void Reserve::hold_pages(Database& journal) const {

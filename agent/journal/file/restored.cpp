@@ -1,8 +1,6 @@
 #include "agent/journal/file/restored.hpp"
 
-#include <array>
 #include <cstdint>
-#include <fstream>
 #include <system_error>
 #include <tuple>
 
@@ -10,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "agent/journal/file/wal_file.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::journal {
 
@@ -18,10 +17,11 @@ bool is_whole_copy(const std::filesystem::path& file) {
     constexpr std::size_t write_version_at = 18;
     constexpr std::size_t page_count_at = 28;
     constexpr char without_wal = 1;
-    std::array<char, page_count_at + 4> header{};
+    constexpr std::size_t header_bytes = page_count_at + 4;
     std::error_code missing;
     const auto bytes = std::filesystem::file_size(file, missing);
-    if (missing || !std::ifstream(file, std::ios::binary).read(header.data(), header.size())) {
+    const auto header = missing ? "" : read_file_head(file, header_bytes).value_or("");
+    if (header.size() < header_bytes) {
         return false;
     }
     std::uintmax_t pages = 0;

@@ -15,6 +15,7 @@
 
 #include "agent/journal/file/lock_holder.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/file_descriptor.hpp"
 
 namespace tapline::journal {
 
@@ -98,13 +99,14 @@ void withdraw_shm(const std::filesystem::path& journal) {
     if (::stat(shm.c_str(), &old) != 0) {
         return;
     }
-    const int made =
-        ::open(empty.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (made < 0) {
+    FileDescriptor made(
+        ::open(empty.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)
+    );
+    if (!made) {
         return;
     }
-    const bool like_the_old = ::fchmod(made, old.st_mode & 0777U) == 0;
-    ::close(made);
+    const bool like_the_old = ::fchmod(made.get(), old.st_mode & 0777U) == 0;
+    made.reset();
     // The name stays, so that a command that is just removing all three files doesn't fail.
     const bool exchanged =
         like_the_old &&
@@ -118,17 +120,18 @@ void withdraw_shm(const std::filesystem::path& journal) {
 /// SQLite runs its recovery under the write lock when the header's two copies are invalid
 /// (https://sqlite.org/walformat.html#recovery).
 void invalidate_shm(const std::filesystem::path& journal) {
-    const int shm = ::open((journal.string() + "-shm").c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
-    if (shm < 0) {
+    const FileDescriptor shm(
+        ::open((journal.string() + "-shm").c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC)
+    );
+    if (!shm) {
         return;
     }
     const std::array<IndexHeader, 2> invalid{};
-    if (::pwrite(shm, invalid.data(), sizeof invalid, 0) < 0) {
+    if (::pwrite(shm.get(), invalid.data(), sizeof invalid, 0) < 0) {
         spdlog::error(
             "{}: its -shm couldn't be reset; end every program that has it open", journal.string()
         );
     }
-    ::close(shm);
 }
 
 Error rival_error(const std::filesystem::path& journal, Rival rival) {

@@ -25,6 +25,8 @@
 
 #include "agent/journal/file/modes.hpp"
 #include "common/error.hpp"
+#include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::journal {
 
@@ -52,27 +54,9 @@ constexpr off_t wal_header_size = 32;
 
 enum class Outcome : int { copied = 0, unstable = 1, io_error = 2, disk_full = 3 };
 
-class Descriptor {
-  public:
-    Descriptor(const std::string& path, int flags)
-        : value_(::open(path.c_str(), flags | O_CLOEXEC, 0600)) {}
-
-    ~Descriptor() {
-        if (value_ >= 0) {
-            ::close(value_);
-        }
-    }
-
-    Descriptor(const Descriptor&) = delete;
-    Descriptor& operator=(const Descriptor&) = delete;
-
-    [[nodiscard]] int get() const noexcept { return value_; }
-
-    [[nodiscard]] bool is_open() const noexcept { return value_ >= 0; }
-
-  private:
-    int value_;
-};
+FileDescriptor open_file(const std::string& path, int flags) {
+    return FileDescriptor(::open(path.c_str(), flags | O_CLOEXEC, 0600));
+}
 
 struct FileState {
     bool exists = false;
@@ -104,9 +88,9 @@ Outcome walk(
     bool compare,
     const std::optional<SteadyTime>& deadline
 ) {
-    const Descriptor source(from, O_RDONLY);
-    const Descriptor target(to, compare ? O_RDONLY : (O_WRONLY | O_CREAT | O_TRUNC));
-    if (!source.is_open() || !target.is_open()) {
+    const auto source = open_file(from, O_RDONLY);
+    const auto target = open_file(to, compare ? O_RDONLY : (O_WRONLY | O_CREAT | O_TRUNC));
+    if (!source || !target) {
         return errno == ENOENT   ? Outcome::unstable
                : errno == ENOSPC ? Outcome::disk_full
                                  : Outcome::io_error;
@@ -215,14 +199,14 @@ void remove_copy(const std::string& to) {
 /// Keeps writers out for a moment, by SQLite's own locks: SHARED on the file, and in WAL mode the
 /// write and checkpoint locks.
 Outcome copy_locked(const std::string& from, const std::string& to) {
-    const Descriptor main(from, O_RDONLY);
-    if (!main.is_open() || !lock_range(
-                               main.get(),
-                               F_RDLCK,
-                               shared_first,
-                               shared_size,
-                               std::chrono::steady_clock::now() + max_wait_for_lock
-                           )) {
+    const auto main = open_file(from, O_RDONLY);
+    if (!main || !lock_range(
+                     main.get(),
+                     F_RDLCK,
+                     shared_first,
+                     shared_size,
+                     std::chrono::steady_clock::now() + max_wait_for_lock
+                 )) {
         return Outcome::unstable;
     }
     // From here on nobody can remove the -wal and the -shm, and outside WAL mode nobody can commit.
@@ -230,21 +214,19 @@ Outcome copy_locked(const std::string& from, const std::string& to) {
     const auto main_held_until = std::chrono::steady_clock::now() + max_locked_time;
     auto outcome = Outcome::unstable;
     for (int attempt = 0; outcome == Outcome::unstable && attempt < locked_attempts; ++attempt) {
-        const Descriptor shm(from + "-shm", O_RDWR);
-        if (shm.is_open() && !lock_range(
-                                 shm.get(),
-                                 F_WRLCK,
-                                 wal_write_lock,
-                                 2,
-                                 std::chrono::steady_clock::now() + max_wait_for_lock
-                             )) {
+        const auto shm = open_file(from + "-shm", O_RDWR);
+        if (shm && !lock_range(
+                       shm.get(),
+                       F_WRLCK,
+                       wal_write_lock,
+                       2,
+                       std::chrono::steady_clock::now() + max_wait_for_lock
+                   )) {
             return Outcome::unstable;
         }
         remove_copy(to);
         outcome = copy_once(
-            from,
-            to,
-            shm.is_open() ? std::chrono::steady_clock::now() + max_locked_time : main_held_until
+            from, to, shm ? std::chrono::steady_clock::now() + max_locked_time : main_held_until
         );
     }
     return outcome;
@@ -252,8 +234,8 @@ Outcome copy_locked(const std::string& from, const std::string& to) {
 
 /// SQLite's SHARED lock: the last connection that is closed meanwhile can't delete the -wal, and
 /// with it what stands behind a broken frame. Gone with this process.
-void keep_wal(const Descriptor& main, const std::string& from) {
-    if (main.is_open() && state_of(from + "-wal").size > 0) {
+void keep_wal(const FileDescriptor& main, const std::string& from) {
+    if (main && state_of(from + "-wal").size > 0) {
         static_cast<void>(lock_range(
             main.get(),
             F_RDLCK,
@@ -266,7 +248,7 @@ void keep_wal(const Descriptor& main, const std::string& from) {
 
 Outcome copy_in_child(const std::string& from, const std::string& to) {
     wake_waits_now_and_then();
-    const Descriptor main(from, O_RDONLY);
+    const auto main = open_file(from, O_RDONLY);
     keep_wal(main, from);
     for (int attempt = 0; attempt < free_attempts; ++attempt) {
         remove_copy(to);
@@ -389,17 +371,13 @@ void StableCopy::keep_as(const fs::path& name) {
             );
         }
     };
-    const auto sync = [&](const fs::path& path) {
-        const Descriptor open(path.string(), O_RDONLY);
-        check(open.is_open() && ::fsync(open.get()) == 0);
-    };
     for (const auto& entry : fs::directory_iterator(directory())) {
-        sync(entry.path());
+        check(sync_path(entry.path()));
     }
-    sync(directory());
+    check(sync_path(directory()));
     check(::rename(directory().c_str(), name.c_str()) == 0);
     directory_.keep_as(name);
-    sync(name.parent_path());
+    check(sync_path(name.parent_path()));
 }
 
 fs::path StableCopy::main() const {

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <iterator>
 #include <system_error>
 #include <vector>
@@ -16,6 +15,7 @@
 #include "common/hex.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
@@ -24,10 +24,7 @@ namespace {
 
 /// At most 256 bytes; empty when the file can't be read.
 std::string read_small(const char* path) {
-    std::ifstream file(path, std::ios::binary);
-    std::array<char, 256> bytes{};
-    file.read(bytes.data(), bytes.size());
-    return std::string(bytes.data(), static_cast<std::size_t>(file.gcount()));
+    return read_file_head(path, 256).value_or("");
 }
 
 /// Of the interfaces that are hardware, sorted; not those on USB, which come and go.

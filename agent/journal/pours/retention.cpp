@@ -5,6 +5,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -16,7 +17,7 @@ constexpr std::chrono::seconds least_worth_writing{60};
 
 Ages read_ages(const std::filesystem::path& file, const std::string& journal_id) {
     try {
-        return Ages::decode(read_small_file(file).value_or(""), journal_id);
+        return Ages::decode(read_file_if_exists(file).value_or(""), journal_id);
     } catch (const Error& failure) {
         spdlog::warn(
             "the file that tracks when pours may be pruned could not be read: {}",

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <fstream>
 #include <optional>
 
 #include <fmt/format.h>
@@ -18,6 +17,7 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
 #include "common/strings.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::journal {
 
@@ -41,9 +41,8 @@ constexpr std::string_view leave_alone =
     "Nothing was changed. Copy the file with its -wal and -journal before you try anything else.";
 
 std::string first_bytes(const fs::path& file) {
-    std::ifstream stream(file, std::ios::binary);
-    std::string bytes(magic.size(), '\0');
-    stream.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
+    auto bytes = read_file_head(file, magic.size()).value_or("");
+    bytes.resize(magic.size());
     return bytes;
 }
 

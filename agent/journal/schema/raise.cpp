@@ -11,6 +11,7 @@
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
 namespace tapline::journal {
@@ -122,7 +123,7 @@ void refuse_below_minimum(
 CentralWord read_central_word(const std::filesystem::path& real_journal) {
     std::optional<std::string> text;
     try {
-        text = read_small_file(path_of(real_journal));
+        text = read_file_if_exists(path_of(real_journal));
     } catch (const Error& failure) {
         spdlog::warn(
             "the saved list of journal revisions that central accepts could not be read: {}",

@@ -5,8 +5,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "common/system/plain_io.hpp"
-
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
 
 TEST_CASE("Trimming keeps inner blanks and leaves nothing of a blank text") {
@@ -41,9 +39,4 @@ TEST_CASE("A list is cut only past its limit, and says how much is left out") {
     CHECK(first_few({"a", "b"}, 2) == "a, b");
     CHECK(first_few({"a", "b", "c"}, 2) == "a, b and 1 more");
     CHECK(first_few({"a", "b", "c"}, 1, "; ") == "a; and 2 more");
-}
-
-TEST_CASE("A file that opens but can't be read is an error that names it") {
-    CHECK(file_text("/proc/self/missing").empty());
-    CHECK_THROWS_WITH(file_text("/proc/self"), "/proc/self can't be read: Is a directory");
 }
