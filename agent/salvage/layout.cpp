@@ -10,6 +10,7 @@
 #include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::salvage {
 
@@ -91,7 +92,7 @@ PourLayout with_added_columns(PourLayout layout, const std::string& create) {
     auto scratch = journal::Database::scratch();
     try {
         // One statement, whatever a damaged page makes of the text.
-        if (journal::normal_name(create).starts_with("create table ")) {
+        if (lower_case(create).starts_with("create table ")) {
             scratch.prepare(create).run();
             // Of an empty pour, which rules of somebody's may forbid.
             scratch.exec(sql_no_checks);
@@ -109,9 +110,7 @@ PourLayout with_added_columns(PourLayout layout, const std::string& create) {
             const auto ours = std::find_if(
                 layout.columns.begin(),
                 layout.columns.end(),
-                [&](const PourLayout::Place& place) {
-                    return place.name == journal::normal_name(name);
-                }
+                [&](const PourLayout::Place& place) { return place.name == lower_case(name); }
             );
             if (ours != layout.columns.end()) {
                 layout.order.push_back(static_cast<std::size_t>(ours - layout.columns.begin()));

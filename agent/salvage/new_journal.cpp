@@ -155,7 +155,7 @@ std::string Writer::insert_sql(const std::vector<std::string>& columns) {
 Value Writer::added_value(const FoundPour& found, const std::string& name) const {
     const auto& added = source_.layout.added;
     for (std::size_t i = 0; i < added.size(); ++i) {
-        if (journal::normal_name(added[i].name) == name) {
+        if (lower_case(added[i].name) == name) {
             return i < found.more.size() ? found.more[i] : added[i].usual;
         }
     }

@@ -1,7 +1,6 @@
 #include "agent/salvage/pages.hpp"
 
 #include <algorithm>
-#include <array>
 #include <string_view>
 
 #include <fmt/format.h>
@@ -21,10 +20,6 @@ constexpr std::size_t header_bytes = 100;
 /// What Debian's SQLite makes (compile option DEFAULT_PAGE_SIZE); for a file that doesn't tell.
 constexpr std::int64_t usual_page_size = 4096;
 constexpr std::int64_t most_pages = std::int64_t{1} << 31U;
-
-bool is_page_size(std::int64_t size) noexcept {
-    return size >= 512 && size <= 65536 && (size & (size - 1)) == 0;
-}
 
 }  // namespace
 
@@ -54,7 +49,7 @@ Pages::Pages(const fs::path& main)
 
 void Pages::choose_page_size(const fs::path& main, const fs::path& wal) {
     const auto said = journal::page_size_of(main);
-    const auto believed = is_page_size(said) ? said : usual_page_size;
+    const auto believed = journal::is_page_size(said) ? said : usual_page_size;
     wal_ = journal::read_wal_pages(wal, believed);
     page_size_ = static_cast<std::size_t>(wal_.page_size != 0 ? wal_.page_size : believed);
     if (wal_.broken_frames > 0) {

@@ -48,10 +48,6 @@ void syntax_error(
     );
 }
 
-std::string_view trim(std::string_view text) noexcept {
-    return trimmed(text);
-}
-
 bool equal_ignoring_case(std::string_view a, std::string_view b) noexcept {
     return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) {
         return lower(x) == lower(y);

@@ -19,9 +19,6 @@ struct Source {
     const Source& source, int line, std::string_view expected, std::string_view found
 );
 
-/// Without spaces, tabs and line ends around it.
-[[nodiscard]] std::string_view trim(std::string_view text) noexcept;
-
 /// ASCII letters only.
 [[nodiscard]] bool equal_ignoring_case(std::string_view a, std::string_view b) noexcept;
 

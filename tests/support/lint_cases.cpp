@@ -8,6 +8,7 @@
 #include "central/schema/lint/files.hpp"
 #include "common/revision/file.hpp"
 #include "common/revision/syntax.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::test {
 
@@ -32,7 +33,7 @@ std::set<std::string> words(const std::string& line) {
     const std::size_t at = line.find(mark);
     std::istringstream list(at == std::string::npos ? "" : line.substr(at + mark.size()));
     for (std::string word; std::getline(list, word, ',');) {
-        result.emplace(revision::trim(word));
+        result.emplace(trimmed(word));
     }
     return result;
 }

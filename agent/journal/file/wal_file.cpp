@@ -1,7 +1,6 @@
 #include "agent/journal/file/wal_file.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <fstream>
 #include <functional>
@@ -145,10 +144,6 @@ constexpr std::int64_t usual_page_size = 4096;
 constexpr std::int64_t max_frames = std::int64_t{1} << 20U;
 /// Frames that no longer chain, in a row: after that nothing of this round follows.
 constexpr std::int64_t max_broken_in_a_row = 64;
-
-bool is_page_size(std::int64_t size) {
-    return size >= 512 && size <= 65536 && (size & (size - 1)) == 0;
-}
 
 /// Walks one -wal frame by frame. Behind a broken frame there are two guesses what the next one's
 /// checksum starts from: what the broken one says, and what its bytes add up to.

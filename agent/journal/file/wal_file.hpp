@@ -67,4 +67,8 @@ void refuse_orphaned_wal(
 /// From the header of a database file; 0 when it hasn't got one.
 [[nodiscard]] std::int64_t page_size_of(const std::filesystem::path& database);
 
+[[nodiscard]] constexpr bool is_page_size(std::int64_t size) noexcept {
+    return size >= 512 && size <= 65536 && (size & (size - 1)) == 0;
+}
+
 }  // namespace tapline::journal

@@ -118,9 +118,9 @@ std::vector<AddedColumn> added_columns(Database& database, const std::string& sh
         const auto name = row.text(0);
         const auto text =
             std::find_if(written.begin(), written.end(), [&](const ColumnText& column) {
-                return column.name == normal_name(name);
+                return column.name == lower_case(name);
             });
-        if (!known.contains(normal_name(name))) {
+        if (!known.contains(lower_case(name))) {
             // Without a definition add_columns refuses it; nothing is lost in silence.
             const auto definition = text == written.end() ? std::string() : text->definition;
             added.push_back({name, definition, row.integer(1) == 0});

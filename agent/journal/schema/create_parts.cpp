@@ -172,10 +172,10 @@ std::string column_name(const Token& token) {
     const std::string_view text = token.text;
     const char quote = text.front();
     if (quote == '[' && text.size() > 1) {
-        return normal_name(text.substr(1, text.size() - 2));
+        return lower_case(text.substr(1, text.size() - 2));
     }
     if ((quote != '"' && quote != '`' && quote != '\'') || text.size() < 2) {
-        return normal_name(text);
+        return lower_case(text);
     }
     std::string name;
     for (std::size_t i = 1; i + 1 < text.size(); ++i) {
@@ -184,7 +184,7 @@ std::string column_name(const Token& token) {
             ++i;
         }
     }
-    return normal_name(name);
+    return lower_case(name);
 }
 
 /// With whatever stands between the words: `> =` isn't `>=`.

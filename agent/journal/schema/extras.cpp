@@ -24,7 +24,7 @@ constexpr std::string_view sql_extras =
     "NOCASE) ORDER BY rowid";
 
 bool is_pours(std::string_view table) {
-    return normal_name(table) == "pours";
+    return lower_case(table) == "pours";
 }
 
 bool moves(const Extra& extra) {
@@ -90,10 +90,6 @@ void refuse_references_to_key(Database& database, const std::vector<Extra>& extr
 
 }  // namespace
 
-std::string normal_name(std::string_view name) {
-    return lower_case(name);
-}
-
 std::vector<Extra> read_extras(Database& database, std::string_view found) {
     std::vector<Extra> extras;
     auto row = database.prepare(sql_extras);
@@ -106,7 +102,7 @@ std::vector<Extra> read_extras(Database& database, std::string_view found) {
         extra.works = !error_of(database, extra);
         if (extra.type == "trigger" && extra.works) {
             const auto work = triggers_against_pours(database, extra.table);
-            const auto against = work.find(normal_name(extra.name));
+            const auto against = work.find(lower_case(extra.name));
             extra.against_pours = against == work.end() ? "" : against->second;
         }
     }
@@ -208,17 +204,16 @@ class TriggerWatch {
         const char* /*schema*/,
         const char* trigger
     ) {
-        if (trigger == nullptr || table == nullptr || normal_name(table) != "pours") {
+        if (trigger == nullptr || table == nullptr || lower_case(table) != "pours") {
             return SQLITE_OK;
         }
         auto& found = static_cast<TriggerWatch*>(watch)->against_pours;
         if (action == SQLITE_DELETE) {
-            found.emplace(normal_name(trigger), "deletes pours");
+            found.emplace(lower_case(trigger), "deletes pours");
         }
-        const auto changed =
-            normal_name(action == SQLITE_UPDATE && column != nullptr ? column : "");
+        const auto changed = lower_case(action == SQLITE_UPDATE && column != nullptr ? column : "");
         if (!changed.empty() && changed != "status" && changed != "attempts") {
-            found.emplace(normal_name(trigger), fmt::format("changes {} of pours", changed));
+            found.emplace(lower_case(trigger), fmt::format("changes {} of pours", changed));
         }
         return SQLITE_OK;
     }

@@ -21,9 +21,6 @@ struct Extra {
     std::string against_pours;
 };
 
-/// ASCII lower case: how SQLite compares names.
-[[nodiscard]] std::string normal_name(std::string_view name);
-
 /// Everything in the file that neither the tap's releases nor tapline made. `found`: the recognised
 /// shape; gen2's release made a table `events` of its own.
 [[nodiscard]] std::vector<Extra> read_extras(Database& database, std::string_view found);
@@ -54,7 +51,7 @@ void put_back(Database& database, const std::vector<Extra>& extras);
 );
 
 /// Triggers on the table that delete pours, or change more of them than status and attempts, which
-/// a journal refuses: by normal_name, what each does. Read from what SQLite compiles, so it is
+/// a journal refuses: by lower_case, what each does. Read from what SQLite compiles, so it is
 /// found also where a trigger has had nothing to do so far.
 [[nodiscard]] std::map<std::string, std::string> triggers_against_pours(
     Database& database, const std::string& table

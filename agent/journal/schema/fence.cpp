@@ -8,6 +8,7 @@
 
 #include "agent/journal/schema/extras.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -74,11 +75,11 @@ bool Fence::allows(int action, const std::string& first, const std::string& seco
             return true;
         case SQLITE_INSERT:
         case SQLITE_UPDATE:
-            return by_trigger || normal_name(first) == "pours";
+            return by_trigger || lower_case(first) == "pours";
         case SQLITE_DELETE:
             return by_trigger;
         case SQLITE_FUNCTION:
-            return normal_name(second) != "load_extension";
+            return lower_case(second) != "load_extension";
         default:
             return false;
     }

@@ -45,10 +45,6 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 3> appended{
     {"tail_volume_ml", "ALTER TABLE pours ADD COLUMN tail_volume_ml INTEGER DEFAULT 0"},
 }};
 
-void run_upgrade(Database& database, const revision::Revision& revision) {
-    run_statements(database, revision.upgrade);
-}
-
 TableShape read_pours(Database& database) {
     auto shape = read_table(database, "pours");
     TAPLINE_CHECK(shape.has_value());
@@ -76,10 +72,10 @@ std::vector<EntryShape> make_entry_shapes() {
     shapes.push_back({"gen3", read_pours(gen3)});
     add_dead_ends(shapes, gen3, "gen3");
     auto gen1 = Database::scratch();
-    run_upgrade(gen1, journal_lineage().at("gen1"));
+    run_statements(gen1, journal_lineage().at("gen1").upgrade);
     auto gen4 = Database::scratch();
-    run_upgrade(gen4, journal_lineage().at("gen1"));
-    run_upgrade(gen4, journal_lineage().at("gen4"));
+    run_statements(gen4, journal_lineage().at("gen1").upgrade);
+    run_statements(gen4, journal_lineage().at("gen4").upgrade);
     add_dead_ends(shapes, gen1, "gen1");
     add_dead_ends(shapes, gen4, "gen4");
     return shapes;
@@ -91,7 +87,7 @@ std::vector<EntryShape> make_legacy_shapes() {
     auto database = Database::scratch();
     for (const auto& step :
          revision::plan_upgrade(journal_lineage(), {}, last_legacy_revision).steps) {
-        run_upgrade(database, journal_lineage().at(step.id));
+        run_statements(database, journal_lineage().at(step.id).upgrade);
         shapes.push_back({step.id, read_pours(database)});
     }
     return shapes;
@@ -240,7 +236,7 @@ TableShape expected_pours(const std::string& revision) {
     return shapes.get(revision, [&] {
         auto database = Database::scratch();
         for (const auto& step : revision::plan_upgrade(journal_lineage(), {}, revision).steps) {
-            run_upgrade(database, journal_lineage().at(step.id));
+            run_statements(database, journal_lineage().at(step.id).upgrade);
         }
         return read_pours(database);
     });

@@ -100,13 +100,13 @@ OldTable read(Database& database, const std::string& name) {
     columns.bind(1, name);
     while (columns.step()) {
         const std::string column = columns.text(0);
-        table.normalised.insert(normal_name(column));
+        table.normalised.insert(lower_case(column));
         if (columns.integer(1) == 0) {
             table.stored.push_back(column);
         }
         const bool alias =
             columns.text(2) == "INTEGER" && columns.integer(3) == 1 && columns.integer(4) == 1;
-        table.rowid_is_column = table.rowid_is_column || alias || normal_name(column) == "rowid";
+        table.rowid_is_column = table.rowid_is_column || alias || lower_case(column) == "rowid";
     }
     return table;
 }
@@ -139,14 +139,14 @@ std::vector<AddedColumn> lost_columns(
 ) {
     std::set<std::string> gone = after.normalised;
     for (const std::string& name : rebuild.drops) {
-        gone.insert(normal_name(name));
+        gone.insert(lower_case(name));
     }
     const auto written =
         columns_of_create(first_text(database.prepare(sql_old_create).bind(1, rebuild.table)));
     std::vector<AddedColumn> lost;
     for (const std::string& column : before.stored) {
         for (const ColumnText& text : written) {
-            if (text.name == normal_name(column) && !gone.contains(text.name)) {
+            if (text.name == lower_case(column) && !gone.contains(text.name)) {
                 lost.push_back({column, text.definition});
             }
         }
@@ -162,12 +162,12 @@ void check_lost(
 ) {
     std::set<std::string> may_go;
     for (const std::string& name : rebuild.drops) {
-        may_go.insert(normal_name(name));
+        may_go.insert(lower_case(name));
     }
     std::vector<std::string> lost;
     for (const std::string& column : before.stored) {
-        if (!after.normalised.contains(normal_name(column)) &&
-            may_go.erase(normal_name(column)) == 0) {
+        if (!after.normalised.contains(lower_case(column)) &&
+            may_go.erase(lower_case(column)) == 0) {
             lost.push_back(column);
         }
     }
@@ -210,7 +210,7 @@ void copy_rows(
         columns.emplace_back("rowid");
     }
     for (const std::string& column : after.stored) {
-        if (before.normalised.contains(normal_name(column))) {
+        if (before.normalised.contains(lower_case(column))) {
             columns.push_back(quote_name(column));
         }
     }

@@ -4,6 +4,7 @@
 
 #include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/rebuild.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -26,7 +27,7 @@ void run_statements(
         if (rebuild == section.rebuilds.end()) {
             database.exec(sql);
         } else {
-            const bool keep = lost == LostColumns::kept && normal_name(rebuild->table) == "pours";
+            const bool keep = lost == LostColumns::kept && lower_case(rebuild->table) == "pours";
             rebuild_table(database, *rebuild, sql, keep);
         }
     }

@@ -9,6 +9,7 @@
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/extras.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -66,7 +67,7 @@ void read_columns(Database& database, const Table& table, Schema& schema) {
     auto row = database.prepare(sql_diff_columns);
     row.bind(1, table.name);
     while (row.step()) {
-        const std::string name = normal_name(row.text(0));
+        const std::string name = lower_case(row.text(0));
         std::string text = row.text(1);
         text +=
             row.integer(2) != 0 && !(table.without_rowid && row.integer(4) != 0) ? " NOT NULL" : "";
@@ -121,7 +122,7 @@ void read_tables(Database& database, Schema& schema) {
     while (row.step()) {
         const std::string sql = row.text(4);
         const Table table{
-            "table " + normal_name(row.text(0)),
+            "table " + lower_case(row.text(0)),
             row.text(0),
             parts_of_create(sql),
             row.integer(2) != 0};
@@ -155,8 +156,8 @@ Schema read_schema(Database& database) {
     auto row = database.prepare(sql_others);
     while (row.step()) {
         const std::string type = row.text(0);
-        const std::string name = normal_name(row.text(1));
-        const std::string table = normal_name(row.text(2));
+        const std::string name = lower_case(row.text(1));
+        const std::string table = lower_case(row.text(2));
         const bool on_table = type == "trigger";
         schema
             [on_table ? fmt::format("trigger {} on {}", name, table)

@@ -12,6 +12,7 @@
 #include "agent/journal/schema/ledger.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/file.hpp"
+#include "common/strings.hpp"
 #include "common/version.hpp"
 
 namespace tapline::journal {
@@ -140,7 +141,7 @@ bool rebuilds_pours(const Run& run, const Work& work) {
                std::any_of(
                    section.rebuilds.begin(),
                    section.rebuilds.end(),
-                   [](const revision::Rebuild& each) { return normal_name(each.table) == "pours"; }
+                   [](const revision::Rebuild& each) { return lower_case(each.table) == "pours"; }
                );
     };
     return std::any_of(work.plan.steps.begin(), work.plan.steps.end(), rebuilds);

@@ -7,6 +7,7 @@
 #include "agent/journal/schema/extras.hpp"
 #include "common/log.hpp"
 #include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -34,7 +35,7 @@ std::string name_of(const Token& token) {
     if (token.kind == TokenKind::quoted_identifier && text.size() >= 2) {
         text = text.substr(1, text.size() - 2);
     }
-    return normal_name(text);
+    return lower_case(text);
 }
 
 bool is(const Token& token, std::string_view punctuation) {
