@@ -19,6 +19,7 @@
 #include "common/json_text.hpp"
 #include "common/system/clock.hpp"
 #include "common/system/shell.hpp"
+#include "common/text_table.hpp"
 #include "common/version.hpp"
 
 namespace tapline::cli {
@@ -184,15 +185,15 @@ int bundle(const BundleArguments& arguments) {
         return 0;
     }
     fmt::print("{}\n", output);
+    const TextTable table({{"", 24}, {"", 9, TextTable::right}, {}}, 2);
     for (const auto& part : said.at("parts")) {
         const auto note = part.at("note").get<std::string>();
-        fmt::print(
-            "  {:<24} {:>9} bytes{}{}\n",
+        const auto row = table.row(
             part.at("name").get<std::string>(),
             part.at("bytes").get<std::int64_t>(),
-            note.empty() ? "" : "   ",
-            note
+            note.empty() ? "bytes" : "bytes   " + note
         );
+        fmt::print("{}", row);
     }
     fmt::print(
         "Keys, codes and passwords are left out, cards are masked. Look inside before you send it: "

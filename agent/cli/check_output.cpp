@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "common/text_table.hpp"
+
 namespace tapline::cli {
 
 void print_check(const doctor::Check& check, std::string& subject) {
@@ -10,7 +12,8 @@ void print_check(const doctor::Check& check, std::string& subject) {
         subject = check.subject;
         fmt::print("{}\n", subject);
     }
-    fmt::print("  {:<7} {:<20} {}\n", doctor::name_of(check.verdict), check.id, check.measured);
+    const TextTable table({{"", 7}, {"", 20}, {}}, 2);
+    fmt::print("{}", table.row(doctor::name_of(check.verdict), check.id, check.measured));
     if (!check.what_to_do.empty()) {
         fmt::print("          What to do: {}\n", check.what_to_do);
     }

@@ -5,9 +5,9 @@
 #include <string>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/doctor/card_bench.hpp"
 #include "agent/service/settings.hpp"
@@ -47,26 +47,18 @@ std::string directory_of(const CardBenchArguments& arguments) {
     return std::filesystem::absolute(settings.journals.front()).parent_path().string();
 }
 
-json spread_json(const doctor::Spread& spread) {
-    return {
-        {"count", spread.count},
-        {"p50_us", spread.p50_us},
-        {"p99_us", spread.p99_us},
-        {"max_us", spread.max_us}};
-}
-
 json figures_json(const doctor::CardFigures& figures) {
-    auto commit = spread_json(figures.commit);
+    json commit = figures.commit;
     commit["per_s"] = figures.commits_per_s;
     return {
         {"directory", figures.directory.string()},
         {"file_system", figures.file_system},
         {"card", figures.card},
-        {"fsync_4k", spread_json(figures.sync)},
+        {"fsync_4k", figures.sync},
         {"sequential",
          {{"bytes", figures.sequential_bytes}, {"kib_per_s", figures.sequential_kib_per_s}}},
         {"commit", commit},
-        {"written_bytes", figures.written_bytes ? json(*figures.written_bytes) : json(nullptr)},
+        {"written_bytes", figures.written_bytes},
         {"bytes_at_most", doctor::bench_most_bytes},
         {"took_ms", figures.took.count()},
         {"verdict", doctor::name_of(doctor::judge(figures))},

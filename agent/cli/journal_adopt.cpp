@@ -5,9 +5,9 @@
 #include <string>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
 #include "agent/journal/file/mount.hpp"
@@ -30,15 +30,15 @@ json report_json(const journal::AdoptReport& report) {
         {"head", report.head},
         {"adopted_through", report.adopted_through},
         {"rows", json::object()},
-        {"backup", report.backup ? json(report.backup->string()) : json(nullptr)}};
+        {"backup", report.backup}};
     for (const auto& [status, count] : report.rows) {
         body["rows"][status] = count;
     }
     if (!report.kept.empty()) {
-        body["kept"] = to_json(report.kept);
+        body["kept"] = report.kept;
     }
     if (!report.findings.empty()) {
-        body["findings"] = to_json(report.findings);
+        body["findings"] = report.findings;
     }
     if (report.changed) {
         body["steps"] = report.steps;

@@ -4,9 +4,9 @@
 #include <string>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/json_output.hpp"
 #include "agent/journal/schema/schema_diff.hpp"
 #include "common/command_line.hpp"
 
@@ -23,7 +23,7 @@ struct DiffArguments {
 int print_diff(const DiffArguments& arguments) {
     const auto differences = journal::diff_files(arguments.expected, arguments.live);
     if (arguments.json) {
-        print_json({{"findings", to_json(differences)}});
+        print_json({{"findings", differences}});
     } else if (differences.empty()) {
         fmt::print("no differences\n");
     } else {

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
 #include "agent/journal/check.hpp"
@@ -43,21 +43,7 @@ int print_current(const LookArguments& arguments) {
 int print_history(const LookArguments& arguments) {
     const auto entries = journal::history(arguments.file);
     if (arguments.json) {
-        json list = json::array();
-        for (const auto& entry : entries) {
-            list.push_back(
-                {{"revision", entry.revision},
-                 {"direction", entry.direction},
-                 {"found", entry.found},
-                 {"current_after", entry.current_after},
-                 {"digest", entry.digest},
-                 {"applied_at", entry.applied_at},
-                 {"first_seq", entry.first_seq},
-                 {"duration_ms", entry.duration_ms},
-                 {"agent_version", entry.agent_version}}
-            );
-        }
-        print_json({{"history", list}});
+        print_json({{"history", entries}});
         return 0;
     }
     for (const auto& entry : entries) {
@@ -106,18 +92,14 @@ journal::CheckReport check_with_settings(const LookArguments& arguments) {
 int print_check(const LookArguments& arguments) {
     const auto report = check_with_settings(arguments);
     if (arguments.json) {
-        json rows = json::object();
-        for (const auto& [status, count] : report.totals.per_status) {
-            rows[status] = count;
-        }
         print_json(
             {{"recognised", report.recognised},
              {"adopted", report.adopted},
              {"unfinished", report.unfinished},
              {"problem", report.problem.empty() ? json(nullptr) : json(report.problem)},
-             {"findings", to_json(report.differences)},
-             {"extras", to_json(report.extras)},
-             {"rows", rows},
+             {"findings", report.differences},
+             {"extras", report.extras},
+             {"rows", report.totals.per_status},
              {"advice", report.advice}}
         );
     } else {

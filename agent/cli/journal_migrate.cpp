@@ -4,9 +4,9 @@
 #include <string>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
 #include "agent/journal/schema/adopt.hpp"
@@ -45,10 +45,9 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
             {"changed", run.result.changed},
             {"steps", run.result.steps},
             {"longest_lock_ms", run.result.longest_lock.count()}};
-        body["backup"] =
-            run.backup ? nlohmann::json(run.backup->string()) : nlohmann::json(nullptr);
+        body["backup"] = run.backup;
         if (!run.findings.empty()) {
-            body["findings"] = to_json(run.findings);
+            body["findings"] = run.findings;
         }
         print_json(body);
     } else if (!run.result.changed) {

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
+#include "agent/cli/json_output.hpp"
 #include "common/counted.hpp"
 #include "common/json_text.hpp"
 
@@ -20,7 +20,7 @@ int report(bool as_json, const Error& error, const std::vector<journal::Differen
     if (as_json) {
         json body{{"kind", error.code()}, {"message", error.what()}, {"hint", error.hint()}};
         if (!differences.empty()) {
-            body["differences"] = to_json(differences);
+            body["differences"] = differences;
         }
         print_json({{"error", body}});
     } else {
@@ -33,38 +33,8 @@ int report(bool as_json, const Error& error, const std::vector<journal::Differen
 
 }  // namespace
 
-json text_or_null(const std::optional<std::string>& text) {
-    return text ? json(*text) : json(nullptr);
-}
-
 void print_json(const json& value) {
     fmt::print("{}\n", json_text(value));
-}
-
-json to_json(const std::vector<journal::Difference>& differences) {
-    json list = json::array();
-    for (const auto& difference : differences) {
-        list.push_back(
-            {{"object", difference.object},
-             {"kind", difference.kind},
-             {"expected", text_or_null(difference.expected)},
-             {"found", text_or_null(difference.found)}}
-        );
-    }
-    return list;
-}
-
-json to_json(const std::vector<journal::Extra>& extras) {
-    json list = json::array();
-    for (const auto& extra : extras) {
-        list.push_back(
-            {{"type", extra.type},
-             {"name", extra.name},
-             {"table", extra.table},
-             {"works", extra.works}}
-        );
-    }
-    return list;
 }
 
 void print_differences(const std::vector<journal::Difference>& differences) {

@@ -20,9 +20,6 @@ namespace tapline::cli {
 /// One line, valid UTF-8 whatever the journal holds.
 void print_json(const nlohmann::json& value);
 
-[[nodiscard]] nlohmann::json text_or_null(const std::optional<std::string>& text);
-[[nodiscard]] nlohmann::json to_json(const std::vector<journal::Difference>& differences);
-[[nodiscard]] nlohmann::json to_json(const std::vector<journal::Extra>& extras);
 void print_differences(const std::vector<journal::Difference>& differences);
 void print_extras(const std::vector<journal::Extra>& extras);
 

@@ -4,9 +4,9 @@
 #include <string>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/command_line.hpp"
@@ -18,8 +18,6 @@ namespace tapline::cli {
 
 namespace {
 
-using nlohmann::json;
-
 struct SalvageArguments {
     std::string file;
     std::string journal_id;
@@ -27,32 +25,6 @@ struct SalvageArguments {
     bool json = false;
     bool writer_stopped = false;
 };
-
-json salvage_json(const salvage::SalvageReport& report) {
-    return {
-        {"damaged", report.damaged},
-        {"changed", report.changed},
-        {"findings", report.findings},
-        {"journal_id", report.journal_id},
-        {"new_identity", report.new_identity},
-        {"revision", report.revision},
-        {"pages", report.pages},
-        {"lost_pages", report.lost_pages},
-        {"whole", report.whole},
-        {"proven", report.proven},
-        {"settled_through", report.settled_through},
-        {"to_send", report.to_send},
-        {"doubtful", report.doubtful},
-        {"noted", report.noted},
-        {"doubts", report.doubts},
-        {"brought_back", report.brought_back},
-        {"missing", report.missing},
-        {"top", report.top},
-        {"extras", report.extras},
-        {"left_behind", report.left_behind},
-        {"kept", report.kept ? json(report.kept->string()) : json(nullptr)},
-        {"kept_sha256", report.kept_sha256}};
-}
 
 void print_salvage(const salvage::SalvageReport& report, const std::string& file) {
     if (!report.damaged) {
@@ -124,7 +96,7 @@ int run_salvage(const SalvageArguments& arguments) {
     }
     const auto report = salvage::salvage(arguments.file, options);
     if (arguments.json) {
-        print_json(salvage_json(report));
+        print_json(report);
     } else {
         print_salvage(report, arguments.file);
     }

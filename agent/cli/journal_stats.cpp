@@ -4,15 +4,16 @@
 #include <string>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/stats.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -28,22 +29,11 @@ struct StatsArguments {
     bool json = false;
 };
 
-json sum_json(const journal::Sum& sum) {
-    return {{"rows", sum.rows}, {"volume_ml", sum.volume_ml}, {"price_cents", sum.price_cents}};
-}
-
 json history_json(const std::vector<journal::LogEntry>& history) {
-    json list = json::array();
-    for (const auto& entry : history) {
-        list.push_back(
-            {{"revision", entry.revision},
-             {"direction", entry.direction},
-             {"found", entry.found},
-             {"current_after", entry.current_after},
-             {"applied_at", entry.applied_at},
-             {"first_seq", entry.first_seq},
-             {"agent_version", entry.agent_version}}
-        );
+    json list = history;
+    for (auto& entry : list) {
+        entry.erase("digest");
+        entry.erase("duration_ms");
     }
     return list;
 }
@@ -68,7 +58,7 @@ json boots_json(const std::vector<wire::Boot>& boots) {
 json stats_json(const journal::Stats& stats) {
     json days = json::array();
     for (const auto& day : stats.days) {
-        auto one = sum_json(day.sum);
+        json one = day.sum;
         one["day"] = day.day;
         one["tap"] = day.tap;
         days.push_back(std::move(one));
@@ -85,9 +75,9 @@ json stats_json(const journal::Stats& stats) {
         {"pruned_through", identity.pruned_through},
         {"statuses", stats.per_status},
         {"unsynced_per_tap", stats.waiting_per_tap},
-        {"all", sum_json(stats.all)},
-        {"waiting", sum_json(stats.waiting)},
-        {"oldest_recorded_at", text_or_null(stats.oldest_recorded_at)},
+        {"all", stats.all},
+        {"waiting", stats.waiting},
+        {"oldest_recorded_at", stats.oldest_recorded_at},
         {"days", days},
         {"prunable_rows", stats.prunable_rows},
         {"file_bytes", stats.file_bytes},
@@ -104,9 +94,10 @@ std::string price_text(std::int64_t cents) {
 }
 
 void print_counts(const char* title, const std::map<std::string, std::int64_t>& counts) {
+    const TextTable table({{"", 14}, {"", 9, TextTable::right}}, 2);
     fmt::print("{}\n", title);
     for (const auto& [name, count] : counts) {
-        fmt::print("  {:<14} {:>9}\n", name.empty() ? "(none)" : printable(name, 40), count);
+        fmt::print("{}", table.row(name.empty() ? "(none)" : printable(name, 40), count));
     }
     if (counts.empty()) {
         fmt::print("  none\n");
@@ -125,18 +116,25 @@ void print_stats(const std::string& file, const journal::Stats& stats) {
     );
     print_counts("by status", stats.per_status);
     print_counts("waiting, by tap", stats.waiting_per_tap);
-    fmt::print(
-        "by day and tap\n  {:<12} {:>5} {:>8} {:>10} {:>12}\n", "DAY", "TAP", "POURS", "ML", "PRICE"
+    constexpr auto right = TextTable::right;
+    const TextTable table(
+        {{"DAY", 12},
+         {"TAP", 5, right},
+         {"POURS", 8, right},
+         {"ML", 10, right},
+         {"PRICE", 12, right}},
+        2
     );
+    fmt::print("by day and tap\n{}", table.header());
     for (const auto& day : stats.days) {
-        fmt::print(
-            "  {:<12} {:>5} {:>8} {:>10} {:>12}\n",
+        const auto row = table.row(
             day.day.empty() ? "(no date)" : printable(day.day),
             day.tap.empty() ? "(none)" : printable(day.tap, 20),
             day.sum.rows,
             day.sum.volume_ml,
             price_text(day.sum.price_cents)
         );
+        fmt::print("{}", row);
     }
     fmt::print(
         "file {} KiB, WAL {} KiB, free {} MiB; {} may be pruned\n",
@@ -160,16 +158,15 @@ int stats(const StatsArguments& arguments) {
 
 int schema(const StatsArguments& arguments) {
     auto reading = journal::open_for_reading(arguments.file);
-    json list = json::array();
-    for (const auto& object : journal::read_stored_objects(reading.database)) {
-        if (arguments.json) {
-            list.push_back({{"type", object.type}, {"name", object.name}, {"sql", object.sql}});
-        } else if (!object.sql.empty()) {
+    const auto objects = journal::read_stored_objects(reading.database);
+    if (arguments.json) {
+        print_json({{"revision", reading.revision}, {"objects", objects}});
+        return 0;
+    }
+    for (const auto& object : objects) {
+        if (!object.sql.empty()) {
             fmt::print("{};\n", object.sql);
         }
-    }
-    if (arguments.json) {
-        print_json({{"revision", reading.revision}, {"objects", list}});
     }
     return 0;
 }

@@ -20,6 +20,7 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -170,7 +171,7 @@ std::string fate_of(const journal::SeenPour& seen, const json& facts) {
 void print_pour(const journal::SeenPour& seen, const json& facts, const CardNames& cards) {
     const auto line = [](std::string_view name, const std::string& value) {
         if (!value.empty()) {
-            fmt::print("  {:<22} {}\n", name, value);
+            fmt::print("{}", TextTable({{"", 22}, {}}, 2).row(name, value));
         }
     };
     fmt::print("pour {}\n", seen.pour.seq);

@@ -7,6 +7,7 @@
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
+#include "common/text_table.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::cli {
@@ -50,6 +51,18 @@ RawPour with_shown_card(RawPour pour, const CardNames& cards) {
     return pour;
 }
 
+TextTable pour_table() {
+    return {
+        {"SEQ", 8, TextTable::right, 2},
+        {"TIME", 27},
+        {"TAP", 4, TextTable::right, 2},
+        {"CARD", 16},
+        {"ML", 6, TextTable::right},
+        {"CENTS", 7, TextTable::right, 2},
+        {"STATUS", 11, TextTable::left, 2},
+        {"DELIVERY"}};
+}
+
 }  // namespace
 
 CardNames::CardNames(bool masked) : salt_(masked ? journal::make_uuid() : std::string()) {}
@@ -81,23 +94,12 @@ json pour_json(const journal::SeenPour& seen, Seq acked_through, const CardNames
 }
 
 std::string pour_heading() {
-    return fmt::format(
-        "{:>8}  {:<27} {:>4}  {:<16} {:>6} {:>7}  {:<11}  {}\n",
-        "SEQ",
-        "TIME",
-        "TAP",
-        "CARD",
-        "ML",
-        "CENTS",
-        "STATUS",
-        "DELIVERY"
-    );
+    return pour_table().header();
 }
 
 std::string pour_line(const journal::SeenPour& seen, Seq acked_through, const CardNames& cards) {
     const auto pour = with_shown_card(seen.pour, cards);
-    return fmt::format(
-        "{:>8}  {:<27} {:>4}  {:<16} {:>6} {:>7}  {:<11}  {}\n",
+    return pour_table().row(
         pour.seq,
         time_text(pour),
         cell_text(pour.find("tap_id")),

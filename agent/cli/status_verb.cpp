@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
@@ -33,10 +32,12 @@
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/json_mapping.hpp"
 #include "common/log.hpp"
 #include "common/salvage_note.hpp"
 #include "common/system/clock.hpp"
 #include "common/system/shell.hpp"
+#include "common/text_table.hpp"
 
 namespace tapline::cli {
 
@@ -391,7 +392,7 @@ json line_json(const Line& line) {
         out["max_seq"] = line.facts->max_seq;
         out["depth"] = line.facts->depth;
         out["depth_exact"] = line.facts->depth_exact;
-        out["oldest_recorded_at"] = text_or_null(line.facts->oldest_recorded_at);
+        out["oldest_recorded_at"] = line.facts->oldest_recorded_at;
         out["free_bytes"] = line.facts->free_bytes;
         out["room"] = sync::name_of(line.room);
         out["read_only"] = line.facts->read_only;
@@ -399,7 +400,7 @@ json line_json(const Line& line) {
     }
     if (line.running) {
         out["last_ack"] = time_or_null(line.running->last_ack);
-        out["days_left"] = line.running->days_left ? json(*line.running->days_left) : json(nullptr);
+        out["days_left"] = line.running->days_left;
         out["last_error"] = line.running->last_error;
         out["last_error_at"] = time_or_null(line.running->last_error_at);
         out["next_try"] = time_or_null(line.running->next_try);
@@ -412,7 +413,7 @@ json line_json(const Line& line) {
 
 void print_field(const char* name, const std::string& value) {
     if (!value.empty()) {
-        fmt::print("  {:<12} {}\n", name, value);
+        fmt::print("{}", TextTable({{"", 12}, {}}, 2).row(name, value));
     }
 }
 
