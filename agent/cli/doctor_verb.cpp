@@ -9,8 +9,8 @@
 #include "agent/cli/doctor_bench.hpp"
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
-#include "agent/cli/status_verb.hpp"
 #include "agent/doctor/doctor.hpp"
+#include "agent/doctor/journal_status.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -57,7 +57,7 @@ int report_to_central(const DoctorArguments& arguments) {
         service::readable_settings(arguments.flags, process_environment());
     std::vector<doctor::Group> of_status;
     for (const auto& file : settings.journals) {
-        of_status.push_back(status_group(settings, file));
+        of_status.push_back(doctor::status_group(settings, file));
     }
     const auto troubles = doctor::find_troubles(
         {doctor::Look(arguments.root), arguments.flags, process_environment()}, std::move(of_status)

@@ -29,7 +29,6 @@ namespace {
 using nlohmann::json;
 
 constexpr std::chrono::milliseconds look_again{250};
-constexpr std::string_view sql_data_version = "PRAGMA data_version";
 constexpr std::int64_t max_matches = 20;
 constexpr int not_found = 1;
 
@@ -60,7 +59,7 @@ Seq follow(journal::Reading& reading, Seq after, const TailArguments& arguments,
     journal::Cursor cursor(reading.database);
     std::int64_t seen_version = -1;
     while (std::ferror(stdout) == 0) {
-        const auto version = reading.database.integer(sql_data_version);
+        const auto version = journal::data_version(reading);
         if (version == seen_version) {
             const auto now = journal::key_of(reading.database.file());
             if (now && now != key) {

@@ -3,59 +3,32 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <thread>
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
-#include "agent/doctor/look.hpp"
-#include "agent/doctor/removed.hpp"
-#include "agent/doctor/second_sender.hpp"
-#include "agent/journal/file/backup.hpp"
-#include "agent/journal/file/kept_frames.hpp"
-#include "agent/journal/file/lock_holder.hpp"
-#include "agent/journal/file/mount.hpp"
-#include "agent/journal/file/opened_files.hpp"
-#include "agent/journal/file/owner.hpp"
-#include "agent/journal/reading.hpp"
+#include "agent/doctor/journal_status.hpp"
 #include "agent/service/living.hpp"
-#include "agent/service/offline.hpp"
 #include "agent/service/settings.hpp"
-#include "agent/service/systemd_unit.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/json_mapping.hpp"
-#include "common/log.hpp"
-#include "common/salvage_note.hpp"
 #include "common/system/clock.hpp"
-#include "common/system/shell.hpp"
 #include "common/text_table.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
+using doctor::JournalStatus;
 using nlohmann::json;
-
-constexpr int attention = 5;
-
-/// The unit doesn't start before a handover, and says nothing.
-std::string how_to_start(const std::string& journal) {
-    std::error_code unreadable;
-    const bool handed_over = std::filesystem::exists(service::drop_in_file, unreadable);
-    return handed_over || !std::filesystem::exists(service::systemd_runs, unreadable)
-               ? "start the agent: systemctl start tapline-agent"
-               : "hand the journal to the service: sudo tapline-agent journal handover " +
-                     in_shell_quotes(journal);
-}
 
 struct StatusArguments {
     service::Flags flags;
@@ -63,320 +36,11 @@ struct StatusArguments {
     int watch_s = 0;  ///< 0: once
 };
 
-/// What is known of one journal: from the agent, from the file, or why not.
-struct Line {
-    std::string file;
-    std::string state = "stopped";
-    int exit_code = attention;
-    std::string what_to_do;
-    std::optional<sync::SyncStatus> running;
-    std::optional<service::JournalFacts> facts;
-    std::string told_at;  ///< UTC: when the agent last wrote its status
-    sync::Room room = sync::Room::ample;
-    std::string trouble;
-
-    void needs_attention(std::string_view what, std::string_view advice) {
-        trouble = what;
-        what_to_do = advice;
-        exit_code = attention;
-    }
-};
-
-void take_running(Line& line, const std::vector<service::AgentStatus>& agents) {
-    const auto served = service::served_by(agents, line.file);
-    if (!served) {
-        return;
-    }
-    const auto& journal = served->journal;
-    line.running = journal;
-    line.state = std::string(sync::name_of(journal.state));
-    line.exit_code = sync::exit_code_of(journal.state);
-    line.what_to_do = std::string(sync::what_to_do(journal.state));
-    if (line.exit_code == attention && !journal.hint.empty()) {
-        line.what_to_do = journal.hint;
-    }
-    line.told_at = served->written_at;
-}
-
-/// Less is a busy evening.
-constexpr std::chrono::seconds long_without_answer{5};
-
-void take_silence(Line& line) {
-    const auto asked = line.running ? line.running->asked_at : std::nullopt;
-    const auto since = asked ? system_clock().now_utc() - *asked : UtcTime::duration(0);
-    if (line.what_to_do.empty() && since >= long_without_answer) {
-        line.what_to_do = fmt::format(
-            "wait: no answer from central for {} s; pours are kept",
-            std::chrono::duration_cast<std::chrono::seconds>(since).count()
-        );
-    }
-}
-
-/// An agent that moves says something new with every batch, and sends a pour within a second.
-void take_standstill(Line& line) {
-    constexpr std::chrono::seconds long_ago{60};
-    const auto then = format_utc(system_clock().now_utc() - long_ago);
-    const bool at_work = line.running && (line.running->state == sync::SyncState::idle ||
-                                          line.running->state == sync::SyncState::sending);
-    const auto& oldest = line.facts->oldest_recorded_at;
-    if (at_work && line.facts->depth > 0 && oldest && *oldest < then && line.told_at < then) {
-        line.needs_attention(
-            fmt::format("pours are waiting, and the agent has done nothing since {}", line.told_at),
-            "systemctl restart tapline-agent; if that hangs, the SD card is not responding: see "
-            "dmesg"
-        );
-    }
-}
-
-/// An agent may write its status where this doesn't look.
-void take_holder(Line& line) {
-    const doctor::Look look;
-    const auto lock = journal::real_journal_path(line.file).string() + ".tapline.lock";
-
-    struct stat status {};
-
-    const auto pid = look.number(lock);
-    if (line.running || !pid || ::stat(lock.c_str(), &status) != 0 ||
-        !look.has_open(*pid, status)) {
-        return;
-    }
-    line.state = "in_use";
-    line.what_to_do = fmt::format(
-        "process {} has the journal, but its status wasn't found: give the same --status-file as "
-        "for `run`",
-        *pid
-    );
-}
-
-/// Less room than the tap needs is as bad as anything that the agent says of itself.
-void take_room(Line& line) {
-    const auto days = line.running ? line.running->days_left : std::nullopt;
-    line.room = sync::room_of(line.facts->free_bytes, days, sync::Room::ample);
-    if (line.room == sync::Room::alarm) {
-        line.what_to_do = std::string(sync::what_to_do(line.room));
-        line.exit_code = attention;
-    }
-}
-
-/// Seen here at once; an agent with nothing to write looks once a minute.
-void take_card(Line& line) {
-    if (!line.facts->read_only) {
-        return;
-    }
-    const auto directory = std::filesystem::path(line.file).parent_path();
-    const auto stopped = journal::read_only_error(directory, line.file);
-    line.needs_attention(stopped.what(), stopped.hint());
-}
-
-/// Central's operator can mend it; who works at the tap should know that something is wrong.
-void take_quarantine(Line& line) {
-    // While central is away, that pour may long have been settled.
-    if (!line.running || line.running->newest_quarantined.empty() ||
-        line.running->state == sync::SyncState::away) {
-        return;
-    }
-    const bool wrong_tap = line.running->newest_quarantined == "tap_not_yours";
-    line.trouble = line.running->newest_quarantined == salvaged_code
-                       ? "the journal was salvaged, and the report waits in central's quarantine"
-                       : fmt::format(
-                             "central keeps the newest pour in quarantine ({}): nobody was charged "
-                             "for it",
-                             line.running->newest_quarantined
-                         );
-    line.what_to_do =
-        wrong_tap ? "central has other taps registered for this machine: run `tapline-central "
-                    "controllers taps NAME --tap N`, then `tapline-central quarantine retry --all`"
-                  : "tell central's operator: tapline-central quarantine list";
-    line.what_to_do +=
-        ". If that is done already, wait. Once the pour has left quarantine, the agent's next "
-        "heartbeat clears this message (usually within a minute)";
-    line.exit_code = attention;
-}
-
-/// Somebody removed the journal, and the tap's program hasn't noticed.
-void take_removed(Line& line) {
-    std::error_code unreadable;
-    const auto file = std::filesystem::weakly_canonical(line.file, unreadable);
-    if (unreadable) {
-        return;
-    }
-    const doctor::Look look;
-    if (const auto removed = doctor::find_removed(look, file)) {
-        line.needs_attention(
-            fmt::format(
-                "{} was removed, and {} still pours into the old file",
-                file.string(),
-                look.process(removed->pid)
-            ),
-            "don't restart that program yet. First save its pours, then stop the program and run "
-            "`status` again. To save the pours, run this while nobody pours: " +
-                removed->save
-        );
-    }
-}
-
-/// The tap's pours fail meanwhile, and nothing else tells.
-void take_lock(Line& line) {
-    if (!line.running) {
-        return;
-    }
-    if (!line.running->locked_by.empty()) {
-        line.needs_attention(
-            fmt::format(
-                "the tap can't pour: {} has a write transaction open", line.running->locked_by
-            ),
-            journal::open_write_advice
-        );
-    } else if (line.running->left_wal_mode) {
-        line.needs_attention(sync::left_wal_text, sync::left_wal_advice);
-    }
-}
-
-/// What adoption refuses can also be set up after it.
-void take_later_mistakes(Line& line) {
-    if (const auto mounted = journal::find_mounted_alone(journal::real_journal_path(line.file))) {
-        line.needs_attention(
-            fmt::format("{}: {}", line.file, journal::describe(*mounted)),
-            journal::mount_directory_advice(line.file, *mounted)
-        );
-    } else if (!line.facts->trigger_against_pours.empty()) {
-        line.needs_attention(
-            fmt::format(
-                "the trigger {} deletes or changes pours; the journal refuses that, so the tap's "
-                "pours fail",
-                printable(line.facts->trigger_against_pours)
-            ),
-            "drop that trigger; the agent prunes old pours by itself (docs/room.md)"
-        );
-    }
-}
-
-void take_copies(Line& line) {
-    if (!line.trouble.empty()) {
-        return;
-    }
-    const auto real = journal::real_journal_path(line.file);
-    const auto waiting = journal::waiting_directories(real, journal::Waiting::all);
-    if (!waiting.empty()) {
-        line.needs_attention(
-            fmt::format("some of this journal's pours wait in {}", waiting.front().string()),
-            journal::waiting_advice(real)
-        );
-        return;
-    }
-    if (const auto copy = journal::find_unsent_copy(real)) {
-        line.trouble = fmt::format(
-            "{} in {} and nowhere else; that file is a copy of an earlier journal",
-            counted(copy->pours, "pour is", "pours are"),
-            copy->file.string()
-        );
-        const bool more = line.exit_code == attention && !line.what_to_do.empty();
-        line.what_to_do =
-            (more ? line.what_to_do + "; then " : "") + journal::unsent_copy_advice(copy->file);
-        line.exit_code = attention;
-    }
-}
-
-/// The agent saves pours there when the journal's directory has been removed.
-void take_spare_copy(Line& line, const std::filesystem::path& state_dir) {
-    const auto copies =
-        journal::whole_backups(state_dir / std::filesystem::path(line.file).filename());
-    std::error_code missing;
-    if (copies.empty() || std::filesystem::equivalent(
-                              state_dir, std::filesystem::absolute(line.file).parent_path(), missing
-                          )) {
-        return;
-    }
-    line.trouble += fmt::format(
-        "{}unsent pours of a removed journal are in {}",
-        line.trouble.empty() ? "" : "; ",
-        copies.front().string()
-    );
-    line.what_to_do = journal::unsent_copy_advice(copies.front()) + " " + line.what_to_do;
-    line.exit_code = attention;
-}
-
-void take_facts(Line& line) {
-    try {
-        take_holder(line);
-        journal::refuse_removed_companions(line.file);
-        const journal::AsOwner as_owner(journal::real_journal_path(line.file));
-        line.facts = service::read_facts(line.file);
-        take_silence(line);
-        take_standstill(line);
-        take_room(line);
-        take_quarantine(line);
-        take_card(line);
-        take_lock(line);
-        take_later_mistakes(line);
-        take_copies(line);
-    } catch (const Error& failure) {
-        line.trouble = failure.what();
-        // The agent's advice may be from before the tap's program made this file.
-        std::error_code unreadable;
-        const bool new_file = (failure.code() == "not_adopted" || failure.code() == "emptied") &&
-                              std::filesystem::exists(line.file, unreadable);
-        // What the agent tried, and why it couldn't, is more than what is seen here, except for
-        // processes that its sandbox hides.
-        const bool agents_words = !new_file && line.exit_code == attention && line.running &&
-                                  !line.running->hint.empty() &&
-                                  failure.code() != "companion_removed" &&
-                                  failure.code() != "mounted_alone";
-        if (!agents_words) {
-            line.what_to_do = failure.hint();
-        }
-        line.exit_code = attention;
-        if (!line.running) {
-            line.state = failure.code();
-        }
-    }
-    take_removed(line);
-}
-
-/// Adds to the other findings. A mere suspicion doesn't change the exit code.
-void check_sender(Line& line) {
-    if (!line.facts) {
-        return;
-    }
-    doctor::Check check;
-    try {
-        const auto facts = doctor::inspect_sender(doctor::Look(), line.file);
-        check = doctor::evaluate_endpoint(facts);
-        if (check.verdict != doctor::Verdict::fail && line.running) {
-            check = doctor::evaluate_second_sender(facts);
-        }
-    } catch (const Error& failure) {
-        check = {"", doctor::Verdict::warn, failure.what(), failure.hint(), ""};
-    }
-    if (check.verdict >= doctor::Verdict::warn) {
-        line.trouble += (line.trouble.empty() ? "" : "; ") + check.measured;
-        line.what_to_do += (line.what_to_do.empty() ? "" : ". ") + check.what_to_do;
-    }
-    if (check.verdict == doctor::Verdict::fail) {
-        line.exit_code = attention;
-    }
-}
-
-Line look_at_journal(
-    const std::string& file,
-    const service::Settings& settings,
-    const std::vector<service::AgentStatus>& agents
-) {
-    Line line;
-    line.file = file;
-    line.what_to_do = how_to_start(file);
-    take_running(line, agents);
-    take_facts(line);
-    take_spare_copy(line, settings.state_dir);
-    check_sender(line);
-    return line;
-}
-
 json time_or_null(const std::optional<UtcTime>& time) {
     return time ? json(format_utc(*time)) : json(nullptr);
 }
 
-json line_json(const Line& line) {
+json line_json(const JournalStatus& line) {
     json out = {
         {"file", line.file},
         {"state", line.state},
@@ -421,7 +85,7 @@ std::string time_or(const std::optional<UtcTime>& time, const char* otherwise) {
     return time ? format_utc(*time) : otherwise;
 }
 
-std::string free_space(const Line& line) {
+std::string free_space(const JournalStatus& line) {
     auto text = fmt::format("{} MiB", line.facts->free_bytes / (1024 * 1024));
     if (line.running && line.running->days_left) {
         text += fmt::format(", about {} of pours", counted(*line.running->days_left, "day"));
@@ -432,7 +96,7 @@ std::string free_space(const Line& line) {
     return text;
 }
 
-void print_line(const Line& line) {
+void print_line(const JournalStatus& line) {
     fmt::print("{}\n", line.file);
     print_field("state", line.state);
     if (line.facts) {
@@ -564,8 +228,8 @@ int status(const StatusArguments& arguments) {
     int worst = 0;
     json lines = json::array();
     for (const auto& file : files) {
-        Line line = look_at_journal(file, settings, agents);
-        if (!troubles.empty() && line.what_to_do == how_to_start(file)) {
+        JournalStatus line = doctor::inspect_journal(file, settings, agents);
+        if (!troubles.empty() && line.only_needs_start()) {
             line.what_to_do = "first fix the settings, as described below; then " + line.what_to_do;
         }
         worst = std::max(worst, line.exit_code);
@@ -577,7 +241,7 @@ int status(const StatusArguments& arguments) {
     }
     const json refused = tell_refused(agents, arguments.json);
     const json unreadable = tell_troubles(troubles, arguments.json);
-    worst = refused.empty() && unreadable.empty() ? worst : attention;
+    worst = refused.empty() && unreadable.empty() ? worst : doctor::exit_needs_attention;
     const json wear = tell_wear(agents, arguments.json);
     json certificates = json::array();
     for (const auto& agent : agents) {
@@ -627,25 +291,6 @@ int watch(const StatusArguments& arguments) {
 }
 
 }  // namespace
-
-doctor::Group status_group(const service::Settings& settings, const std::string& file) {
-    doctor::Group group;
-    group.ids = {"status"};
-    group.subject = file;
-    group.limit = std::chrono::seconds(15);
-    group.late = doctor::Verdict::warn;
-    group.late_advice = "Run `tapline-agent doctor`; the SD card may be failing.";
-    group.look = [settings, file](const doctor::Tell& tell) {
-        const auto agents = service::living_agents(settings.status_file, process_environment());
-        const Line line = look_at_journal(file, settings, agents);
-        const auto verdict =
-            line.exit_code == attention ? doctor::Verdict::fail : doctor::Verdict::ok;
-        const auto text =
-            line.trouble.empty() ? "the agent's state is " + line.state : line.trouble;
-        tell({"status", verdict, text, line.what_to_do, ""});
-    };
-    return group;
-}
 
 void add_status_verb(Verb& app, int& exit_code) {
     auto arguments = std::make_shared<StatusArguments>();

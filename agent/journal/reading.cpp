@@ -233,4 +233,8 @@ Reading open_for_reading(const std::filesystem::path& file, bool to_stay) {
     return {std::move(database), shape.name};
 }
 
+std::int64_t data_version(Reading& reading) {
+    return reading.database.integer("PRAGMA data_version");
+}
+
 }  // namespace tapline::journal

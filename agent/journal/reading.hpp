@@ -51,4 +51,7 @@ struct Reading {
 /// more than a look; on a full card that has no -shm it throws storage_full then.
 [[nodiscard]] Reading open_for_reading(const std::filesystem::path& file, bool to_stay = false);
 
+/// The result changes whenever another connection has committed.
+[[nodiscard]] std::int64_t data_version(Reading& reading);
+
 }  // namespace tapline::journal
