@@ -222,10 +222,10 @@ Check verdict_of(
     Check check{"central_accepts", Verdict::ok, "", "", ""};
     if (const auto foreign = foreign_taps(reply, question.taps); !foreign.empty()) {
         check.verdict = Verdict::fail;
+        check.cause = Cause::foreign_taps;
         check.measured = fmt::format(
-            "{} {}, but central accepts only tap {} from {}: the other "
+            "this journal has pours of tap {}, but central accepts only tap {} from {}: the other "
             "pours stay in quarantine",
-            foreign_taps_words,
             joined(foreign),
             joined(reply.taps),
             controller

@@ -46,6 +46,7 @@ void send_check(int descriptor, const char* kind, const Check& check) {
         {"kind", kind},
         {"id", check.id},
         {"verdict", static_cast<int>(check.verdict)},
+        {"cause", check.cause},
         {"measured", check.measured.substr(0, max_text_bytes)},
         {"what_to_do", check.what_to_do.substr(0, max_text_bytes)}};
     // It fails only if the parent has stopped listening.
@@ -132,6 +133,7 @@ Report read_words(const std::string& text, End& end) {
         Check check;
         check.id = line.at("id");
         check.verdict = static_cast<Verdict>(line.at("verdict").get<int>());
+        check.cause = line.at("cause").get<Cause>();
         check.measured = line.at("measured");
         check.what_to_do = line.at("what_to_do");
         if (line.at("kind") == "error") {

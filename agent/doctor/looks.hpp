@@ -77,9 +77,6 @@ enum class NewJournal {
     introduced,  ///< they are
 };
 
-/// How `central_accepts` begins if central has other taps registered for this device.
-inline constexpr std::string_view foreign_taps_words = "this journal has pours of tap";
-
 /// Central's own word on this journal and this program.
 [[nodiscard]] Group versions_group(
     const service::Settings& settings, const std::string& journal, NewJournal unknown

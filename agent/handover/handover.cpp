@@ -256,7 +256,7 @@ class Handover {
 
     [[nodiscard]] bool has_foreign_taps() const {
         const auto accepts = find("central_accepts");
-        return accepts && accepts->measured.starts_with(doctor::foreign_taps_words);
+        return accepts && accepts->cause == doctor::Cause::foreign_taps;
     }
 
     void try_loop() {
