@@ -105,6 +105,15 @@ TEST_CASE("pours that get other numbers keep what stands in an added column") {
     CHECK(Plain(file).one("SELECT seq FROM pours WHERE glass = 'c-5'") != "-5");
 }
 
+TEST_CASE("Keywords inside an added column's default do not prevent adoption") {
+    const TempDir dir;
+    const auto file = dir / "local_journal.db";
+    make_journal(file, "gen8", 5);
+    Plain(file).exec("ALTER TABLE pours ADD COLUMN note TEXT DEFAULT 'PRIMARY KEY'");
+    CHECK(journal::adopt(file).recognised == "gen8");
+    CHECK(Plain(file).one("SELECT count(*) FROM pours WHERE note = 'PRIMARY KEY'") == "5");
+}
+
 TEST_CASE("a rule of somebody's that older pours break is no damage") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";

@@ -133,6 +133,7 @@ class Piece {
             const std::string collation = normal(tokens_.subspan(at + 1, 1));
             if (collation != "binary") {
                 add_to_column("collate " + collation);
+                parts_.collations[column_] = collation;
             }
         } else if (is(at, "AS") && opens(at + 1)) {
             add_to_column("as " + normal(bracket(tokens_, at + 1)));

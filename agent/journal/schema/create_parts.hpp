@@ -12,6 +12,8 @@ namespace tapline::journal {
 struct CreateParts {
     /// By lower-case column name: "collate nocase", "as (a + 1)"; both joined by a space.
     std::map<std::string, std::string> columns;
+    /// By lower-case column name, unless the collation is BINARY.
+    std::map<std::string, std::string> collations;
     /// CHECKs by their name, or by their own text where they have none: "check (a > 0)". ON
     /// CONFLICT clauses stand here too, as "on conflict replace in a".
     std::map<std::string, std::string> constraints;

@@ -132,13 +132,6 @@ void check_digests(const std::vector<LogEntry>& ledger, const std::string& curre
     }
 }
 
-/// Nobody has to fill it, so all statements of ours and of the tap's other releases go on.
-bool may_stand_beside(const std::string& definition) {
-    return definition.find("PRIMARY KEY") == std::string::npos &&
-           (definition.find("NOT NULL") == std::string::npos ||
-            definition.find("DEFAULT") != std::string::npos);
-}
-
 /// Names that a step on the way to a journal gives a column of its own, or that hide the rowid.
 bool is_taken(const std::string& name) {
     static const auto ours = expected_pours(journal_lineage().heads().front());
@@ -154,9 +147,10 @@ Compared compare_pours(
     Database& database, const TableShape& expected, const TableShape& found, Beside names
 ) {
     std::set<std::string> beside;
-    for (const auto& [name, definition] : found.columns) {
+    // Nobody has to fill these, so our statements and those of the tap's other releases still work.
+    for (const auto& name : found.optional_columns) {
         const bool free = names == Beside::any_name || !is_taken(name);
-        if (!expected.columns.contains(name) && may_stand_beside(definition) && free) {
+        if (!expected.columns.contains(name) && free) {
             beside.insert(name);
         }
     }

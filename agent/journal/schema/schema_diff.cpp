@@ -9,6 +9,7 @@
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/shape.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::journal {
@@ -24,15 +25,11 @@ constexpr std::string_view sql_tables =
 constexpr std::string_view sql_others =
     "SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE type <> 'table' AND sql IS NOT NULL "
     "AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'";
-// hidden: 2 is a virtual generated column, 3 a stored one (SQLite, PRAGMA table_xinfo).
-constexpr std::string_view sql_diff_columns =
-    "SELECT name, upper(type), \"notnull\", dflt_value, pk, hidden FROM pragma_table_xinfo(?1) "
-    "WHERE hidden <> 1";
 constexpr std::string_view sql_diff_keys =
-    "SELECT l.origin, (SELECT group_concat(lower(COALESCE(i.name, '?')) || CASE i.\"desc\" WHEN 1 "
-    "THEN ' desc' ELSE '' END || CASE WHEN i.coll <> 'BINARY' THEN ' collate ' || lower(i.coll) "
-    "ELSE '' END, ', ') FROM pragma_index_xinfo(l.name) AS i WHERE i.key = 1) "
-    "FROM pragma_index_list(?1) AS l WHERE l.origin IN ('pk', 'u')";
+    "SELECT origin, name FROM pragma_index_list(?1) WHERE origin IN ('pk', 'u')";
+constexpr std::string_view sql_key_columns =
+    "SELECT lower(COALESCE(name, '?')), \"desc\", lower(NULLIF(coll, 'BINARY')) "
+    "FROM pragma_index_xinfo(?1) WHERE key = 1";
 constexpr std::string_view sql_foreign_keys =
     "SELECT group_concat(lower(\"from\"), ','), lower(\"table\"), group_concat(lower(\"to\"), "
     "','), lower(on_update), lower(on_delete), lower(\"match\") FROM (SELECT * FROM "
@@ -45,41 +42,36 @@ struct Table {
     bool without_rowid = false;  ///< makes the columns of its key NOT NULL
 };
 
-/// "a, b collate nocase" -> "a, b" where the column itself has that collation.
-std::string without_own_collations(std::string_view list, const Table& table) {
-    std::string text;
-    while (!list.empty()) {
-        const std::size_t end = std::min(list.find(", "), list.size());
-        std::string item(list.substr(0, end));
-        list.remove_prefix(std::min(end + 2, list.size()));
-        const std::size_t at = item.find(" collate ");
-        const auto column = table.parts.columns.find(item.substr(0, item.find(' ')));
-        if (at != std::string::npos && column != table.parts.columns.end() &&
-            column->second.find(item.substr(at + 1)) != std::string::npos) {
-            item.resize(at);
+/// Returns a text such as "a desc, b collate nocase". A column's own collation is left out.
+std::string describe_key(Database& database, const std::string& index, const Table& table) {
+    std::vector<std::string> items;
+    auto row = database.prepare(sql_key_columns);
+    row.bind(1, index);
+    while (row.step()) {
+        const auto own = table.parts.collations.find(row.text(0));
+        const bool inherited = own != table.parts.collations.end() && own->second == row.text(2);
+        items.push_back(row.text(0) + (row.integer(1) == 1 ? " desc" : ""));
+        if (!row.is_null(2) && !inherited) {
+            items.back() += " collate " + row.text(2);
         }
-        text += (text.empty() ? "" : ", ") + item;
     }
-    return text;
+    return joined(items);
 }
 
 void read_columns(Database& database, const Table& table, Schema& schema) {
-    auto row = database.prepare(sql_diff_columns);
-    row.bind(1, table.name);
-    while (row.step()) {
-        const std::string name = lower_case(row.text(0));
-        std::string text = row.text(1);
-        text +=
-            row.integer(2) != 0 && !(table.without_rowid && row.integer(4) != 0) ? " NOT NULL" : "";
-        text += row.is_null(3) ? "" : " DEFAULT " + row.text(3);
-        text += row.integer(4) != 0 ? fmt::format(" PRIMARY KEY {}", row.integer(4)) : "";
-        const auto more = table.parts.columns.find(name);
+    for (ColumnInfo& column : read_column_info(database, table.name)) {
+        if (column.kind == ColumnInfo::Kind::hidden) {
+            continue;
+        }
+        column.not_null = column.not_null && !(table.without_rowid && column.key_position != 0);
+        std::string text = column.describe();
+        const auto more = table.parts.columns.find(column.name);
         if (more != table.parts.columns.end()) {
             text += " " + more->second;
         }
-        text += row.integer(5) == 2 ? " VIRTUAL" : "";
-        text += row.integer(5) == 3 ? " STORED" : "";
-        schema[fmt::format("{} column {}", table.object, name)] = {text, table.object};
+        text += column.kind == ColumnInfo::Kind::generated_virtual ? " VIRTUAL" : "";
+        text += column.kind == ColumnInfo::Kind::generated_stored ? " STORED" : "";
+        schema[fmt::format("{} column {}", table.object, column.name)] = {text, table.object};
     }
 }
 
@@ -96,7 +88,7 @@ void read_constraints(Database& database, const Table& table, Schema& schema) {
         const std::string text = fmt::format(
             "{} ({})",
             key.text(0) == "pk" ? "primary key" : "unique",
-            without_own_collations(key.text(1), table)
+            describe_key(database, key.text(1), table)
         );
         add(text, text);
     }

@@ -23,24 +23,32 @@ constexpr std::string_view sql_keys =
     "pragma_index_info(l.name) AS i) "
     "FROM pragma_index_list(?1) AS l WHERE l.origin IN ('pk', 'u')";
 
-std::string describe_column(Statement& row) {
-    auto text = row.text(1);
-    if (row.integer(2) != 0) {
-        text += " NOT NULL";
-    }
-    if (!row.is_null(3)) {
-        text += " DEFAULT " + row.text(3);
-    }
-    if (row.integer(4) != 0) {
-        text += fmt::format(" PRIMARY KEY {}", row.integer(4));
-    }
-    if (row.integer(5) != 0) {
-        text += " GENERATED";
-    }
+}  // namespace
+
+std::string ColumnInfo::describe() const {
+    std::string text = type;
+    text += not_null ? " NOT NULL" : "";
+    text += default_sql ? " DEFAULT " + *default_sql : "";
+    text += key_position != 0 ? fmt::format(" PRIMARY KEY {}", key_position) : "";
     return text;
 }
 
-}  // namespace
+std::vector<ColumnInfo> read_column_info(Database& database, std::string_view table) {
+    std::vector<ColumnInfo> columns;
+    auto row = database.prepare(sql_columns);
+    row.bind(1, table);
+    while (row.step()) {
+        columns.push_back({
+            .name = row.text(0),
+            .type = row.text(1),
+            .not_null = row.integer(2) != 0,
+            .default_sql = row.is_null(3) ? std::nullopt : std::optional(row.text(3)),
+            .key_position = row.integer(4),
+            .kind = static_cast<ColumnInfo::Kind>(row.integer(5)),
+        });
+    }
+    return columns;
+}
 
 std::optional<TableShape> read_table(
     Database& database, std::string_view table, const std::set<std::string>& without
@@ -62,11 +70,14 @@ std::optional<TableShape> read_table(
     if (about.integer(2) != 0) {
         shape.rules.insert("strict");
     }
-    auto columns = database.prepare(sql_columns);
-    columns.bind(1, table);
-    while (columns.step()) {
-        if (!without.contains(columns.text(0))) {
-            shape.columns.emplace(columns.text(0), describe_column(columns));
+    for (const ColumnInfo& column : read_column_info(database, table)) {
+        if (without.contains(column.name)) {
+            continue;
+        }
+        const bool generated = column.kind != ColumnInfo::Kind::ordinary;
+        shape.columns.emplace(column.name, column.describe() + (generated ? " GENERATED" : ""));
+        if (column.key_position == 0 && (!column.not_null || column.default_sql)) {
+            shape.optional_columns.insert(column.name);
         }
     }
     auto keys = database.prepare(sql_keys);
