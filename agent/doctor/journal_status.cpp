@@ -11,7 +11,7 @@
 #include "agent/doctor/removed.hpp"
 #include "agent/doctor/second_sender.hpp"
 #include "agent/journal/file/backup.hpp"
-#include "agent/journal/file/kept_frames.hpp"
+#include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/mount.hpp"
 #include "agent/journal/file/opened_files.hpp"

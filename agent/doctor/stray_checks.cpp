@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "agent/doctor/looks.hpp"
-#include "agent/journal/file/kept_frames.hpp"
+#include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/probe.hpp"
 #include "agent/journal/reading.hpp"

@@ -2,5 +2,5 @@ add_subdirectory(file)
 add_subdirectory(pours)
 add_subdirectory(schema)
 tapline_library(tapline_journal
-    SOURCES check.cpp export.cpp journal.cpp reading.cpp stats.cpp unsent_keeper.cpp
+    SOURCES check.cpp export.cpp journal.cpp reading.cpp stats.cpp unsent_backup.cpp
     LINK tapline_journal_schema)

@@ -38,7 +38,7 @@ struct UnsentCopy {
 /// What a person does about it.
 [[nodiscard]] std::string unsent_copy_advice(const std::filesystem::path& copy);
 
-/// What a person does about pours that wait beside a journal (kept_frames.hpp).
+/// What a person does about pours that wait beside a journal (damaged_files.hpp).
 [[nodiscard]] std::string waiting_advice(const std::filesystem::path& real_journal);
 
 struct Reading {

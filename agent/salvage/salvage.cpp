@@ -17,9 +17,9 @@
 
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/checkpoint.hpp"
+#include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/file_lock.hpp"
-#include "agent/journal/file/kept_frames.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/file/probe.hpp"
 #include "agent/journal/file/reserve.hpp"

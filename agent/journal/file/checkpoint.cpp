@@ -10,7 +10,7 @@
 
 #include "agent/journal/file/backup.hpp"
 #include "agent/journal/file/file_facts.hpp"
-#include "agent/journal/file/rival.hpp"
+#include "agent/journal/file/split_file_detector.hpp"
 #include "common/error.hpp"
 
 namespace tapline::journal {

@@ -8,9 +8,9 @@
 
 #include <SQLiteCpp/SQLiteCpp.h>
 
-#include "agent/journal/file/courtesy.hpp"
 #include "agent/journal/file/database.hpp"
-#include "agent/journal/file/rival.hpp"
+#include "agent/journal/file/split_file_detector.hpp"
+#include "agent/journal/file/write_deferral.hpp"
 
 namespace tapline::journal {
 

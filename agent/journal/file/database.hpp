@@ -164,12 +164,12 @@ class Database {
     /// While a transaction of this connection is open; nullopt when there is no wal-index.
     [[nodiscard]] std::optional<WalState> wal_index();
 
-    /// Whether another program shares only some of this connection's files (rival.hpp). The first
-    /// call in WAL mode notes which files those are.
+    /// Whether another program shares only some of this connection's files
+    /// (split_file_detector.hpp). The first call in WAL mode notes which files those are.
     [[nodiscard]] Rival rival();
 
     /// Throws storage_busy/"reader" while another program has a read transaction open, for as long
-    /// as courtesy.hpp allows: a commit of ours now would refuse it its own write.
+    /// as write_deferral.hpp allows: a commit of ours now would refuse it its own write.
     void let_readers_end();
     /// The same, and stays here meanwhile: not on the storage thread.
     void wait_for_readers();

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "agent/journal/file/kept_frames.hpp"
+#include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/mount.hpp"
-#include "agent/journal/file/rival.hpp"
+#include "agent/journal/file/split_file_detector.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"

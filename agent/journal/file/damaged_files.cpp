@@ -1,4 +1,4 @@
-#include "agent/journal/file/kept_frames.hpp"
+#include "agent/journal/file/damaged_files.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,5 +1,5 @@
 // Our commits beside programs that read before they write, and who is named when nobody can write.
-#include "agent/journal/file/courtesy.hpp"
+#include "agent/journal/file/write_deferral.hpp"
 
 #include <csignal>
 #include <fstream>

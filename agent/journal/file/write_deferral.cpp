@@ -1,4 +1,4 @@
-#include "agent/journal/file/courtesy.hpp"
+#include "agent/journal/file/write_deferral.hpp"
 
 namespace tapline::journal {
 

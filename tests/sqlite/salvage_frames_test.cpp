@@ -10,7 +10,7 @@
 #include <catch2/catch.hpp>
 #include <fmt/format.h>
 
-#include "agent/journal/file/kept_frames.hpp"
+#include "agent/journal/file/damaged_files.hpp"
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/journal.hpp"
 #include "agent/journal/schema/adopt.hpp"

@@ -1,4 +1,4 @@
-#include "agent/journal/file/rival.hpp"
+#include "agent/journal/file/split_file_detector.hpp"
 
 #include <array>
 #include <cerrno>

@@ -1,4 +1,4 @@
-#include "agent/journal/unsent_keeper.hpp"
+#include "agent/journal/unsent_backup.hpp"
 
 #include <algorithm>
 #include <string_view>
@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "agent/journal/file/backup.hpp"
-#include "agent/journal/file/rival.hpp"
+#include "agent/journal/file/split_file_detector.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
