@@ -128,7 +128,7 @@ Part PartMaker::child(
     if (ran.late) {
         part.note =
             fmt::format("the command was ended after {} s", std::min(limit, left).count() / 1000);
-    } else if (ran.cut) {
+    } else if (ran.truncated) {
         part.note = "the output was truncated";
     } else if (part.text.empty() && ran.exit_code != 0) {
         part.note = fmt::format("exit {}: {}", ran.exit_code, printable(ran.err));

@@ -25,12 +25,12 @@ std::vector<FileLockSeen> locks_on(const Look& look, const std::string& file) {
     return ::stat(file.c_str(), &status) == 0 ? look.locks(status) : std::vector<FileLockSeen>();
 }
 
-struct LocksSeen {
+struct LockSnapshot {
     std::vector<FileLockSeen> journal;
     std::vector<FileLockSeen> shm;
 };
 
-LocksSeen locks_of(const Look& look, const std::string& journal) {
+LockSnapshot locks_of(const Look& look, const std::string& journal) {
     return {locks_on(look, journal), locks_on(look, journal + "-shm")};
 }
 
@@ -50,7 +50,7 @@ std::optional<std::int64_t> lasting(
     return std::nullopt;
 }
 
-Check by_locks(const Look& look, const std::string& journal) {
+Check evaluate_locks(const Look& look, const std::string& journal) {
     const auto before = locks_of(look, journal);
     std::this_thread::sleep_for(between_lock_looks);
     const auto now = locks_of(look, journal);
@@ -89,10 +89,10 @@ Check by_locks(const Look& look, const std::string& journal) {
         ""};
 }
 
-void look_at_tap_locks(
+void check_tap_locks(
     const Look& look, const service::Settings& settings, const std::string& named, const Tell& tell
 ) {
-    auto check = by_locks(look, journal::real_journal_path(named).string());
+    auto check = evaluate_locks(look, journal::real_journal_path(named).string());
     const auto agents = service::living_agents(settings.status_file, process_environment());
     const auto served = service::served_by(agents, named);
     if (check.verdict != Verdict::fail && served && served->journal.left_wal_mode) {
@@ -112,7 +112,7 @@ Group lock_group(const Look& look, const service::Settings& settings, const std:
     group.limit = std::chrono::seconds(3);
     group.needs = {"journal_file"};
     group.look = [look, settings, journal](const Tell& tell) {
-        look_at_tap_locks(look, settings, journal, tell);
+        check_tap_locks(look, settings, journal, tell);
     };
     return group;
 }

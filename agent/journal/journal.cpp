@@ -141,7 +141,8 @@ class SqliteJournal final : public Journal {
     }
 
     Identity identity() override {
-        auto identity = database_.rival() == Rival::bars_reads ? witness_.known() : cursor_.read();
+        auto identity =
+            database_.split() == FileSplit::blocks_reads ? witness_.known() : cursor_.read();
         identity.revision = revisions_.back().second;
         identity.salvaged = salvaged_;
         return identity;
@@ -171,13 +172,13 @@ class SqliteJournal final : public Journal {
 
     bool swapped() override {
         files_.withdraw_unused_shm();
-        const Rival rival = database_.rival();
-        if (rival == Rival::bars_reads) {
+        const FileSplit split = database_.split();
+        if (split == FileSplit::blocks_reads) {
             static_cast<void>(keep_unsent(witness_.known().acked_through));
             return true;
         }
-        // The rival may reset the -wal under us, and no error of a read must end our stay.
-        if (rival == Rival::bars_writes && files_.has_its_name()) {
+        // The other program may reset the -wal under us, and no error of a read must end our stay.
+        if (split == FileSplit::blocks_writes && files_.has_its_name()) {
             return files_.should_leave(true);
         }
         const Seq acked = cursor_.read().acked_through;
@@ -220,7 +221,7 @@ class SqliteJournal final : public Journal {
 
     bool is_displaced() const override { return files_.is_displaced(); }
 
-    std::string keep_unsent(Seq acked) override { return unsent_.keep(acked); }
+    std::string keep_unsent(Seq acked) override { return unsent_.save(acked); }
 
     void set_spare_directory(const std::filesystem::path& directory) override {
         unsent_.set_spare_directory(directory);
@@ -321,10 +322,11 @@ class SqliteJournal final : public Journal {
         return all_sent;
     }
 
-    /// Comes after reading what goes to central, because a rival may commit during the read.
+    /// Comes after reading what goes to central, because another program may commit during the
+    /// read.
     void refuse_misread() {
-        if (database_.rival() == Rival::bars_reads) {
-            throw rival_error(database_.file(), Rival::bars_reads);
+        if (database_.split() == FileSplit::blocks_reads) {
+            throw split_error(database_.file(), FileSplit::blocks_reads);
         }
     }
 
@@ -400,7 +402,7 @@ class SqliteJournal final : public Journal {
     std::int64_t schema_ = -1;  ///< for which rows_ knows the added columns
     std::int64_t guarded_schema_ = -1;
     OpenedFiles files_;
-    UnsentKeeper unsent_;
+    UnsentBackup unsent_;
 };
 
 std::vector<std::pair<Seq, std::string>> SqliteJournal::check_revision(

@@ -55,22 +55,22 @@ class ScratchCopy {
 
 }  // namespace
 
-UnsentKeeper::UnsentKeeper(Database& database, Rows& rows, const OpenedFiles& files)
+UnsentBackup::UnsentBackup(Database& database, Rows& rows, const OpenedFiles& files)
     : database_(database),
       rows_(rows),
       files_(files),
       mode_(permissions_of_journal(database.file())) {}
 
-void UnsentKeeper::set_spare_directory(const std::filesystem::path& directory) {
+void UnsentBackup::set_spare_directory(const std::filesystem::path& directory) {
     spare_directory_ = directory;
 }
 
-std::string UnsentKeeper::keep(Seq acked) {
-    const auto can_read = [this] { return database_.rival() != Rival::bars_reads; };
+std::string UnsentBackup::save(Seq acked) {
+    const auto can_read = [this] { return database_.split() != FileSplit::blocks_reads; };
     if (can_read()) {
-        // A rival may commit at any moment, so it is asked again whatever came of the read.
+        // Another program may commit at any moment, so it is asked again whatever came of the read.
         try {
-            std::string copy = keep_from_connection(acked);
+            std::string copy = save_from_connection(acked);
             if (can_read()) {
                 return copy;
             }
@@ -80,28 +80,29 @@ std::string UnsentKeeper::keep(Seq acked) {
             }
         }
     }
-    // A journal that is still in its place has all pours, or the rival couldn't have read it.
-    return files_.has_its_name() ? kept_ : keep_from_bytes(acked);
+    // A journal that is still in its place has all pours, or the other program couldn't have read
+    // it.
+    return files_.has_its_name() ? saved_ : save_from_bytes(acked);
 }
 
-std::string UnsentKeeper::keep_from_connection(Seq acked) {
+std::string UnsentBackup::save_from_connection(Seq acked) {
     if (!files_.is_displaced() || rows_.max_seq() <= acked) {
         return {};
     }
     const Seq newest = rows_.max_seq();
-    if (kept_through_ != newest || !key_of(kept_)) {
+    if (saved_through_ != newest || !key_of(saved_)) {
         replace_copy([this](const auto& journal) { return make_backup(database_, journal); });
-        kept_through_ = newest;
+        saved_through_ = newest;
     }
     // A copy that isn't older than the -wal is known to have all its pours (wal_file.cpp).
-    static_cast<void>(::utimensat(AT_FDCWD, kept_.c_str(), nullptr, 0));
-    return kept_;
+    static_cast<void>(::utimensat(AT_FDCWD, saved_.c_str(), nullptr, 0));
+    return saved_;
 }
 
 /// SQLite indexes the copied -wal anew, so the spoilt -shm plays no part.
-std::string UnsentKeeper::keep_from_bytes(Seq acked) {
+std::string UnsentBackup::save_from_bytes(Seq acked) {
     if (bytes_copied_) {
-        return kept_;
+        return saved_;
     }
     replace_copy([&](const std::filesystem::path& journal) {
         const ScratchCopy bytes(journal);
@@ -112,10 +113,10 @@ std::string UnsentKeeper::keep_from_bytes(Seq acked) {
         return whole.integer(sql_newest_pour) > acked ? make_backup(whole, journal).string() : "";
     });
     bytes_copied_ = true;
-    return kept_;
+    return saved_;
 }
 
-void UnsentKeeper::replace_copy(const std::function<std::string(const std::filesystem::path&)>& make
+void UnsentBackup::replace_copy(const std::function<std::string(const std::filesystem::path&)>& make
 ) {
     std::string copy;
     try {
@@ -129,28 +130,28 @@ void UnsentKeeper::replace_copy(const std::function<std::string(const std::files
     if (copy.empty()) {
         return;
     }
-    const std::string superseded = std::exchange(kept_, copy);
+    const std::string superseded = std::exchange(saved_, copy);
     std::error_code ignored;
     // A tap that writes through its group must be able to use the copy.
-    std::filesystem::permissions(kept_, mode_, ignored);
-    if (superseded != kept_) {
+    std::filesystem::permissions(saved_, mode_, ignored);
+    if (superseded != saved_) {
         std::filesystem::remove(superseded, ignored);
     }
 }
 
-std::string UnsentKeeper::renew(Seq acked) {
+std::string UnsentBackup::renew(Seq acked) {
     const auto began = std::chrono::steady_clock::now();
     if (began < copy_again_at_) {
-        return kept_;
+        return saved_;
     }
     std::string copy;
     try {
-        if (std::exchange(newest_at_last_look_, rows_.max_seq()) > acked) {
-            copy = keep(acked);
+        if (std::exchange(newest_at_last_poll_, rows_.max_seq()) > acked) {
+            copy = save(acked);
             test_slow_at("unsent.renewed");
         }
     } catch (const Error& failure) {
-        if (!std::exchange(no_copy_told_, true)) {
+        if (!std::exchange(failure_logged_, true)) {
             spdlog::error(
                 "{}: its unsent pours can't be copied, so don't restart the tap's program or "
                 "this machine: {}",

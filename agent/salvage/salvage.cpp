@@ -55,7 +55,7 @@ void tell(const SalvageOptions& options, std::string_view stage) {
 
 void check_room(const fs::path& file) {
     const auto bytes = journal::size_or_zero(file) + journal::size_or_zero(file.string() + "-wal");
-    journal::require_room(file, copies_needed * bytes + spare_bytes);
+    journal::require_free_space(file, copies_needed * bytes + spare_bytes);
 }
 
 /// So many killed ones fill a card all the same.
@@ -282,7 +282,7 @@ bool put_frames(const fs::path& kept, const journal::StableCopy& copy) {
 
 class Salvage {
   public:
-    /// frames: as keep_broken_frames tells.
+    /// frames: as save_broken_frames tells.
     Salvage(fs::path file, const SalvageOptions& options, std::optional<fs::path> frames)
         : file_(std::move(file)), options_(options), frames_(std::move(frames)) {}
 
@@ -540,7 +540,7 @@ SalvageReport bring_back_all(
             Salvage(file, options, std::nullopt).bring_back(directory, report);
         } catch (const std::exception&) {
             refused = refused ? refused : std::current_exception();
-            journal::put_off(directory);
+            journal::postpone(directory);
             all = false;
         }
     }
@@ -562,7 +562,7 @@ SalvageReport salvage_file(const fs::path& file, const SalvageOptions& options) 
     std::optional<fs::path> frames;
     try {
         // Before anything that takes time or room: the tap's next pour goes over them.
-        frames = journal::Reserve(real).help([&] { return journal::keep_broken_frames(real); });
+        frames = journal::Reserve(real).help([&] { return journal::save_broken_frames(real); });
     } catch (const Error&) {
         lock.keep_mark();  // nor does the next start open the journal over them
         throw;

@@ -244,7 +244,7 @@ asio::awaitable<void> HttpsTransport::connect(std::chrono::milliseconds deadline
             std::string name = address_.host;
             SSL_ctrl(tls, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name.data());
         }
-        co_await connection->stream().async_greet(token);
+        co_await connection->stream().async_client_handshake(token);
         if (failure) {
             throw no_handshake(address_, connection->check(), failure.message());
         }

@@ -68,7 +68,7 @@ asio::awaitable<asio::ip::tcp::endpoint> HttpStream::async_connect(
     return tcp_.async_connect(endpoints, token);
 }
 
-asio::awaitable<void> HttpStream::async_greet(Token token) {
+asio::awaitable<void> HttpStream::async_client_handshake(Token token) {
     return tls_->async_handshake(asio::ssl::stream_base::client, token);
 }
 

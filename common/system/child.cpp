@@ -28,7 +28,7 @@ namespace {
 using std::chrono::steady_clock;
 
 constexpr int exec_failed = 127;
-constexpr std::chrono::milliseconds look_for_stop{200};
+constexpr std::chrono::milliseconds stop_poll_interval{200};
 /// A killed process that waits for a dead disk never ends; it is left behind after this long.
 constexpr std::chrono::milliseconds wait_after_kill{1'000};
 
@@ -56,9 +56,11 @@ int code_of_status(int status) noexcept {
 }
 
 /// A child and its output so far. One that hasn't ended is killed with this object.
-class Running {
+class RunningChild {
   public:
-    Running(const std::vector<std::string>& arguments, ChildSetup setup, const ChildLimits& limits)
+    RunningChild(
+        const std::vector<std::string>& arguments, ChildSetup setup, const ChildLimits& limits
+    )
         : deadline_(steady_clock::now() + limits.time), max_bytes_(limits.bytes) {
         if (!out_.open() || !err_.open()) {
             fail_spawn(arguments.front());
@@ -71,7 +73,7 @@ class Running {
         err_.writer.reset();
     }
 
-    ~Running() {
+    ~RunningChild() {
         if (pid_ <= 0) {
             return;
         }
@@ -83,11 +85,11 @@ class Running {
         }
     }
 
-    Running(const Running&) = delete;
-    Running& operator=(const Running&) = delete;
+    RunningChild(const RunningChild&) = delete;
+    RunningChild& operator=(const RunningChild&) = delete;
 
-    /// Waits look_for_stop at most. Returns false once the child has ended or is late.
-    bool follow() {
+    /// Waits stop_poll_interval at most. Returns false once the child has ended or is late.
+    bool poll_output() {
         const auto left =
             std::chrono::ceil<std::chrono::milliseconds>(deadline_ - steady_clock::now());
         end_.late = left.count() <= 0;
@@ -100,12 +102,14 @@ class Running {
         }
         std::array<pollfd, 2> ready{
             pollfd{out_.reader.get(), POLLIN, 0}, pollfd{err_.reader.get(), POLLIN, 0}};
-        poll(ready.data(), ready.size(), static_cast<int>(std::min(left, look_for_stop).count()));
+        poll(
+            ready.data(), ready.size(), static_cast<int>(std::min(left, stop_poll_interval).count())
+        );
         if (ready[0].revents != 0) {
-            take(out_, end_.out);
+            read_output(out_, end_.out);
         }
         if (ready[1].revents != 0) {
-            take(err_, end_.err);
+            read_output(err_, end_.err);
         }
         return true;
     }
@@ -113,13 +117,13 @@ class Running {
     [[nodiscard]] ChildEnd& end() noexcept { return end_; }
 
   private:
-    void take(Pipe& from, std::string& into) {
+    void read_output(Pipe& from, std::string& into) {
         std::array<char, 16'384> piece{};
         const ssize_t count = ::read(from.reader.get(), piece.data(), piece.size());
         if (count > 0) {
             const auto kept = std::min(max_bytes_ - into.size(), static_cast<std::size_t>(count));
             into.append(piece.data(), kept);
-            end_.cut = end_.cut || kept < static_cast<std::size_t>(count);
+            end_.truncated = end_.truncated || kept < static_cast<std::size_t>(count);
         } else if (count == 0 || errno != EINTR) {
             from.reader.reset();
         }
@@ -202,17 +206,17 @@ ChildEnd run_child(const Child& child, const ChildLimits& limits) {
         umask(S_IRWXG | S_IRWXO);
         return chdir(child.directory.c_str()) == 0;
     };
-    Running running(child.arguments, setup, limits);
+    RunningChild running(child.arguments, setup, limits);
     do {
         if (limits.stop != nullptr && *limits.stop) {
             throw Error(
                 ErrorKind::refused, "stopped", "stopped", "run it again when you are ready"
             );
         }
-        if (running.end().cut) {
+        if (running.end().truncated) {
             fail_limit(child, fmt::format("printed more than {} bytes", limits.bytes));
         }
-    } while (running.follow());
+    } while (running.poll_output());
     if (running.end().late) {
         fail_limit(child, fmt::format("ran longer than {} s", limits.time.count() / 1'000));
     }
@@ -227,8 +231,8 @@ ChildEnd run_tool(
     ChildSetup setup;
     setup.prepare = [] { return setpgid(0, 0) == 0; };
     try {
-        Running running(arguments, setup, {limit, max_bytes});
-        while (running.follow()) {
+        RunningChild running(arguments, setup, {limit, max_bytes});
+        while (running.poll_output()) {
         }
         return std::move(running.end());
     } catch (const Error& not_started) {

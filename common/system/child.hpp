@@ -30,8 +30,8 @@ struct ChildEnd {
     int exit_code = -1;  ///< or 128 + the signal; -1 when we killed it or couldn't start it
     std::string out;
     std::string err;
-    bool late = false;  ///< it was killed at the time limit
-    bool cut = false;   ///< it printed more than the limit
+    bool late = false;       ///< it was killed at the time limit
+    bool truncated = false;  ///< it printed more than the limit
 };
 
 /// For a program whose whole output is needed. Only its user can read the files that it creates,

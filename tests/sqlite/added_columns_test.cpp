@@ -49,8 +49,7 @@ RowHash chain_of(const std::filesystem::path& file) {
 
 }  // namespace
 
-TEST_CASE("added columns stay with their values through adoption, downgrade and the next adoption"
-) {
+TEST_CASE("Added columns keep their values through adoption, downgrade and readoption") {
     const bool steps = GENERATE(false, true);
     for (const auto& shape : field_shapes) {
         if (steps && shape.recognised.find('+') != std::string_view::npos) {
@@ -84,7 +83,7 @@ TEST_CASE("added columns stay with their values through adoption, downgrade and 
     }
 }
 
-TEST_CASE("pours that get other numbers keep what stands in an added column") {
+TEST_CASE("Renumbered pours keep the values of added columns") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_journal(file, "gen8", 40);
@@ -114,7 +113,7 @@ TEST_CASE("Keywords inside an added column's default do not prevent adoption") {
     CHECK(Plain(file).one("SELECT count(*) FROM pours WHERE note = 'PRIMARY KEY'") == "5");
 }
 
-TEST_CASE("a rule of somebody's that older pours break is no damage") {
+TEST_CASE("A user's CHECK that older pours violate is not corruption") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_journal(file, "gen8", 5);
@@ -130,7 +129,7 @@ TEST_CASE("a rule of somebody's that older pours break is no damage") {
     CHECK(journal::check(file).problem.empty());
 }
 
-TEST_CASE("an added column that can't stand in a journal's table is named, and nothing changes") {
+TEST_CASE("An unsupported added column is reported and the file stays unchanged") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_journal(file, "gen2", 5);
@@ -147,7 +146,7 @@ TEST_CASE("an added column that can't stand in a journal's table is named, and n
     CHECK(bytes_of(dir.path()) == before);
 }
 
-TEST_CASE("a later revision that makes pours anew keeps added columns but for those it drops") {
+TEST_CASE("A table rebuild preserves the added columns that it does not drop") {
     auto database = journal::Database::scratch();
     database.exec(
         "CREATE TABLE pours (seq INTEGER PRIMARY KEY, ml INTEGER, old TEXT, \"My note\" TEXT "
@@ -167,7 +166,7 @@ TEST_CASE("a later revision that makes pours anew keeps added columns but for th
     CHECK(database.integer("SELECT count(*) FROM pragma_table_info('pours')") == 3);
 }
 
-TEST_CASE("what is in added columns goes beside a pour, from the next batch on, and isn't hashed") {
+TEST_CASE("Added columns are sent from the next batch on and are not hashed") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_journal(file, "gen8", 10);
@@ -197,7 +196,7 @@ TEST_CASE("what is in added columns goes beside a pour, from the next batch on, 
     CHECK(opened->next_batch(0, {}, {})->rows[1].more.size() == 2);
 }
 
-TEST_CASE("no added column keeps a pour from being sent whole") {
+TEST_CASE("Added columns never cause a pour to be truncated") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_journal(file, "gen8", 3);

@@ -20,7 +20,7 @@ void pour_numbers(const std::filesystem::path& file, int first, int last) {
 
 }  // namespace
 
-TEST_CASE("a pour that took the number of a deleted one is damage, and is sent after the salvage") {
+TEST_CASE("A pour that took the number of a deleted one is damage, and is sent after the salvage") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {20, 20, 10});
@@ -54,7 +54,7 @@ TEST_CASE("a pour that took the number of a deleted one is damage, and is sent a
     CHECK_FALSE(dry_run(file).damaged);
 }
 
-TEST_CASE("a tap that writes to its own tables with each pour still pours after a salvage") {
+TEST_CASE("A tap that writes to its own tables with each pour still pours after a salvage") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {20, 10, 10});
@@ -81,7 +81,7 @@ TEST_CASE("a tap that writes to its own tables with each pour still pours after 
     CHECK(tap.one("PRAGMA integrity_check") == "ok");
 }
 
-TEST_CASE("a tap that keeps its connection through two salvages finds its own index again") {
+TEST_CASE("A tap that keeps its connection through two salvages finds its own index again") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";
     make_known_journal(file, {20, 10, 10});

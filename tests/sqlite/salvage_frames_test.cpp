@@ -82,7 +82,7 @@ void kill_at(const fs::path& file, const std::string& stage) {
 
 }  // namespace
 
-TEST_CASE("a salvage that runs out of time brings the pours behind a broken frame back") {
+TEST_CASE("A salvage that runs out of time brings the pours behind a broken frame back") {
     const Torn torn;
     salvage::SalvageOptions hasty;
     hasty.deadline = std::chrono::milliseconds(-1);
@@ -93,7 +93,7 @@ TEST_CASE("a salvage that runs out of time brings the pours behind a broken fram
     CHECK(journal::Journal::open(torn.file)->counts().max_seq >= old_pours + fresh_pours);
 }
 
-TEST_CASE("a killed salvage is finished, though the tap has poured over the broken frame") {
+TEST_CASE("A killed salvage is finished, though the tap has poured over the broken frame") {
     const Torn torn;
     kill_at(torn.file, GENERATE("copy", "look at every page", "put it in place"));
     pour(torn.file, old_pours + fresh_pours + 1, 3);
@@ -106,7 +106,7 @@ TEST_CASE("a killed salvage is finished, though the tap has poured over the brok
     CHECK_FALSE(salvage::salvage(torn.file).changed);
 }
 
-TEST_CASE("pours over broken frames outlast a second power cut that breaks theirs") {
+TEST_CASE("Pours written over broken frames survive a second power cut") {
     const Torn torn;
     kill_at(torn.file, "copy");
     const auto first = old_pours + fresh_pours + 1;
@@ -127,7 +127,7 @@ TEST_CASE("pours over broken frames outlast a second power cut that breaks their
     CHECK(Plain(torn.file).one("SELECT count(*) FROM pours WHERE client_tx_id IS NULL") == "1");
 }
 
-TEST_CASE("broken frames that can't be copied keep the next start from opening the journal") {
+TEST_CASE("Broken frames that can't be copied keep the next start from opening the journal") {
     const Torn torn;
     REQUIRE(in_child([&] {
                 const rlimit small{16'384, 16'384};
@@ -144,7 +144,7 @@ TEST_CASE("broken frames that can't be copied keep the next start from opening t
     CHECK(torn.fresh() == fresh_pours);
 }
 
-TEST_CASE("frames of a journal that was here before wait until this one is adopted") {
+TEST_CASE("Frames of a journal that was here before wait until this one is adopted") {
     const Torn torn;
     kill_at(torn.file, "put it in place");
     for (const std::string suffix : {"", "-wal", "-shm"}) {
@@ -158,7 +158,7 @@ TEST_CASE("frames of a journal that was here before wait until this one is adopt
     CHECK(torn.fresh() == fresh_pours);
 }
 
-TEST_CASE("what can't be brought back now keeps no journal from serving") {
+TEST_CASE("A postponed recovery does not block the journal") {
     const Torn torn;
     kill_at(torn.file, "put it in place");
     pour(torn.file, old_pours + fresh_pours + 1, 1);
@@ -177,7 +177,7 @@ TEST_CASE("what can't be brought back now keeps no journal from serving") {
     CHECK(torn.fresh() == fresh_pours + 1);
 }
 
-TEST_CASE("a card that breaks frames again and again isn't filled with them") {
+TEST_CASE("Copies of repeatedly broken frames do not fill the SD card") {
     const Torn torn;
     salvage::SalvageOptions no_new_journal;
     no_new_journal.max_kept = 0;
@@ -201,7 +201,7 @@ TEST_CASE("a card that breaks frames again and again isn't filled with them") {
     }
 }
 
-TEST_CASE("pours that were pruned behind a broken frame don't come back") {
+TEST_CASE("Pours that were pruned behind a broken frame don't come back") {
     const Torn torn([](const fs::path& live) {
         const auto journal = journal::Journal::open(live);
         journal->note_prunable(200);
@@ -218,7 +218,7 @@ TEST_CASE("pours that were pruned behind a broken frame don't come back") {
     );
 }
 
-TEST_CASE("pours since a broken frame are taken along past a damaged page of old ones") {
+TEST_CASE("Pours after a broken frame are recovered despite an older damaged page") {
     const Torn torn;
     const auto map = map_pages(torn.dir / "live.db");
     zero_page(torn.file, map, nth(pages_of(map.rows), 1));

@@ -23,7 +23,7 @@ namespace fs = std::filesystem;
 using namespace std::chrono_literals;
 using namespace tapline;
 using namespace tapline::test;
-using journal::Courtesy;
+using journal::WriteDeferral;
 
 namespace {
 
@@ -103,32 +103,32 @@ std::string refusal_of(const std::function<void()>& job) {
 
 }  // namespace
 
-TEST_CASE("a write waits for a reader to end, and for one that stays only once") {
-    Courtesy courtesy;
-    const Courtesy::Time start{1h};
-    using Answer = Courtesy::Answer;
-    CHECK(courtesy.ask(0, start) == Answer::go);
-    CHECK(courtesy.ask(1, start) == Answer::wait);
-    CHECK(courtesy.ask(1, start + Courtesy::patience - 1ms) == Answer::wait);
-    CHECK(courtesy.ask(0, start + 9s) == Answer::go);
-    CHECK(courtesy.ask(1, start + 11s) == Answer::wait);
-    CHECK(courtesy.ask(1, start + 21s) == Answer::give_up);
-    CHECK(courtesy.ask(1, start + 22s) == Answer::go);
-    CHECK(courtesy.ask(0, start + 23s) == Answer::go);
-    CHECK(courtesy.ask(1, start + 24s) == Answer::wait);
+TEST_CASE("A write waits for readers, but only once for a long-lived one") {
+    WriteDeferral deferral;
+    const WriteDeferral::Time start{1h};
+    using Decision = WriteDeferral::Decision;
+    CHECK(deferral.decide(0, start) == Decision::proceed);
+    CHECK(deferral.decide(1, start) == Decision::wait);
+    CHECK(deferral.decide(1, start + WriteDeferral::max_wait - 1ms) == Decision::wait);
+    CHECK(deferral.decide(0, start + 9s) == Decision::proceed);
+    CHECK(deferral.decide(1, start + 11s) == Decision::wait);
+    CHECK(deferral.decide(1, start + 21s) == Decision::give_up);
+    CHECK(deferral.decide(1, start + 22s) == Decision::proceed);
+    CHECK(deferral.decide(0, start + 23s) == Decision::proceed);
+    CHECK(deferral.decide(1, start + 24s) == Decision::wait);
 }
 
-TEST_CASE("a forgotten reader doesn't end the waiting for a tap that reads before it writes") {
-    Courtesy courtesy;
-    const Courtesy::Time start{1h};
-    using Answer = Courtesy::Answer;
-    CHECK(courtesy.ask(0b01, start) == Answer::wait);
-    CHECK(courtesy.ask(0b01, start + 10s) == Answer::give_up);
-    CHECK(courtesy.ask(0b11, start + 30s) == Answer::wait);
-    CHECK(courtesy.ask(0b01, start + 31s) == Answer::go);
+TEST_CASE("A long-lived reader does not disable the wait for later readers") {
+    WriteDeferral deferral;
+    const WriteDeferral::Time start{1h};
+    using Decision = WriteDeferral::Decision;
+    CHECK(deferral.decide(0b01, start) == Decision::wait);
+    CHECK(deferral.decide(0b01, start + 10s) == Decision::give_up);
+    CHECK(deferral.decide(0b11, start + 30s) == Decision::wait);
+    CHECK(deferral.decide(0b01, start + 31s) == Decision::proceed);
 }
 
-TEST_CASE("nothing of ours is committed while another program has a read transaction open") {
+TEST_CASE("The agent commits nothing during another program's read transaction") {
     const TempDir dir;
     const auto file = journal_in(dir);
     const auto opened = journal::Journal::open(file);
@@ -158,7 +158,7 @@ TEST_CASE("nothing of ours is committed while another program has a read transac
     CHECK(opened->identity().acked_through == 5);
 }
 
-TEST_CASE("a write that isn't tried again doesn't use up the next reader's time") {
+TEST_CASE("An abandoned write does not shorten the wait for the next reader") {
     const TempDir dir;
     const auto file = journal_in(dir);
     const auto opened = journal::Journal::open(file);
@@ -166,19 +166,19 @@ TEST_CASE("a write that isn't tried again doesn't use up the next reader's time"
     opened->try_pour();
     first.end();
     CHECK_FALSE(opened->writer());
-    std::this_thread::sleep_for(Courtesy::patience);
+    std::this_thread::sleep_for(WriteDeferral::max_wait);
     const Neighbour second(file, begin_reading);
     CHECK(refusal_of([&] { opened->note_prunable(1); }).starts_with("reader: "));
 }
 
-TEST_CASE("a journal opens beside a tap that has copied it while it had it open") {
+TEST_CASE("A journal opens beside a tap that has copied it while it had it open") {
     const TempDir dir;
     const auto file = journal_in(dir);
     const Neighbour tap(file, "UPDATE pours SET attempts = 1", true);
     CHECK(journal::Journal::open(file)->max_seq() == 5);
 }
 
-TEST_CASE("who has a write transaction open is known, and named where it is in the way") {
+TEST_CASE("The holder of the write lock is detected and reported") {
     const TempDir dir;
     const auto file = journal_in(dir);
     const auto opened = journal::Journal::open(file);
@@ -193,7 +193,7 @@ TEST_CASE("who has a write transaction open is known, and named where it is in t
     CHECK_FALSE(opened->writer());
 }
 
-TEST_CASE("who keeps a journal for himself is named to whoever can't open it") {
+TEST_CASE("Opening an exclusively locked journal reports the lock holder") {
     const TempDir dir;
     const auto file = journal_in(dir);
     Neighbour alone(
@@ -207,7 +207,7 @@ TEST_CASE("who keeps a journal for himself is named to whoever can't open it") {
     CHECK(said.find(fmt::format("process {} ", alone.pid())) != std::string::npos);
 }
 
-TEST_CASE("a pour of the moment in which the clock is set stands on its own side of the step") {
+TEST_CASE("A pour during a clock step is assigned to the correct side of it") {
     const UtcTime now{10h};
     const auto at = [](std::chrono::milliseconds time) {
         return std::optional(std::chrono::microseconds(time).count());

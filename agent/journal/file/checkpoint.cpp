@@ -44,9 +44,9 @@ class Held {
     Database& connection_;
 };
 
-void refuse_beside_rival(Database& database) {
-    if (const Rival rival = database.rival(); rival != Rival::none) {
-        throw rival_error(database.file(), rival);
+void refuse_if_split(Database& database) {
+    if (const FileSplit split = database.split(); split != FileSplit::none) {
+        throw split_error(database.file(), split);
     }
 }
 
@@ -84,7 +84,7 @@ std::int64_t Checkpointer::run(std::int64_t longest) {
 void Checkpointer::copy_back_beside_writers() {
     sibling_.set_busy_timeout({});
     std::optional<Held> write_lock(std::in_place, sibling_, "BEGIN IMMEDIATE");
-    refuse_beside_rival(database_);
+    refuse_if_split(database_);
     const Held read_mark(database_, "BEGIN");
     database_.exec(any_read);
     const auto state = database_.wal_index();
@@ -108,7 +108,7 @@ void Checkpointer::copy_back_alone() {
     sync_file(wal_);
     sibling_.set_busy_timeout(wait_for_the_tap);
     const Held write_lock(sibling_, "BEGIN IMMEDIATE");
-    refuse_beside_rival(database_);
+    refuse_if_split(database_);
     const auto locked_at = std::chrono::steady_clock::now();
     if (const auto result = database_.checkpoint_passive()) {
         copied_ = wal_position(wal_);

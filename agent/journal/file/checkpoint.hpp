@@ -29,7 +29,7 @@ class Checkpointer {
     explicit Checkpointer(Database& database);
 
     /// Copies what can be copied; does nothing when somebody writes or checkpoints right now, or
-    /// beside a rival (split_file_detector.hpp). Returns pages that are still to be copied.
+    /// if the files are split (split_file_detector.hpp). Returns pages that are still to be copied.
     std::int64_t run(std::int64_t longest = longest_wal_frames);
 
     /// Pages of the current round that aren't copied back yet, as far as we know.

@@ -26,9 +26,10 @@ class Connection {
     std::optional<std::chrono::steady_clock::time_point> deadline;
     std::chrono::milliseconds longest_lock{0};
     std::chrono::milliseconds last_lock{0};
-    Courtesy courtesy;
-    JournalKeys opened;                 ///< the files that this connection uses, once it has a -shm
-    Rival lasting_rival = Rival::none;  ///< stays set if the rival's files are removed too
+    WriteDeferral deferral;
+    JournalKeys opened;  ///< the files that this connection uses, once it has a -shm
+    FileSplit lasting_split =
+        FileSplit::none;  ///< stays set if the other program's files are removed too
     std::unique_ptr<SQLite::Database> database;
 };
 

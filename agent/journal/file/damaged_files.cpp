@@ -28,7 +28,7 @@ namespace fs = std::filesystem;
 constexpr const char* damaged_mark = ".tapline-damaged-";
 constexpr const char* waiting_mark = "waiting";
 constexpr const char* done_mark = "replaced";
-constexpr const char* put_off_mark = "put-off";
+constexpr const char* postponed_mark = "put-off";
 constexpr const char* main_name = "journal.db";
 constexpr const char* wal_name = "journal.db-wal";
 constexpr std::chrono::hours put_off_for{24};
@@ -43,7 +43,7 @@ bool is_there(const fs::path& file) {
 /// The mark before it gets the new name: a full card may have no room for another file.
 void mark(const fs::path& directory, const char* state) {
     std::error_code none;
-    for (const char* before : {waiting_mark, put_off_mark}) {
+    for (const char* before : {waiting_mark, postponed_mark}) {
         fs::rename(directory / before, directory / state, none);
     }
     if (!std::ofstream(directory / state, std::ios::app)) {
@@ -60,7 +60,7 @@ void mark(const fs::path& directory, const char* state) {
 }
 
 /// std::filesystem calls a full disk an input/output error.
-void check_room_for(const fs::path& wal) {
+void check_free_space_for(const fs::path& wal) {
     const auto free_bytes = fs::space(wal.parent_path()).available;
     const auto needed = fs::file_size(wal) + marks_take;
     if (free_bytes < needed) {
@@ -91,9 +91,9 @@ bool same_bytes(const fs::path& left, const fs::path& right) {
     return std::equal(Bytes(one), Bytes(), Bytes(other), Bytes());
 }
 
-bool is_put_off(const fs::path& directory) {
+bool is_postponed(const fs::path& directory) {
     std::error_code none;
-    const auto since = fs::last_write_time(directory / put_off_mark, none);
+    const auto since = fs::last_write_time(directory / postponed_mark, none);
     const auto now = fs::file_time_type::clock::now();
     // A Pi without a clock may have written it in the future.
     return !none && since <= now && now - since < put_off_for;
@@ -126,7 +126,7 @@ std::vector<fs::path> damaged_directories(const fs::path& journal) {
     return found;
 }
 
-std::optional<fs::path> keep_broken_frames(const fs::path& journal) {
+std::optional<fs::path> save_broken_frames(const fs::path& journal) {
     const fs::path wal = journal.string() + "-wal";
     if (!has_broken_frames(wal)) {
         return std::nullopt;
@@ -137,7 +137,7 @@ std::optional<fs::path> keep_broken_frames(const fs::path& journal) {
         }
     }
     try {
-        check_room_for(wal);
+        check_free_space_for(wal);
         CopyDirectory copy(journal);
         fs::copy_file(wal, copy.path() / wal_name);
         sync_file(copy.path() / wal_name);
@@ -164,8 +164,8 @@ bool is_done(const fs::path& directory) {
     return is_there(directory / done_mark);
 }
 
-void put_off(const fs::path& directory) {
-    mark(directory, put_off_mark);
+void postpone(const fs::path& directory) {
+    mark(directory, postponed_mark);
 }
 
 bool has_frames_only(const fs::path& directory) {
@@ -208,12 +208,12 @@ std::vector<fs::path> waiting_directories(const fs::path& journal, Waiting which
     auto found = damaged_directories(journal);
     std::erase_if(found, [which](const fs::path& directory) {
         const bool marked =
-            is_there(directory / waiting_mark) || is_there(directory / put_off_mark);
+            is_there(directory / waiting_mark) || is_there(directory / postponed_mark);
         if (!marked || is_done(directory) || !is_there(directory / wal_name)) {
             return true;
         }
         return which == Waiting::due &&
-               (is_put_off(directory) ||
+               (is_postponed(directory) ||
                 ::faccessat(AT_FDCWD, directory.c_str(), W_OK | X_OK, AT_EACCESS) != 0);
     });
     return found;

@@ -22,7 +22,7 @@ namespace tapline::journal {
 /// SQLite's next commit goes over what stands behind the first of them. nullopt: they add up, or
 /// such a directory has this -wal and the file beside it already. The caller has the journal's
 /// lock. Throws storage_full, storage.
-[[nodiscard]] std::optional<std::filesystem::path> keep_broken_frames(
+[[nodiscard]] std::optional<std::filesystem::path> save_broken_frames(
     const std::filesystem::path& journal
 );
 
@@ -32,7 +32,7 @@ void mark_waiting(const std::filesystem::path& directory);
 void mark_done(const std::filesystem::path& directory);
 [[nodiscard]] bool is_done(const std::filesystem::path& directory);
 /// It couldn't be done now: the journal serves without it, and a start after a day tries again.
-void put_off(const std::filesystem::path& directory);
+void postpone(const std::filesystem::path& directory);
 
 /// It holds a -wal alone.
 [[nodiscard]] bool has_frames_only(const std::filesystem::path& directory);

@@ -182,8 +182,8 @@ Error busy_error(const std::filesystem::path& file, const std::string& what) {
 
 void Connection::raise(const SQLite::Exception& error) const {
     // What looks like damage or a failing card is then only the wrong -wal.
-    if (rival_of(file, opened) == Rival::bars_reads) {
-        throw rival_error(file, Rival::bars_reads);
+    if (detect_split(file, opened) == FileSplit::blocks_reads) {
+        throw split_error(file, FileSplit::blocks_reads);
     }
     // https://sqlite.org/rescode.html#ioerr_shmsize
     const bool no_shm = error.getExtendedErrorCode() == SQLITE_IOERR_SHMSIZE;
@@ -476,28 +476,29 @@ void Database::note_lock(std::chrono::steady_clock::time_point since) noexcept {
     connection_->longest_lock = std::max(connection_->longest_lock, held);
 }
 
-Rival Database::rival() {
+FileSplit Database::split() {
     // A copy has nothing to do with the -shm that a tap makes and removes beside the journal.
     if (!connection_->opened.shm && !connection_->is_copy) {
         connection_->opened = keys_of(file());
     }
-    const Rival found = std::max(rival_of(file(), connection_->opened), connection_->lasting_rival);
-    if (found != Rival::none && key_of(file().string() + "-shm") != connection_->opened.shm) {
-        connection_->lasting_rival = found;
+    const FileSplit found =
+        std::max(detect_split(file(), connection_->opened), connection_->lasting_split);
+    if (found != FileSplit::none && key_of(file().string() + "-shm") != connection_->opened.shm) {
+        connection_->lasting_split = found;
     }
     return found;
 }
 
 void Database::check_wal_index() {
-    const Rival found = rival();
+    const FileSplit found = split();
     const auto& shm = connection_->opened.shm;
     if (shm && key_of(file().string() + "-shm") != shm && !other_user_of(*shm)) {
         throw replaced_error(
             file(), "its -shm was removed, so this connection can't see commits of other processes"
         );
     }
-    if (found >= Rival::bars_writes) {
-        throw rival_error(file(), found);
+    if (found >= FileSplit::blocks_writes) {
+        throw split_error(file(), found);
     }
 }
 
@@ -506,20 +507,20 @@ void Database::let_readers_end() {
     const auto found = reader_of(file());
     const unsigned marks = found ? read_marks_of(file()) : 0;
     const Pid reader = found.value_or(0);
-    switch (connection_->courtesy.ask(marks, std::chrono::steady_clock::now())) {
-        case Courtesy::Answer::go:
+    switch (connection_->deferral.decide(marks, std::chrono::steady_clock::now())) {
+        case WriteDeferral::Decision::proceed:
             return;
-        case Courtesy::Answer::give_up:
+        case WriteDeferral::Decision::give_up:
             spdlog::warn(
                 "{}: {} has had a read transaction open for {} s; if that transaction then writes, "
                 "it fails at once with \"database is locked\" ({})",
                 file().string(),
                 describe_process(reader),
-                Courtesy::patience.count(),
+                WriteDeferral::max_wait.count(),
                 read_then_write_advice
             );
             return;
-        case Courtesy::Answer::wait:
+        case WriteDeferral::Decision::wait:
             throw Error(
                 ErrorKind::storage_busy,
                 "reader",

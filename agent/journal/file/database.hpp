@@ -39,7 +39,7 @@ inline constexpr std::string_view not_sqlite_hint =
 [[nodiscard]] Error damaged_error(const std::string& what);
 
 class Connection;
-enum class Rival;
+enum class FileSplit;
 
 /// A prepared statement. Must not outlive its Database.
 class Statement {
@@ -166,7 +166,7 @@ class Database {
 
     /// Whether another program shares only some of this connection's files
     /// (split_file_detector.hpp). The first call in WAL mode notes which files those are.
-    [[nodiscard]] Rival rival();
+    [[nodiscard]] FileSplit split();
 
     /// Throws storage_busy/"reader" while another program has a read transaction open, for as long
     /// as write_deferral.hpp allows: a commit of ours now would refuse it its own write.

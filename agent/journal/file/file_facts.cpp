@@ -36,7 +36,7 @@ std::optional<std::int64_t> free_bytes_beside(const std::filesystem::path& file)
     return static_cast<std::int64_t>(static_cast<std::uint64_t>(system.f_bavail) * system.f_frsize);
 }
 
-void require_room(const std::filesystem::path& file, std::int64_t needed_bytes) {
+void require_free_space(const std::filesystem::path& file, std::int64_t needed_bytes) {
     const auto free_bytes = free_bytes_beside(file);
     if (free_bytes && *free_bytes < needed_bytes) {
         throw Error(

@@ -18,6 +18,6 @@ void require_file(const std::filesystem::path& file);
 
 /// Throws storage_full/"disk_full". Passes if the free space is unknown: the write that follows
 /// then says what is wrong.
-void require_room(const std::filesystem::path& file, std::int64_t needed_bytes);
+void require_free_space(const std::filesystem::path& file, std::int64_t needed_bytes);
 
 }  // namespace tapline::journal

@@ -179,7 +179,7 @@ OpenedFiles::OpenedFiles(Database& database, std::optional<FileKey> main)
       wal_(companion_of(database, "-wal")),
       shm_(companion_of(database, "-shm")),
       had_header_(database.has_header()) {
-    static_cast<void>(database.rival());  // the first call notes the files
+    static_cast<void>(database.split());  // the first call notes the files
 }
 
 bool OpenedFiles::has_its_name() const {
@@ -253,7 +253,7 @@ void OpenedFiles::tell(const char* what, Pid user) {
             describe_process(user)
         );
     }
-    if (database_.rival() != Rival::none && !std::exchange(rival_told_, true)) {
+    if (database_.split() != FileSplit::none && !std::exchange(split_reported_, true)) {
         spdlog::error(
             "{}: another program has made a new {} while {} still uses the old one. New pours "
             "wait until that process has ended. Don't stop the agent; run `sudo tapline-agent "
@@ -277,7 +277,7 @@ bool OpenedFiles::should_leave(bool all_sent) {
     }
     if (!lost_wal()) {
         // The new -shm doesn't count what the old one's user wrote after it was made.
-        if (told_ && database_.rival() == Rival::bars_writes) {
+        if (told_ && database_.split() == FileSplit::blocks_writes) {
             invalidate_shm(database_.file());
         }
         return true;

@@ -53,7 +53,7 @@ class OpenedFiles {
     std::optional<FileKey> shm_;
     std::optional<std::chrono::steady_clock::time_point> wal_lost_at_;
     bool told_ = false;
-    bool rival_told_ = false;
+    bool split_reported_ = false;
     bool had_header_;  ///< the page may be in the -wal, and others open the file all the same
 };
 

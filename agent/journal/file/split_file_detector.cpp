@@ -72,22 +72,22 @@ JournalKeys keys_of(const std::filesystem::path& journal) {
     return {key_of(journal), key_of(journal.string() + "-wal"), key_of(journal.string() + "-shm")};
 }
 
-Rival rival_of(const std::filesystem::path& journal, const JournalKeys& ours) {
+FileSplit detect_split(const std::filesystem::path& journal, const JournalKeys& ours) {
     if (!ours.wal || !ours.shm) {
-        return Rival::none;
+        return FileSplit::none;
     }
     const JournalKeys now = keys_of(journal);
     const bool new_shm = now.shm && now.shm != ours.shm;
     if (now.wal == ours.wal) {
         if (new_shm) {
-            return Rival::bars_writes;
+            return FileSplit::blocks_writes;
         }
-        return now.main && now.main != ours.main ? Rival::bars_checkpoints : Rival::none;
+        return now.main && now.main != ours.main ? FileSplit::blocks_checkpoints : FileSplit::none;
     }
     if (index_describes_another_wal(own_descriptor(*ours.shm), own_descriptor(*ours.wal))) {
-        return Rival::bars_reads;
+        return FileSplit::blocks_reads;
     }
-    return new_shm && now.main == ours.main ? Rival::bars_checkpoints : Rival::none;
+    return new_shm && now.main == ours.main ? FileSplit::blocks_checkpoints : FileSplit::none;
 }
 
 void withdraw_shm(const std::filesystem::path& journal) {
@@ -134,8 +134,8 @@ void invalidate_shm(const std::filesystem::path& journal) {
     }
 }
 
-Error rival_error(const std::filesystem::path& journal, Rival rival) {
-    if (rival == Rival::bars_reads) {
+Error split_error(const std::filesystem::path& journal, FileSplit split) {
+    if (split == FileSplit::blocks_reads) {
         return replaced_error(
             journal, "its -wal was removed, and another program writes to a new one"
         );

@@ -22,18 +22,18 @@ struct JournalKeys {
 [[nodiscard]] JournalKeys keys_of(const std::filesystem::path& journal);
 
 /// Each value also forbids what the one before it forbids.
-enum class Rival {
+enum class FileSplit {
     none,
     /// It pairs our journal with another -wal, or our -wal with another journal.
-    bars_checkpoints,
+    blocks_checkpoints,
     /// It has a -shm of its own for our -wal, so our next frames would go over its frames.
-    bars_writes,
+    blocks_writes,
     /// It has committed to another -wal through our -shm, which no longer describes ours.
-    bars_reads,
+    blocks_reads,
 };
 
 /// This process has the files of `ours` open.
-[[nodiscard]] Rival rival_of(const std::filesystem::path& journal, const JournalKeys& ours);
+[[nodiscard]] FileSplit detect_split(const std::filesystem::path& journal, const JournalKeys& ours);
 
 /// Puts an empty file in the place of this -shm. SQLite would give it to a new journal as it is for
 /// as long as we have it open.
@@ -43,7 +43,7 @@ void withdraw_shm(const std::filesystem::path& journal);
 /// process must have no lock on it.
 void invalidate_shm(const std::filesystem::path& journal);
 
-/// storage_busy for bars_checkpoints and bars_writes, storage/"replaced" for bars_reads.
-[[nodiscard]] Error rival_error(const std::filesystem::path& journal, Rival rival);
+/// storage_busy for blocks_checkpoints and blocks_writes, storage/"replaced" for blocks_reads.
+[[nodiscard]] Error split_error(const std::filesystem::path& journal, FileSplit split);
 
 }  // namespace tapline::journal

@@ -2,22 +2,22 @@
 
 namespace tapline::journal {
 
-Courtesy::Answer Courtesy::ask(unsigned marks, Time now) noexcept {
+WriteDeferral::Decision WriteDeferral::decide(unsigned marks, Time now) noexcept {
     given_up_ &= marks;
     if (marks == given_up_) {
         waiting_ = false;
-        return Answer::go;
+        return Decision::proceed;
     }
     if (!waiting_) {
         waiting_ = true;
         since_ = now;
     }
-    if (now - since_ < patience) {
-        return Answer::wait;
+    if (now - since_ < max_wait) {
+        return Decision::wait;
     }
     given_up_ = marks;
     waiting_ = false;
-    return Answer::give_up;
+    return Decision::give_up;
 }
 
 }  // namespace tapline::journal

@@ -8,22 +8,22 @@
 
 namespace tapline::journal {
 
-class Courtesy {
+class WriteDeferral {
   public:
     using Time = std::chrono::steady_clock::time_point;
 
     /// A tap that refuses guests while a pour is `new` waits for our mark, so not for ever.
-    static constexpr std::chrono::seconds patience{10};
+    static constexpr std::chrono::seconds max_wait{10};
 
-    enum class Answer {
-        go,
+    enum class Decision {
+        proceed,
         wait,
-        give_up,  ///< go; told once for each reader that stays
+        give_up,  ///< proceed; returned once for each reader that stays
     };
 
     /// `marks`: a bit for each of the -shm's read marks that somebody holds now. A reader that
     /// stays keeps its mark, so later ones are still waited for.
-    [[nodiscard]] Answer ask(unsigned marks, Time now) noexcept;
+    [[nodiscard]] Decision decide(unsigned marks, Time now) noexcept;
 
   private:
     Time since_;

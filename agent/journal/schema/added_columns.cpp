@@ -52,10 +52,10 @@ constexpr std::string_view sql_drop_pairs = "DROP TABLE tapline_pairs";
 
 /// Takes the added columns from `tapline_old` into the new `pours`, between two statements of a
 /// section.
-class Keeper {
+class ColumnPreserver {
   public:
     /// numbers_anew: the section may give other rowids.
-    Keeper(Database& database, std::vector<AddedColumn> added, bool numbers_anew)
+    ColumnPreserver(Database& database, std::vector<AddedColumn> added, bool numbers_anew)
         : database_(database), added_(std::move(added)), numbers_anew_(numbers_anew) {}
 
     void before(const std::string& statement) {
@@ -99,7 +99,7 @@ class Keeper {
     bool made_ = false;
 };
 
-bool makes_pours_anew(const revision::Section& section) {
+bool rebuilds_pours(const revision::Section& section) {
     return std::any_of(
         section.statements.begin(),
         section.statements.end(),
@@ -182,7 +182,7 @@ void add_columns(
     }
 }
 
-void run_keeping_added(
+void run_preserving_added_columns(
     Database& database,
     const revision::Revision& revision,
     revision::Direction direction,
@@ -190,11 +190,11 @@ void run_keeping_added(
 ) {
     const auto& section = revision.section(direction);
     std::vector<AddedColumn> added;
-    if (makes_pours_anew(section)) {
+    if (rebuilds_pours(section)) {
         const bool up = direction == revision::Direction::upgrade;
         added = added_columns(database, up ? revision.revises.front() : revision.id);
     }
-    Keeper keeper(database, std::move(added), revision.id == first_journal_revision);
+    ColumnPreserver preserver(database, std::move(added), revision.id == first_journal_revision);
     run_statements(
         database,
         section,
@@ -202,7 +202,7 @@ void run_keeping_added(
             if (before) {
                 before(number);
             }
-            keeper.before(section.statements[number - 1].text);
+            preserver.before(section.statements[number - 1].text);
         },
         LostColumns::kept
     );

@@ -36,7 +36,7 @@ void add_columns(
 
 /// Runs a revision's section in the caller's transaction and keeps the added columns.
 /// before: as of run_statements.
-void run_keeping_added(
+void run_preserving_added_columns(
     Database& database,
     const revision::Revision& revision,
     revision::Direction direction,

@@ -33,7 +33,7 @@ void check_room(const fs::path& file) {
     std::error_code error;
     const auto size = fs::exists(file, error) ? fs::file_size(file, error) : 0;
     if (!error) {  // otherwise the copy itself will say what is wrong
-        require_room(file, copies_needed * static_cast<std::int64_t>(size) + spare_bytes);
+        require_free_space(file, copies_needed * static_cast<std::int64_t>(size) + spare_bytes);
     }
 }
 

@@ -48,7 +48,7 @@ void run_section(
             "Write the section as plain statements."
         );
     }
-    run_keeping_added(database, revision, direction, [&](std::size_t number) {
+    run_preserving_added_columns(database, revision, direction, [&](std::size_t number) {
         tell(
             options,
             fmt::format(

@@ -137,7 +137,7 @@ void Slicer::run(Database& slice) const {
         rebuild_entry(slice, work_.found);
     }
     for (const auto& step : work_.plan.steps) {
-        run_keeping_added(slice, run_.lineage.at(step.id), step.direction);
+        run_preserving_added_columns(slice, run_.lineage.at(step.id), step.direction);
     }
 }
 

@@ -26,16 +26,16 @@ TEST_CASE("A child's outputs and exit code come back apart") {
     CHECK(ran.err == "err\n");
     CHECK(ran.exit_code == 7);
     CHECK_FALSE(ran.late);
-    CHECK_FALSE(ran.cut);
+    CHECK_FALSE(ran.truncated);
 }
 
 TEST_CASE("A child's words are taken up to the limit and the rest doesn't hold it up") {
     const auto exact = shell("head -c 1000 /dev/zero");
     CHECK(exact.out.size() == room);
-    CHECK_FALSE(exact.cut);
+    CHECK_FALSE(exact.truncated);
     const auto more = shell("head -c 300000 /dev/zero; echo end >&2");
     CHECK(more.out.size() == room);
-    CHECK(more.cut);
+    CHECK(more.truncated);
     CHECK(more.exit_code == 0);
     CHECK(more.err == "end\n");
 }
