@@ -8,12 +8,22 @@ import re
 import shutil
 import signal
 import sqlite3
+import subprocess
 import time
 import unittest
 
 from lab import adopt, run_command, sql
 from lab.doctor_case import IS_ROOT, DoctorCase
-from lab.programs import ROOT, TapSim
+from lab.programs import ROOT, TapSim, clean_environment, program
+
+WITHOUT_HOOKS = "TAPLINE_WITHOUT_HOOKS" in os.environ  # set by tests/packages/foreign_tree
+
+
+def is_discarding_old_tables(journal):
+    try:
+        return sql(journal, "SELECT swapped FROM tapline_step") == [(1,)]
+    except sqlite3.OperationalError:  # the table exists only during a migration
+        return False
 
 
 class Doctor(DoctorCase):
@@ -81,11 +91,29 @@ class Doctor(DoctorCase):
         self.assertEqual(checks["schema_drift"]["verdict"], "skip")
         self.assertIn("journal_adopted", checks["schema_drift"]["measured"])
 
-    def test_a_migration_that_was_cut_is_named(self):
+    def kill_adoption_by_hook(self):
         self.journal = os.path.join(self.directory, "cut.db")
         TapSim(self.directory, self.journal, "cut", release="gen8", create=True, count=20).run()
         steps = ["journal", "adopt", self.journal, "--in-steps"]
-        killed = run_command("tapline-agent", steps, env={"TAPLINE_TEST_STOP_AT": "steps.discard:1"})
+        return run_command("tapline-agent", steps, env={"TAPLINE_TEST_STOP_AT": "steps.discard:1"})
+
+    def kill_adoption_from_outside(self):
+        """Packaged programs have no hooks. If the adoption ends before the kill, a new journal is tried."""
+        for attempt in range(10):
+            self.journal = os.path.join(self.directory, f"cut{attempt}.db")
+            TapSim(self.directory, self.journal, f"cut{attempt}", release="gen8", create=True, count=20).run()
+            command = [program("tapline-agent"), "journal", "adopt", self.journal, "--in-steps"]
+            with subprocess.Popen(command, env=clean_environment(None), stdout=subprocess.DEVNULL) as agent:
+                deadline = time.monotonic() + 60
+                while agent.poll() is None and not is_discarding_old_tables(self.journal) and time.monotonic() < deadline:
+                    time.sleep(0.002)
+                agent.kill()
+            if is_discarding_old_tables(self.journal):
+                return agent
+        self.fail("no adoption was killed between its swap and its end")
+
+    def test_a_migration_that_was_cut_is_named(self):
+        killed = self.kill_adoption_from_outside() if WITHOUT_HOOKS else self.kill_adoption_by_hook()
         self.assertEqual(killed.returncode, -signal.SIGKILL, killed.stderr)
         self.assertEqual(set(self.named()), {"migration"})
         adopt(self.journal)

@@ -207,6 +207,18 @@ class Installed(Case):
             self.machine.run("systemd-analyze", "verify", "--man=no", unit)
         self.nothing_failed()
 
+    def test_no_packaged_program_contains_test_hooks(self):
+        # The packages of the other architectures are checked too, if they were built from this version.
+        version = output("dpkg-deb", "-f", PACKAGES["tapline-agent"], "Version")
+        files = {file for file in glob.glob(f"{ROOT}/dist/*.deb") if output("dpkg-deb", "-f", file, "Version") == version}
+        for file in sorted(files | set(PACKAGES.values())):
+            with tempfile.TemporaryDirectory() as tree:
+                output("dpkg-deb", "--extract", file, tree)
+                programs = glob.glob(f"{tree}/usr/bin/*")
+                self.assertTrue(programs, file)
+                for path in programs:
+                    with open(path, "rb") as program:
+                        self.assertEqual(re.findall(rb"TAPLINE_TEST_\w*", program.read()), [], f"{file}: {path}")
 
     def test_each_document_that_a_program_names_came_with_it(self):
         for name in ("tapline-agent", "tapline-central"):
