@@ -195,6 +195,7 @@ void CommandLine::check_verbs(int argc, char** argv) const {
             return;  // it is an argument
         }
         std::vector<std::string> names;
+        names.reserve(verbs.size());
         for (const CLI::App* verb : verbs) {
             names.push_back(verb->get_name());
         }

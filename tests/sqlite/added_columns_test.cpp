@@ -13,8 +13,8 @@
 #include "common/revision/file.hpp"
 #include "tests/sqlite/files.hpp"
 
-using namespace tapline;
-using namespace tapline::test;
+using namespace tapline;        // NOLINT(google-build-using-namespace): test file
+using namespace tapline::test;  // NOLINT(google-build-using-namespace): test file
 using revision::Direction;
 
 namespace {

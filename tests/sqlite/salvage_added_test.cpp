@@ -6,8 +6,8 @@
 #include "tests/sqlite/files.hpp"
 #include "tests/sqlite/salvage_checks.hpp"
 
-using namespace tapline;
-using namespace tapline::test;
+using namespace tapline;        // NOLINT(google-build-using-namespace): test file
+using namespace tapline::test;  // NOLINT(google-build-using-namespace): test file
 
 namespace {
 

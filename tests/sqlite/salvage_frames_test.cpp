@@ -18,8 +18,8 @@
 #include "tests/sqlite/salvage_checks.hpp"
 
 namespace fs = std::filesystem;
-using namespace tapline;
-using namespace tapline::test;
+using namespace tapline;        // NOLINT(google-build-using-namespace): test file
+using namespace tapline::test;  // NOLINT(google-build-using-namespace): test file
 
 namespace {
 
@@ -69,15 +69,16 @@ struct Torn {
 };
 
 void kill_at(const fs::path& file, const std::string& stage) {
-    REQUIRE(in_child([&] {
-                salvage::SalvageOptions options;
-                options.progress = [&](std::string_view now) {
-                    if (now == stage) {
-                        ::raise(SIGKILL);
-                    }
-                };
-                static_cast<void>(salvage::salvage(file, options));
-            }) == -SIGKILL);
+    const int exit_code = in_child([&] {
+        salvage::SalvageOptions options;
+        options.progress = [&](std::string_view now) {
+            if (now == stage) {
+                ::raise(SIGKILL);
+            }
+        };
+        static_cast<void>(salvage::salvage(file, options));
+    });
+    REQUIRE(exit_code == -SIGKILL);
 }
 
 }  // namespace
@@ -129,16 +130,17 @@ TEST_CASE("Pours written over broken frames survive a second power cut") {
 
 TEST_CASE("Broken frames that can't be copied keep the next start from opening the journal") {
     const Torn torn;
-    REQUIRE(in_child([&] {
-                const rlimit small{16'384, 16'384};
-                ::setrlimit(RLIMIT_FSIZE, &small);
-                ::signal(SIGXFSZ, SIG_IGN);
-                try {
-                    static_cast<void>(salvage::salvage(torn.file));
-                } catch (const Error&) {
-                    ::_exit(7);
-                }
-            }) == 7);
+    const int exit_code = in_child([&] {
+        const rlimit small{16'384, 16'384};
+        ::setrlimit(RLIMIT_FSIZE, &small);
+        ::signal(SIGXFSZ, SIG_IGN);
+        try {
+            static_cast<void>(salvage::salvage(torn.file));
+        } catch (const Error&) {
+            ::_exit(7);
+        }
+    });
+    REQUIRE(exit_code == 7);
     CHECK_THROWS_WITH(journal::Journal::open(torn.file), Catch::Contains("wrong checksums"));
     CHECK(salvage::salvage(torn.file).changed);
     CHECK(torn.fresh() == fresh_pours);

@@ -21,8 +21,8 @@
 
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
-using namespace tapline;
-using namespace tapline::test;
+using namespace tapline;        // NOLINT(google-build-using-namespace): test file
+using namespace tapline::test;  // NOLINT(google-build-using-namespace): test file
 using journal::WriteDeferral;
 
 namespace {
