@@ -6,7 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/ops/setup.hpp"
-#include "central/cli/schema/rekey_verbs.hpp"
+#include "central/cli/schema/rekey_commands.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/production_hints.hpp"

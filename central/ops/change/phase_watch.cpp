@@ -7,7 +7,7 @@
 
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/web.hpp"
-#include "central/schema/rekey/retreat.hpp"
+#include "central/schema/rekey/rollback.hpp"
 #include "central/schema/rekey/verify.hpp"
 #include "common/strings.hpp"
 

@@ -9,7 +9,7 @@
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/rekey/files.hpp"
-#include "central/schema/rekey/retreat.hpp"
+#include "central/schema/rekey/rollback.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 

@@ -1,7 +1,7 @@
 // The SQL of each phase before the contract. Pure.
 //
 // Every statement commits alone and locks few tables. Every downgrade also works from any point in
-// the middle of its upgrade, which central/schema/rekey/retreat.hpp relies on.
+// the middle of its upgrade, which central/schema/rekey/rollback.hpp relies on.
 #pragma once
 
 #include <string>

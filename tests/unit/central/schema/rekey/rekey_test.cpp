@@ -3,7 +3,7 @@
 
 #include "central/ops/change/matrix.hpp"
 #include "central/schema/rekey/plan.hpp"
-#include "central/schema/rekey/retreat.hpp"
+#include "central/schema/rekey/rollback.hpp"
 #include "common/error.hpp"
 #include "common/revision/file.hpp"
 

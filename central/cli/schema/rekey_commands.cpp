@@ -1,4 +1,4 @@
-#include "central/cli/schema/rekey_verbs.hpp"
+#include "central/cli/schema/rekey_commands.hpp"
 
 #include <algorithm>
 #include <memory>
@@ -16,7 +16,7 @@
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/rekey/contract.hpp"
 #include "central/schema/rekey/generate.hpp"
-#include "central/schema/rekey/retreat.hpp"
+#include "central/schema/rekey/rollback.hpp"
 #include "central/schema/rekey/verify.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"

@@ -1,4 +1,4 @@
-#include "central/schema/rekey/retreat.hpp"
+#include "central/schema/rekey/rollback.hpp"
 
 #include <algorithm>
 
