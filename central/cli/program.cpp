@@ -152,7 +152,7 @@ int run_program(int argc, char** argv) {
     add_recognise_verb(app, context);
     add_accepted_verb(app, context);
     add_environment_verb(app, context);
-    add_rules_verbs(app, context);
+    add_rules_commands(app, context);
     add_access_verbs(app, context);
     add_hold_verbs(app, context);
     add_tls_verbs(app, context);
@@ -160,7 +160,7 @@ int run_program(int argc, char** argv) {
     add_fleet_verbs(app, context);
     add_backup_verbs(app, context);
     add_change_verbs(app, context);
-    add_rekey_verbs(app, context);
+    add_rekey_commands(app, context);
     add_audit_verbs(app, context);
     group_verbs(app);
     app.footer(examples);  // after the verbs, which would inherit it

@@ -169,9 +169,9 @@ class DashboardReader {
     }
 
     /// Not choose_rules: settling shares what that remembers, and has another role's rights.
-    std::string_view section(bar::Text bar::Rules::*text) {
+    std::string_view section(bar::SqlStatement bar::Rules::*text) {
         if (!rules_) {
-            const bar::Situation there = bar::look(session_);
+            const bar::Situation there = bar::inspect_schema(session_);
             const auto fit = bar::usable(there.rules, there.schema);
             if (const auto* obstacle = std::get_if<std::string>(&fit)) {
                 dashboard_.no_rules = *obstacle;

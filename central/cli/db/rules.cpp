@@ -20,7 +20,7 @@ using Json = nlohmann::ordered_json;
 
 void list_rules(Context& context) {
     pg::Session session(context.connect_options());
-    const bar::Situation there = bar::look(session);
+    const bar::Situation there = bar::inspect_schema(session);
     const auto fit = bar::usable(there.rules, there.schema);
     const auto* used = std::get_if<const bar::Rules*>(&fit);
     Json list = Json::array();
@@ -142,7 +142,7 @@ void add_trial_options(Verb* verb, Context& context, bool store) {
 
 }  // namespace
 
-void add_rules_verbs(Verb& app, Context& context) {
+void add_rules_commands(Verb& app, Context& context) {
     Verb* family =
         app.add_subcommand("rules", "manage the SQL by which pours are settled into this database");
     family->require_subcommand();

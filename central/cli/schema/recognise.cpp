@@ -40,7 +40,7 @@ Json one_json(const migration::Recognition& one, const std::vector<draft::Item>&
 /// pours.
 Json settling_json(const Context& context) {
     pg::Session session(context.connect_options());
-    const bar::Situation there = bar::look(session);
+    const bar::Situation there = bar::inspect_schema(session);
     if (!there.schema.columns.contains("pours.client_tx_id")) {
         return nullptr;
     }

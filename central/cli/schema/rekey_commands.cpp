@@ -152,7 +152,7 @@ class Rekey {
                     database, options_.confirm, "new keys, maps and receipts will be repaired"
                 );
             }
-            rekey::mend_rows(session_, position);
+            rekey::repair_rows(session_, position);
         }
         out_.add_tables(session_, position);
         add_findings(position);
@@ -241,7 +241,7 @@ class Rekey {
         revision::RunOptions run = run_options(context_);
         run.stop = &stop_requested();
         if (options_.back || position.half->direction == revision::Direction::downgrade) {
-            rekey::retreat(set, run, position.last_whole());
+            rekey::roll_back_phases(set, run, position.last_whole());
         }
         if (options_.complete) {
             revision::Runner(set, run).upgrade(position.half->id);
@@ -262,7 +262,7 @@ class Rekey {
                                              : "functions weren't checked, because the extension "
                                                "plpgsql_check isn't installed\n";
         context_.exit_code = found.findings.empty() ? 0 : 1;
-        if (std::ranges::any_of(found.findings, rekey::is_mendable)) {
+        if (std::ranges::any_of(found.findings, rekey::is_repairable)) {
             out_.add_command("mend", "to repair the rows", "rekey repair --rows");
         }
         if (!position.half || position.running) {
@@ -339,7 +339,7 @@ void add_rekey_repair_options(Verb& verb, RekeyOptions& options) {
 
 }  // namespace
 
-void add_rekey_verbs(Verb& app, Context& context) {
+void add_rekey_commands(Verb& app, Context& context) {
     Verb* family =
         app.add_subcommand("rekey", "convert integer keys to uuid or bigint while the bar is open");
     family->require_subcommand();

@@ -103,7 +103,7 @@ void add_verify_verb(Verb& app, Context& context);
 void add_lint_verb(Verb& app, Context& context);
 void add_environment_verb(Verb& app, Context& context);
 /// rules list, show, check, add, start.
-void add_rules_verbs(Verb& app, Context& context);
+void add_rules_commands(Verb& app, Context& context);
 /// maintainers, grants.
 void add_access_verbs(Verb& app, Context& context);
 void add_hold_verbs(Verb& app, Context& context);

@@ -147,7 +147,7 @@ void refuse_other_kind(pg::Session& session, const std::string& role, std::strin
 /// The rules name only the rights of settling. PostgreSQL tells what another section reads: the
 /// columns on which a view of it depends. The view is rolled back.
 void add_rights_to_read(
-    pg::Session& session, const bar::Text& section, std::vector<bar::Right>& to
+    pg::Session& session, const bar::SqlStatement& section, std::vector<bar::Right>& to
 ) {
     if (section.empty()) {
         return;

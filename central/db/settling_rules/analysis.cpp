@@ -15,7 +15,7 @@ namespace {
 
 }  // namespace
 
-const sql::StatementInfo& analysis_of(const Text& section) {
+const sql::StatementInfo& analysis_of(const SqlStatement& section) {
     static std::mutex mutex;
     static std::map<std::string, sql::StatementInfo> by_text;
     const std::lock_guard lock(mutex);

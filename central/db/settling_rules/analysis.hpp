@@ -7,7 +7,7 @@
 namespace tapline::bar {
 
 /// Analyses each text once, on first use. The result lives as long as the program. Thread-safe.
-[[nodiscard]] const sql::StatementInfo& analysis_of(const Text& section);
+[[nodiscard]] const sql::StatementInfo& analysis_of(const SqlStatement& section);
 
 /// Returns the INSERT with which `book` stores pours. Its table and columns are empty if `book`
 /// doesn't parse or has no INSERT of its own; PostgreSQL then decides whether stored rules work.

@@ -283,7 +283,7 @@ void warn_of_limits(const Rules& rules) {
 
 }  // namespace
 
-Situation look(pg::Session& session) {
+Situation inspect_schema(pg::Session& session) {
     auto rules = candidates(session);
     auto schema = read_schema(session, rules);
     if (const Rules* general = readable(rules, schema)) {
@@ -303,7 +303,7 @@ Chosen choose_rules(pg::Session& session) {
             return {entry->rules, std::move(mark)};
         }
     }
-    const Situation situation = look(session);
+    const Situation situation = inspect_schema(session);
     auto fit = usable(situation.rules, situation.schema);
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         throw Error(

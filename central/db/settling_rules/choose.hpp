@@ -17,7 +17,7 @@ struct Situation {
     std::vector<const Rules*> rules;
 };
 
-[[nodiscard]] Situation look(pg::Session& session);
+[[nodiscard]] Situation inspect_schema(pg::Session& session);
 
 struct Chosen {
     const Rules* rules = nullptr;

@@ -51,7 +51,7 @@ std::vector<std::string> unfilled(const Rules& rules, const Schema& schema) {
 
 enum class Availability { available, denied, missing };
 
-Availability availability(const Text& section, const Schema& schema) {
+Availability availability(const SqlStatement& section, const Schema& schema) {
     auto result = Availability::available;
     for (const Right& use : section.uses) {
         const ParsedRight parsed = parse_right(use);
@@ -92,7 +92,7 @@ void remove_rights_on_dropped_columns(Rules& rules, const Schema& schema) {
 
 Rules adapted(Rules rules, const Schema& schema) {
     remove_rights_on_dropped_columns(rules, schema);
-    for (Text* section : optional_sections(rules)) {
+    for (SqlStatement* section : optional_sections(rules)) {
         const Availability state = availability(*section, schema);
         if (state == Availability::available) {
             rules.rights.insert(rules.rights.end(), section->uses.begin(), section->uses.end());
@@ -127,7 +127,9 @@ const Rules* readable(const std::vector<const Rules*>& newest_first, const Schem
     return found == newest_first.end() ? nullptr : *found;
 }
 
-const Text* fitting_proof(const std::vector<const Rules*>& newest_first, const Schema& schema) {
+const SqlStatement* fitting_proof(
+    const std::vector<const Rules*>& newest_first, const Schema& schema
+) {
     for (const Rules* rules : newest_first) {
         if (!rules->proof.empty() && lacking(*rules, schema).empty()) {
             return &rules->proof;

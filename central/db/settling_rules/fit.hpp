@@ -47,7 +47,7 @@ struct Schema {
 
 /// The proof of the newest rules whose needs are met, whoever's rules settle: those that somebody
 /// brings can't leave it out. nullptr: there is none.
-[[nodiscard]] const Text* fitting_proof(
+[[nodiscard]] const SqlStatement* fitting_proof(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 );
 

@@ -25,7 +25,7 @@ constexpr std::string_view section_mark = "-- tapline: ";
 
 struct Section {
     std::string_view name;
-    Text Rules::*text;
+    SqlStatement Rules::*text;
     int parameters = 0;
     int at_most = parameters;
     bool optional = false;
@@ -152,20 +152,20 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
 
 /// Sessions prepare a statement once per name, so the name changes with the SQL. `section` must
 /// be a literal.
-Text make_statement(std::string_view section, std::string sql) {
+SqlStatement make_statement(std::string_view section, std::string sql) {
     auto name = fmt::format("{} {:016x}", section, std::hash<std::string>{}(sql));
     return {std::move(name), std::move(sql), {}, section};
 }
 
 /// Returns the section that it has set.
-const Text* read_section(Rules& rules, std::string_view text, std::string_view file) {
+const SqlStatement* read_section(Rules& rules, std::string_view text, std::string_view file) {
     const auto end = std::min(text.find('\n'), text.size());
     const auto name = trimmed(text.substr(0, end));
     const auto known = std::ranges::find(sections, name, &Section::name);
     if (known == sections.end()) {
         throw_invalid_rules(file, fmt::format("`{}` is not a known section", name));
     }
-    Text& section = rules.*(known->text);
+    SqlStatement& section = rules.*(known->text);
     section = make_statement(known->name, sql::strip_terminator(text.substr(end)));
     if (&section == &rules.facts) {
         rules.facts_has_mark = false;
@@ -181,7 +181,7 @@ const Text* read_section(Rules& rules, std::string_view text, std::string_view f
 
 /// Rules with their own way to find bookings or to end authorisations may have other keys or
 /// states, so they don't inherit the optional section that goes with the replaced one.
-void drop_outdated_sections(Rules& rules, const std::vector<const Text*>& own) {
+void drop_outdated_sections(Rules& rules, const std::vector<const SqlStatement*>& own) {
     for (const auto& [replaced, dependent] :
          {std::pair{&rules.open_pours, &rules.bookings}, {&rules.release, &rules.authorisations}}) {
         if (has_item(own, replaced) && !has_item(own, dependent)) {
@@ -212,7 +212,7 @@ std::vector<std::string> tables_of(const std::vector<std::string>& columns) {
     return tables;
 }
 
-Text without_prices(const Text& text) {
+SqlStatement without_prices(const SqlStatement& text) {
     constexpr std::string_view nothing =
         "(SELECT NULL::uuid AS beverage_id, now() AS changed_at, 0 AS change_id, 0 AS "
         "old_price_per_liter"
@@ -226,7 +226,7 @@ Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
     auto rest = file.body;
     auto mark = std::min(rest.find(section_mark), rest.size());
     Rules rules = read_header(rest.substr(0, mark), file.name, known);
-    std::vector<const Text*> own;
+    std::vector<const SqlStatement*> own;
     while (mark < rest.size()) {
         rest.remove_prefix(mark + section_mark.size());
         mark = std::min(rest.find(section_mark), rest.size());
@@ -259,8 +259,8 @@ std::vector<Rules> read_rules(std::span<const RulesFile> files, const std::vecto
     return all;
 }
 
-const Text& bar_mark() {
-    static const Text mark = make_statement("mark", schema_mark_sql(bar_tables));
+const SqlStatement& bar_mark() {
+    static const SqlStatement mark = make_statement("mark", schema_mark_sql(bar_tables));
     return mark;
 }
 
@@ -303,7 +303,7 @@ std::string base_name(std::string_view body) {
     return header_value(body, "-- Based On:");
 }
 
-void refuse_text(const Text& text, const std::string& what) {
+void refuse_text(const SqlStatement& text, const std::string& what) {
     throw Error(
         ErrorKind::data,
         "bad_rules",
@@ -312,20 +312,20 @@ void refuse_text(const Text& text, const std::string& what) {
     );
 }
 
-std::vector<const Text*> texts_of(const Rules& rules) {
-    std::vector<const Text*> texts;
+std::vector<const SqlStatement*> sections_of(const Rules& rules) {
+    std::vector<const SqlStatement*> texts;
     for (const Section& section : sections) {
-        if (const Text& text = rules.*(section.text); !text.empty()) {
+        if (const SqlStatement& text = rules.*(section.text); !text.empty()) {
             texts.push_back(&text);
         }
     }
     return texts;
 }
 
-std::vector<Text*> optional_sections(Rules& rules) {
-    std::vector<Text*> texts;
+std::vector<SqlStatement*> optional_sections(Rules& rules) {
+    std::vector<SqlStatement*> texts;
     for (const Section& section : sections) {
-        if (Text& text = rules.*(section.text); section.optional && !text.empty()) {
+        if (SqlStatement& text = rules.*(section.text); section.optional && !text.empty()) {
             texts.push_back(&text);
         }
     }
@@ -338,7 +338,7 @@ ParsedRight parse_right(const Right& right) {
     return {upper_case(trimmed(text.substr(0, open))), split_list(text.substr(open))};
 }
 
-std::string wrong_parameters(const Text& text, int found) {
+std::string wrong_parameters(const SqlStatement& text, int found) {
     const auto section = std::ranges::find(sections, text.section, &Section::name);
     if (section == sections.end() || (found >= section->parameters && found <= section->at_most)) {
         return {};

@@ -19,7 +19,7 @@ struct Right {
 };
 
 /// One SQL text. A session that has run it looks at it again, so it must outlive the session.
-struct Text {
+struct SqlStatement {
     std::string name;  ///< unique per text
     std::string sql;   ///< empty: these rules have no use for it
     /// The `Uses` lines of an optional section. Without one of them the section is switched off.
@@ -41,47 +41,48 @@ struct Rules {
         needs;  ///< "pours.sync_status", "till.pours.id": without one of them these rules don't fit
     std::vector<Right> rights;
     std::vector<std::string> no_longer_needs;  ///< columns of the base rules that may be gone
-    Text fits;  ///< a question whose answer is true where these rules fit; beside `needs`
-    Text mark;  ///< another text after each ALTER of the tables; `facts` ends with it
+    SqlStatement fits;  ///< a question whose answer is true where these rules fit; beside `needs`
+    SqlStatement mark;  ///< another text after each ALTER of the tables; `facts` ends with it
     bool facts_has_mark = false;
 
-    Text facts;        ///< of a pour: its card, payer, tap, keg, price and visit
-    Text spellings;    ///< cards that are written otherwise than the tap reads them
-    Text keg;          ///< that an operator names instead of the tap's
-    Text lock_visits;  ///< before anything is looked up that a visit's lock protects
-    Text open_pours;  ///< rows of pours that wait for a pour, or were booked by hand instead of one
-    Text book;        ///< new rows of pours
-    Text fill;        ///< rows of pours that were waiting
-    Text lock_payers;  ///< in one order
-    Text charge;       ///< money from those who pay
-    Text lock_kegs;    ///< in one order; tells what is in them
-    Text draw;         ///< millilitres out of kegs
-    Text empty_taps;   ///< those of kegs that are empty now
-    Text idle_taps;    ///< whose authorisations come to no pour any more
-    Text release;      ///< visits and taps that are free again
-    Text proof;        ///< what is wrong with pours that were settled by way of trial
-    Text tell;         ///< whom else the bar tells of a paid pour
+    SqlStatement facts;        ///< of a pour: its card, payer, tap, keg, price and visit
+    SqlStatement spellings;    ///< cards that are written otherwise than the tap reads them
+    SqlStatement keg;          ///< that an operator names instead of the tap's
+    SqlStatement lock_visits;  ///< before anything is looked up that a visit's lock protects
+    SqlStatement
+        open_pours;  ///< rows of pours that wait for a pour, or were booked by hand instead of one
+    SqlStatement book;         ///< new rows of pours
+    SqlStatement fill;         ///< rows of pours that were waiting
+    SqlStatement lock_payers;  ///< in one order
+    SqlStatement charge;       ///< money from those who pay
+    SqlStatement lock_kegs;    ///< in one order; tells what is in them
+    SqlStatement draw;         ///< millilitres out of kegs
+    SqlStatement empty_taps;   ///< those of kegs that are empty now
+    SqlStatement idle_taps;    ///< whose authorisations come to no pour any more
+    SqlStatement release;      ///< visits and taps that are free again
+    SqlStatement proof;        ///< what is wrong with pours that were settled by way of trial
+    SqlStatement tell;         ///< whom else the bar tells of a paid pour
 
-    Text accounts;  ///< for `reconcile`, as those below: balances and kegs
-    Text pours;     ///< rows of pours, whoever wrote them
-    Text changes;   ///< what else the bar's programs changed in balances and kegs
-    Text beers;     ///< what a litre costs
-    Text correct;   ///< books what pours cost too much or too little
+    SqlStatement accounts;  ///< for `reconcile`, as those below: balances and kegs
+    SqlStatement pours;     ///< rows of pours, whoever wrote them
+    SqlStatement changes;   ///< what else the bar's programs changed in balances and kegs
+    SqlStatement beers;     ///< what a litre costs
+    SqlStatement correct;   ///< books what pours cost too much or too little
 
-    Text on_tap;  ///< for the page: the keg on each tap
+    SqlStatement on_tap;  ///< for the page: the keg on each tap
 
     // Optional sections, which apply only where their `Uses` lines are met.
-    Text authorisations;   ///< pending rows and locks at some taps
-    Text reported_flow;    ///< flow that a tap reported, and whose journal row hasn't arrived
-    Text bookings;         ///< details of rows that staff booked by hand
-    Text claim_booking;    ///< gives a booking the id of its pour
-    Text correct_booking;  ///< replaces the booked volume and amount with the pour's
-    Text reject_empty;     ///< marks sessions of 0 ml as no sale
-    Text backdate;         ///< moves late pours into their own shift
-    Text rounds_price;     ///< asks whether the price per ml is rounded before it is charged
-    Text shifts;           ///< for `reconcile`: closed shifts and their Z reports
+    SqlStatement authorisations;  ///< pending rows and locks at some taps
+    SqlStatement reported_flow;  ///< flow that a tap reported, and whose journal row hasn't arrived
+    SqlStatement bookings;       ///< details of rows that staff booked by hand
+    SqlStatement claim_booking;  ///< gives a booking the id of its pour
+    SqlStatement correct_booking;  ///< replaces the booked volume and amount with the pour's
+    SqlStatement reject_empty;     ///< marks sessions of 0 ml as no sale
+    SqlStatement backdate;         ///< moves late pours into their own shift
+    SqlStatement rounds_price;  ///< asks whether the price per ml is rounded before it is charged
+    SqlStatement shifts;        ///< for `reconcile`: closed shifts and their Z reports
 
-    // These describe one database and role, and are set by `look` (choose.hpp).
+    // These describe one database and role, and are set by `inspect_schema` (choose.hpp).
     bool price_is_rounded = false;
     /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
     std::vector<std::string> unfilled_columns;
@@ -97,10 +98,10 @@ struct ParsedRight {
 [[nodiscard]] ParsedRight parse_right(const Right& right);
 
 /// The optional sections that `rules` have.
-[[nodiscard]] std::vector<Text*> optional_sections(Rules& rules);
+[[nodiscard]] std::vector<SqlStatement*> optional_sections(Rules& rules);
 
 /// The mark of rules for the bar's own revisions, and of those based on them.
-[[nodiscard]] const Text& bar_mark();
+[[nodiscard]] const SqlStatement& bar_mark();
 
 /// The newest first. Made once; lives as long as the program.
 [[nodiscard]] const std::vector<Rules>& built_in_rules();
@@ -139,12 +140,12 @@ struct StoredRules {
 [[noreturn]] void throw_invalid_rules(std::string_view file, const std::string& what);
 
 /// Throws Error{data, "bad_rules"}, which stops settling and blames no pour.
-[[noreturn]] void refuse_text(const Text& text, const std::string& what);
+[[noreturn]] void refuse_text(const SqlStatement& text, const std::string& what);
 
 /// What a text gives. Throws as refuse_text where it has another number of columns.
 template <typename... Values>
 [[nodiscard]] pg::Result ask(
-    pg::Session& session, const Text& text, int columns, Values&... parameters
+    pg::Session& session, const SqlStatement& text, int columns, Values&... parameters
 ) {
     pg::Result result = session.exec(text, parameters...);
     if (result.columns() != columns) {
@@ -154,9 +155,9 @@ template <typename... Values>
 }
 
 /// Returns the sections that aren't empty.
-[[nodiscard]] std::vector<const Text*> texts_of(const Rules& rules);
+[[nodiscard]] std::vector<const SqlStatement*> sections_of(const Rules& rules);
 
 /// found: parameters that the SQL has. -> what is wrong with that; empty: nothing
-[[nodiscard]] std::string wrong_parameters(const Text& text, int found);
+[[nodiscard]] std::string wrong_parameters(const SqlStatement& text, int found);
 
 }  // namespace tapline::bar

@@ -62,8 +62,8 @@ wire::Batch batch_of(pg::Session& session, const std::string& revision) {
 
 /// Rules may fit a schema and leave out what the bar counts on.
 std::string first_fault(pg::Session& copy, const std::string& journal_id) {
-    const bar::Situation there = bar::look(copy);
-    const bar::Text* proof = bar::fitting_proof(there.rules, there.schema);
+    const bar::Situation there = bar::inspect_schema(copy);
+    const bar::SqlStatement* proof = bar::fitting_proof(there.rules, there.schema);
     if (proof == nullptr) {
         return {};
     }
@@ -75,7 +75,7 @@ std::string first_fault(pg::Session& copy, const std::string& journal_id) {
 /// that the bar's next pours will. PostgreSQL at least checks their syntax, names and types.
 std::string first_invalid_statement(pg::Session& copy) {
     const bar::Rules& rules = *bar::choose_rules(copy).rules;
-    for (const bar::Text* text :
+    for (const bar::SqlStatement* text :
          {&rules.spellings,
           &rules.lock_visits,
           &rules.open_pours,

@@ -92,7 +92,7 @@ std::vector<SettleRow> rows_of(const settle::Prepared& prepared) {
 
 /// Prepares each section separately, so that an error can name it.
 void check_sections(pg::Session& session, const bar::Rules& rules, Trial& trial) {
-    for (const bar::Text* text : bar::texts_of(rules)) {
+    for (const bar::SqlStatement* text : bar::sections_of(rules)) {
         const auto section = text->section;
         pg::Savepoint savepoint(session);
         try {

@@ -15,7 +15,7 @@ constexpr std::string_view key_type_sql =
     " WHERE a.attrelid = 'tapline.receipt'::regclass AND a.attname = 'pour_id'";
 
 struct Table {
-    bar::Text bar::Rules::*text;
+    bar::SqlStatement bar::Rules::*text;
     std::string_view name;
     std::string_view columns;  ///< as the rules give them, with their types
 };
@@ -42,7 +42,7 @@ constexpr Table tables[] = {
 };
 
 const bar::Rules& rules_of(pg::Session& session) {
-    const bar::Situation database = bar::look(session);
+    const bar::Situation database = bar::inspect_schema(session);
     const bar::Rules* rules = bar::readable(database.rules, database.schema);
     if (rules == nullptr) {
         throw Error(
@@ -75,7 +75,7 @@ Books::Books(pg::Session& session)
       key_(session.run(key_type_sql)[0].text(0)),
       has_accounts_(key_ == "uuid" && !rules_->accounts.empty() && !rules_->changes.empty()) {
     for (const Table& table : tables) {
-        if (const bar::Text& text = rules_->*(table.text); !text.empty()) {
+        if (const bar::SqlStatement& text = rules_->*(table.text); !text.empty()) {
             tables_ += fmt::format(
                 "{}{} AS NOT MATERIALIZED (SELECT {})",
                 tables_.empty() ? "" : ",\n",

@@ -67,7 +67,10 @@ std::string added_columns(const RawPour& row) {
 
 /// The arrays of `book` and `fill`.
 pg::Result write_pours(
-    pg::Session& session, const bar::Rules& rules, const bar::Text& text, const Charged& charged
+    pg::Session& session,
+    const bar::Rules& rules,
+    const bar::SqlStatement& text,
+    const Charged& charged
 ) {
     const bool has_short_ids = !rules.lock_visits.empty();
     pg::ArrayBuilder pour_ids, ids, guests, cards, taps, kegs, volumes, amounts, prices, times;
@@ -279,7 +282,7 @@ void insert_receipts(pg::Session& session, const Charged& charged) {
     );
 }
 
-void tell_bar(pg::Session& session, const bar::Text& tell, const Charged& charged) {
+void tell_bar(pg::Session& session, const bar::SqlStatement& tell, const Charged& charged) {
     pg::ArrayBuilder paid, tails;
     for (const auto* row : charged) {
         paid.text(row->pour_id);

@@ -165,7 +165,7 @@ bool look_up(
         cards.text(want.card_uid.empty() ? clean->card_uid : want.card_uid);
         taps.integer(clean->tap_id);
     }
-    const bar::Text& text = chosen.rules->facts;
+    const bar::SqlStatement& text = chosen.rules->facts;
     const auto found = bar::ask(session, text, facts_columns, ids, cards, taps, times);
     std::vector<bool> told(wanted.size());
     try {

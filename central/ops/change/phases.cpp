@@ -43,7 +43,7 @@ void downgrade_phases_to(
     revision::RunOptions run = context.run;
     run.company = &bar;
     run.discard_rows = true;  // of the maps, which the caller has looked at
-    rekey::retreat(planned_files(plan), run, target);
+    rekey::roll_back_phases(planned_files(plan), run, target);
 }
 
 void require_no_drift(const ChangeContext& context, const Plan& plan) {
@@ -215,7 +215,7 @@ void roll_back_conversion(
 void roll_back_phases(
     const ChangeContext& context, Record& record, const RollbackStarted& rollback
 ) {
-    const PhaseRollback retreat(context, record, rollback);
+    const PhaseRollback roll_back_phases(context, record, rollback);
     retreat.begin();
     retreat.run_or_record_refusal();
     retreat.check();

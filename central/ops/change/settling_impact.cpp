@@ -30,7 +30,7 @@ SettlingFootprint read_footprint(pg::Session& session, sql::EffectResolver& reso
         return {false, bar::pour_insert(bar::built_in_rules().front())};
     }
     sql::StatementInfo sections;
-    for (const bar::Text* section : bar::texts_of(*rules)) {
+    for (const bar::SqlStatement* section : bar::sections_of(*rules)) {
         sections.add(bar::analysis_of(*section));
     }
     return {true, bar::pour_insert(*rules), resolver.resolve(sections)};

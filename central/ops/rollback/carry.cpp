@@ -435,7 +435,8 @@ std::set<std::string> own_settled_tables(pg::Session& session) {
     if (has_own_tables(session)) {
         const bar::Rules& rules = *bar::choose_rules(session).rules;
         sql::StatementInfo writing;
-        for (const bar::Text* section : {&rules.book, &rules.fill, &rules.charge, &rules.draw}) {
+        for (const bar::SqlStatement* section :
+             {&rules.book, &rules.fill, &rules.charge, &rules.draw}) {
             writing.add(bar::analysis_of(*section));
         }
         // What a called function writes is written again too when a pour is sent again.

@@ -80,10 +80,12 @@ std::vector<std::string> disabled_sections(const bar::Rules& adapted) {
     if (complete == built_in.end()) {
         return {};
     }
-    const auto section_of = [](const bar::Text* text) { return std::string(text->section); };
+    const auto section_of = [](const bar::SqlStatement* text) {
+        return std::string(text->section);
+    };
     std::vector<std::string> sections;
-    std::ranges::transform(bar::texts_of(*complete), std::back_inserter(sections), section_of);
-    for (const bar::Text* text : bar::texts_of(adapted)) {
+    std::ranges::transform(bar::sections_of(*complete), std::back_inserter(sections), section_of);
+    for (const bar::SqlStatement* text : bar::sections_of(adapted)) {
         std::erase(sections, section_of(text));
     }
     return sections;
@@ -110,7 +112,7 @@ offline::Trial run_trial(
     if (options.pour.tap_id != 0) {
         return offline::try_rules(session, options.pour);
     }
-    const bar::Situation situation = bar::look(session);
+    const bar::Situation situation = bar::inspect_schema(session);
     const auto fit = bar::usable(situation.rules, situation.schema);
     if (const auto* obstacle = std::get_if<std::string>(&fit)) {
         return {"", {}, {*obstacle}};

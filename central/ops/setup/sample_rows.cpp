@@ -104,7 +104,7 @@ std::string insert_tap(pg::Session& session, const std::string& tap_id) {
 }
 
 void insert_guest(pg::Session& session, const std::string& tap_id, const std::string& keg_id) {
-    const auto columns = bar::look(session).schema.columns;
+    const auto columns = bar::inspect_schema(session).schema.columns;
     const std::string guest_id = insert_row(
         session,
         "guests",

@@ -136,7 +136,7 @@ std::vector<std::string> problems_of(const Catalog& catalog, const std::string& 
     try {
         const bar::RulesFile file{"this text", body};
         const bar::Rules rules = bar::read_rules({&file, 1}, bases_of(body)).front();
-        for (const bar::Text* text : bar::texts_of(rules)) {
+        for (const bar::SqlStatement* text : bar::sections_of(rules)) {
             const Tree tree = Tree::parse(text->sql);
             if (tree.problem()) {
                 problems.push_back(

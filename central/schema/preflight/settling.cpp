@@ -68,7 +68,7 @@ void refuse_without_rules(
     }
     const auto after = columns_of(catalog);
     // The live tables may have more than their revisions; the steps change what they name.
-    bar::Situation there = bar::look(session);
+    bar::Situation there = bar::inspect_schema(session);
     for (const auto& [column, needed] : before) {
         if (!after.contains(column)) {
             there.schema.columns.erase(column);

@@ -114,7 +114,7 @@ std::string step_before(const Position& position, std::size_t phases) {
     return position.conversion.steps().at(begun - 1 - std::min(phases, begun - 1));
 }
 
-void retreat(
+void roll_back_phases(
     const revision::LineageSet& set, const revision::RunOptions& options, const std::string& target
 ) {
     const revision::LineageSet app{set.front()};
@@ -141,7 +141,7 @@ void retreat(
         if (lineage.with_ancestors({step_before(position, 1)}).contains(expand)) {
             go_down(runner, lineage, position.conversion, expand);
         }
-        mend_maps(runner.session(), position.conversion);
+        repair_maps(runner.session(), position.conversion);
     }
     go_down(runner, lineage, position.conversion, target);
 }

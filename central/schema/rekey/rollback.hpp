@@ -15,7 +15,7 @@ namespace tapline::rekey {
 
 /// Downgrades the lineage app to the target. After a kill, the same call goes on. Throws as Runner,
 /// and Error{refused, "edited_phase"} if a half-done revision isn't as it was generated.
-void retreat(
+void roll_back_phases(
     const revision::LineageSet& set, const revision::RunOptions& options, const std::string& target
 );
 

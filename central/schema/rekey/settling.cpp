@@ -36,7 +36,7 @@ constexpr std::string_view to_old_sql =
     "t.{1}::uuid END)";
 
 const bar::Rules* present_rules(pg::Session& session) {
-    const bar::Situation there = bar::look(session);
+    const bar::Situation there = bar::inspect_schema(session);
     return bar::readable(there.rules, there.schema);
 }
 
@@ -78,7 +78,7 @@ std::vector<sql::ColumnPattern> columns_on_the_wire(pg::Session& session) {
 Names positional_inserts_in_rules(pg::Session& session, const Conversion& conversion) {
     sql::StatementInfo sections;
     if (const bar::Rules* rules = present_rules(session)) {
-        for (const bar::Text* section : bar::texts_of(*rules)) {
+        for (const bar::SqlStatement* section : bar::sections_of(*rules)) {
             sections.add(bar::analysis_of(*section));
         }
     }
@@ -102,7 +102,7 @@ std::string old_columns_in_rules(pg::Session& session, const Conversion& convers
         return {};
     }
     Names used = rules->needs;
-    for (const bar::Text* text : bar::texts_of(*rules)) {
+    for (const bar::SqlStatement* text : bar::sections_of(*rules)) {
         const Names more = columns_used_by(session, text->sql);
         used.insert(used.end(), more.begin(), more.end());
     }

@@ -15,7 +15,7 @@ namespace tapline::rekey {
 namespace {
 
 constexpr std::int64_t slice_blocks = 64;
-constexpr std::int64_t mended_blocks = 16;
+constexpr std::int64_t repaired_blocks = 16;
 
 constexpr const char* short_lock_sql = "SET LOCAL lock_timeout = '500ms'; ";
 constexpr std::string_view blocks_sql =
@@ -156,8 +156,8 @@ void by_blocks(
     const std::function<std::string(const std::string& range)>& statement
 ) {
     const std::int64_t blocks = session.query(blocks_sql, table)[0].integer(0);
-    for (std::int64_t first = 0; first < blocks; first += mended_blocks) {
-        session.run(short_lock_sql + statement(in_blocks(first, mended_blocks)));
+    for (std::int64_t first = 0; first < blocks; first += repaired_blocks) {
+        session.run(short_lock_sql + statement(in_blocks(first, repaired_blocks)));
     }
 }
 
@@ -227,11 +227,11 @@ Verified verify(pg::Session& session, const Position& position) {
     return result;
 }
 
-bool is_mendable(const Remark& finding) {
+bool is_repairable(const Remark& finding) {
     return has_item(Names{"unfilled", "map_differs", "receipts"}, finding.code);
 }
 
-void mend_maps(pg::Session& session, const Conversion& conversion) {
+void repair_maps(pg::Session& session, const Conversion& conversion) {
     for (const Member& member : conversion.members) {
         if (conversion.is_uuid() && member.has_key &&
             parts_of(session, conversion, member).has_columns) {
@@ -255,11 +255,11 @@ void mend_maps(pg::Session& session, const Conversion& conversion) {
     }
 }
 
-void mend_rows(pg::Session& session, const Position& position) {
+void repair_rows(pg::Session& session, const Position& position) {
     const Conversion& conversion = position.conversion;
     const bool paired = position.has_done(Stage::expand) && !position.has_done(Stage::contract);
     if (paired) {
-        mend_maps(session, conversion);  // first, because references are filled from the maps
+        repair_maps(session, conversion);  // first, because references are filled from the maps
     }
     for (const Member& member : conversion.members) {
         if (paired && position.has_done(Stage::fill)) {

@@ -1,4 +1,4 @@
-// Checks a conversion against the rows and the catalog, and mends what can be derived.
+// Checks a conversion against the rows and the catalog, and repairs what can be derived.
 #pragma once
 
 #include <cstdint>
@@ -28,15 +28,15 @@ struct Verified {
     pg::Session& session, const Position& position
 );
 
-/// Whether mend_rows removes such a finding.
-[[nodiscard]] bool is_mendable(const Remark& finding);
+/// Whether repair_rows removes such a finding.
+[[nodiscard]] bool is_repairable(const Remark& finding);
 
 /// Corrects the maps from the rows, in the tables that have their new columns. Throws as
 /// pg::Session.
-void mend_maps(pg::Session& session, const Conversion& conversion);
+void repair_maps(pg::Session& session, const Conversion& conversion);
 
 /// Fills missing values, corrects the maps from the rows and translates receipts. It commits a few
 /// blocks at a time, so it can be killed and repeated. Throws as pg::Session.
-void mend_rows(pg::Session& session, const Position& position);
+void repair_rows(pg::Session& session, const Position& position);
 
 }  // namespace tapline::rekey

@@ -14,7 +14,7 @@ namespace {
 
 Rules respell_rules(const Rules& rules, std::mt19937_64& random) {
     std::string body = "-- Rules: respelled\n";
-    for (const Text* text : texts_of(rules)) {
+    for (const SqlStatement* text : sections_of(rules)) {
         std::set<std::string> names;
         for (const sql::Name& table : analysis_of(*text).tables()) {
             names.insert(table.name);
@@ -30,8 +30,8 @@ Rules respell_rules(const Rules& rules, std::mt19937_64& random) {
 }
 
 void check_same_analysis(const Rules& original, const Rules& respelled) {
-    const auto before = texts_of(original);
-    const auto after = texts_of(respelled);
+    const auto before = sections_of(original);
+    const auto after = sections_of(respelled);
     REQUIRE(before.size() == after.size());
     for (std::size_t i = 0; i < before.size(); ++i) {
         INFO(after[i]->sql);
