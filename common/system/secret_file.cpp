@@ -83,10 +83,6 @@ void replace_file(const std::filesystem::path& path, const std::string& text) {
     sync_directory(path);
 }
 
-std::optional<std::string> read_small_file(const std::filesystem::path& path) {
-    return read_file_if_exists(path);
-}
-
 std::vector<std::filesystem::path> list_directory(const std::filesystem::path& path) {
     std::vector<std::filesystem::path> found;
     std::error_code error;

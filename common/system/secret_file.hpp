@@ -18,10 +18,6 @@ void write_secret_file(const std::filesystem::path& path, const std::string& tex
 /// For a file that isn't secret: mode and owner of the one that it replaces, else 0644.
 void replace_file(const std::filesystem::path& path, const std::string& text);
 
-/// nullopt: there is no such file. Error{storage, "read_file"} when it can't be read or is larger
-/// than 1 MiB.
-[[nodiscard]] std::optional<std::string> read_small_file(const std::filesystem::path& path);
-
 /// What is in a directory, in no order; none when it isn't there. Error{storage, "read_directory"}
 /// when it can't be read: that isn't the same as nothing.
 [[nodiscard]] std::vector<std::filesystem::path> list_directory(const std::filesystem::path& path);

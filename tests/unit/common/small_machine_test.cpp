@@ -9,7 +9,7 @@
 #include "common/error.hpp"
 #include "common/net/pki.hpp"
 #include "common/system/clock.hpp"
-#include "common/system/secret_file.hpp"
+#include "common/system/files.hpp"
 
 namespace tapline::test {
 
@@ -62,7 +62,7 @@ TEST_CASE("The clock's milliseconds are those of the kernel") {
 TEST_CASE("A file of 4 GiB and a few bytes isn't taken for one of a few bytes") {
     const LargeFile file((std::uintmax_t{4} << 30) + 10);
     CHECK(std::filesystem::file_size(file.path) == (std::uintmax_t{4} << 30) + 10);
-    CHECK_THROWS_AS(read_small_file(file.path), Error);
+    CHECK_THROWS_AS(read_file_if_exists(file.path), Error);
     CHECK_THROWS_AS(ConfigFile::read(file.path.string(), true), Error);
 }
 
