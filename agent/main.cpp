@@ -36,7 +36,7 @@ int main(int argc, char** argv) {
     tapline::CommandLine line(
         "tapline-agent", "Sends the pours of this machine's journals to central."
     );
-    tapline::Verb& app = line.program();
+    tapline::Command& app = line.program();
     tapline::cli::add_setup_command(app, exit_code);
     tapline::cli::add_run_verb(app, exit_code);
     tapline::cli::add_endpoint_command(app, exit_code);
@@ -50,7 +50,7 @@ int main(int argc, char** argv) {
     const std::vector<std::string_view> arguments(argv, argv + argc);
     const bool json = std::find(arguments.begin(), arguments.end(), "--json") != arguments.end();
     const int unknown = tapline::cli::run_verb(json, [&] {
-        line.check_verbs(argc, argv);
+        line.check_subcommands(argc, argv);
         return 0;
     });
     if (unknown != 0) {

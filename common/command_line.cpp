@@ -102,40 +102,40 @@ Option* Option::hidden() {
     return this;
 }
 
-Verb* Verb::add_subcommand(const std::string& name, const std::string& help) {
-    return &verbs_.emplace_back(app_->add_subcommand(name, help));
+Command* Command::add_subcommand(const std::string& name, const std::string& help) {
+    return &commands_.emplace_back(app_->add_subcommand(name, help));
 }
 
-void Verb::require_subcommand() {
+void Command::require_subcommand() {
     app_->require_subcommand(1);
 }
 
-void Verb::allow_subcommand() {
+void Command::allow_subcommand() {
     app_->require_subcommand(0, 1);
 }
 
-Verb* Verb::add_alternatives(const std::string& heading) {
+Command* Command::add_alternatives(const std::string& heading) {
     return &alternatives_.emplace_back(app_->add_option_group(heading)->require_option(1));
 }
 
 template <typename Value>
-Option* Verb::add_option(const std::string& names, Value& value, const std::string& help) {
+Option* Command::add_option(const std::string& names, Value& value, const std::string& help) {
     return &options_.emplace_back(app_->add_option(names, value, help));
 }
 
 using Text = const std::string&;
-template Option* Verb::add_option(Text, int&, Text);
-template Option* Verb::add_option(Text, std::int64_t&, Text);
-template Option* Verb::add_option(Text, double&, Text);
-template Option* Verb::add_option(Text, std::string&, Text);
-template Option* Verb::add_option(Text, std::filesystem::path&, Text);
-template Option* Verb::add_option(Text, std::optional<int>&, Text);
-template Option* Verb::add_option(Text, std::optional<std::int64_t>&, Text);
-template Option* Verb::add_option(Text, std::optional<std::string>&, Text);
-template Option* Verb::add_option(Text, std::vector<std::int64_t>&, Text);
-template Option* Verb::add_option(Text, std::vector<std::string>&, Text);
+template Option* Command::add_option(Text, int&, Text);
+template Option* Command::add_option(Text, std::int64_t&, Text);
+template Option* Command::add_option(Text, double&, Text);
+template Option* Command::add_option(Text, std::string&, Text);
+template Option* Command::add_option(Text, std::filesystem::path&, Text);
+template Option* Command::add_option(Text, std::optional<int>&, Text);
+template Option* Command::add_option(Text, std::optional<std::int64_t>&, Text);
+template Option* Command::add_option(Text, std::optional<std::string>&, Text);
+template Option* Command::add_option(Text, std::vector<std::int64_t>&, Text);
+template Option* Command::add_option(Text, std::vector<std::string>&, Text);
 
-Option* Verb::add_option_function(
+Option* Command::add_option_function(
     const std::string& names,
     const std::function<void(const std::string&)>& take,
     const std::string& help
@@ -143,32 +143,32 @@ Option* Verb::add_option_function(
     return &options_.emplace_back(app_->add_option_function<std::string>(names, take, help));
 }
 
-Option* Verb::add_flag(const std::string& names, bool& value, const std::string& help) {
+Option* Command::add_flag(const std::string& names, bool& value, const std::string& help) {
     return &options_.emplace_back(app_->add_flag(names, value, help));
 }
 
-void Verb::require_option(const std::string& name) {
+void Command::require_option(const std::string& name) {
     app_->get_option(name)->required();
 }
 
-Verb* Verb::footer(const std::string& text) {
+Command* Command::footer(const std::string& text) {
     app_->footer(text);
     return this;
 }
 
-void Verb::group(const std::string& heading) {
+void Command::group(const std::string& heading) {
     app_->group(heading);
 }
 
-void Verb::callback(std::function<void()> work) {
+void Command::callback(std::function<void()> work) {
     app_->callback(std::move(work));
 }
 
-const std::string& Verb::name() const {
+const std::string& Command::name() const {
     return app_->get_name();
 }
 
-bool Verb::got_subcommand() const {
+bool Command::got_subcommand() const {
     return !app_->get_subcommands().empty();
 }
 
@@ -180,14 +180,15 @@ CommandLine::CommandLine(const std::string& name, const std::string& about)
 
 CommandLine::~CommandLine() = default;
 
-void CommandLine::check_verbs(int argc, char** argv) const {
+void CommandLine::check_subcommands(int argc, char** argv) const {
     const CLI::App* family = app_.get();
     for (int at = 1; at < argc && argv[at][0] != '-'; ++at) {
-        const auto verbs = family->get_subcommands([](const CLI::App*) { return true; });
-        const auto known = std::find_if(verbs.begin(), verbs.end(), [&](const CLI::App* verb) {
-            return verb->check_name(argv[at]);
-        });
-        if (known != verbs.end()) {
+        const auto commands = family->get_subcommands([](const CLI::App*) { return true; });
+        const auto known =
+            std::find_if(commands.begin(), commands.end(), [&](const CLI::App* command) {
+                return command->check_name(argv[at]);
+            });
+        if (known != commands.end()) {
             family = *known;
             continue;
         }
@@ -195,9 +196,9 @@ void CommandLine::check_verbs(int argc, char** argv) const {
             return;  // it is an argument
         }
         std::vector<std::string> names;
-        names.reserve(verbs.size());
-        for (const CLI::App* verb : verbs) {
-            names.push_back(verb->get_name());
+        names.reserve(commands.size());
+        for (const CLI::App* command : commands) {
+            names.push_back(command->get_name());
         }
         throw Error(
             ErrorKind::usage,
@@ -220,11 +221,11 @@ std::optional<std::string> CommandLine::run(int argc, char** argv) {
 }
 
 std::string CommandLine::given_option(const std::string& name) const {
-    const CLI::App* verb = app_.get();
-    while (!verb->get_subcommands().empty()) {
-        verb = verb->get_subcommands().front();
+    const CLI::App* command = app_.get();
+    while (!command->get_subcommands().empty()) {
+        command = command->get_subcommands().front();
     }
-    const CLI::Option* option = verb->get_option_no_throw(name);
+    const CLI::Option* option = command->get_option_no_throw(name);
     return option == nullptr || option->results().empty() ? "" : option->results().back();
 }
 

@@ -1,5 +1,5 @@
-// The verbs and options of a program. CLI11 parses them, but only command_line.cpp includes it: it
-// is slow to compile, and most files of agent/cli and central/cli declare a verb.
+// The commands and options of a program. CLI11 parses them, but only command_line.cpp includes it:
+// it is slow to compile, and most files of agent/cli and central/cli declare a command.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ class Option {
     Option* required(bool is_required = true);
     Option* needs(const Option* other);
     Option* excludes(const Option* other);
-    /// The other option must be declared already, on the same verb.
+    /// The other option must be declared already, on the same command.
     Option* excludes(const char* name);
 
     /// Both ends are allowed.
@@ -59,22 +59,22 @@ class Option {
     CLI::Option* option_;
 };
 
-/// A program, one of its verbs, or a verb of a verb. It lives as long as its CommandLine, and so
-/// must the variables that its options write to.
-class Verb {
+/// A program, one of its commands, or a subcommand of a command. It lives as long as its
+/// CommandLine, and so must the variables that its options write to.
+class Command {
   public:
-    explicit Verb(CLI::App* app) noexcept : app_(app) {}
+    explicit Command(CLI::App* app) noexcept : app_(app) {}
 
-    Verb(const Verb&) = delete;
-    Verb& operator=(const Verb&) = delete;
+    Command(const Command&) = delete;
+    Command& operator=(const Command&) = delete;
 
-    Verb* add_subcommand(const std::string& name, const std::string& help);
-    /// Exactly one of this verb's own verbs must follow it.
+    Command* add_subcommand(const std::string& name, const std::string& help);
+    /// Exactly one of this command's subcommands must follow it.
     void require_subcommand();
     /// At most one may follow it.
     void allow_subcommand();
     /// Returns a group under this heading. Exactly one of the options added to it must be given.
-    Verb* add_alternatives(const std::string& heading);
+    Command* add_alternatives(const std::string& heading);
 
     /// `names` is "--to", "-n,--count", or "journal" for a positional argument. command_line.cpp
     /// lists the types of Value; the linker reports one that is missing there.
@@ -90,49 +90,50 @@ class Verb {
     /// Makes an option required that was declared as optional.
     void require_option(const std::string& name);
 
-    /// The end of the help. Verbs that are added afterwards inherit it.
-    Verb* footer(const std::string& text);
-    /// The heading under which the parent verb's help lists this one.
+    /// The end of the help. Commands that are added afterwards inherit it.
+    Command* footer(const std::string& text);
+    /// The heading under which the parent command's help lists this one.
     void group(const std::string& heading);
-    /// The work runs after the whole line has been parsed, also when a verb of this verb is called.
+    /// The work runs after the whole line has been parsed, also when a subcommand of this command
+    /// is called.
     void callback(std::function<void()> work);
 
     [[nodiscard]] const std::string& name() const;
 
-    [[nodiscard]] std::list<Verb>& subcommands() noexcept { return verbs_; }
+    [[nodiscard]] std::list<Command>& subcommands() noexcept { return commands_; }
 
-    /// Whether one of this verb's own verbs was called.
+    /// Whether one of this command's subcommands was called.
     [[nodiscard]] bool got_subcommand() const;
 
   private:
     CLI::App* app_;
-    std::list<Verb> verbs_;
-    std::list<Verb> alternatives_;
+    std::list<Command> commands_;
+    std::list<Command> alternatives_;
     std::list<Option> options_;
 };
 
-/// A program that has verbs, --help and --version.
+/// A program that has commands, --help and --version.
 class CommandLine {
   public:
     CommandLine(const std::string& name, const std::string& about);
     ~CommandLine();
 
-    [[nodiscard]] Verb& program() noexcept { return program_; }
+    [[nodiscard]] Command& program() noexcept { return program_; }
 
-    /// Throws Error{usage, "usage"} with the valid verbs if a verb is mistyped, at any level. Call
-    /// it before run(), which would only say that a verb is required.
-    void check_verbs(int argc, char** argv) const;
+    /// Throws Error{usage, "usage"} with the valid commands if a command is mistyped, at any level.
+    /// Call it before run(), which would only say that a command is required.
+    void check_subcommands(int argc, char** argv) const;
 
-    /// Runs the verb that the arguments name, or prints the help or the version. Returns what is
-    /// wrong with the arguments, if anything is. What the verb throws passes through.
+    /// Runs the command that the arguments name, or prints the help or the version. Returns what is
+    /// wrong with the arguments, if anything is. What the command throws passes through.
     [[nodiscard]] std::optional<std::string> run(int argc, char** argv);
 
-    /// The last value of an option of the verb that was called; empty if it wasn't given.
+    /// The last value of an option of the command that was called; empty if it wasn't given.
     [[nodiscard]] std::string given_option(const std::string& name) const;
 
   private:
     std::unique_ptr<CLI::App> app_;
-    Verb program_;
+    Command program_;
 };
 
 }  // namespace tapline

@@ -34,7 +34,7 @@ std::string upper_case(std::string_view text) {
     return result;
 }
 
-std::string in_marks(std::string_view text, char mark) {
+std::string quote_sql(std::string_view text, char mark) {
     std::string result(1, mark);
     for (const char c : text) {
         result.append(c == mark ? 2 : 1, c);

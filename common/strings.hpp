@@ -26,7 +26,7 @@ bool take_prefix(std::string_view& text, std::string_view prefix) noexcept;
 [[nodiscard]] std::string upper_case(std::string_view text);
 
 /// Quotes as SQL does: a mark inside the text is doubled.
-[[nodiscard]] std::string in_marks(std::string_view text, char mark);
+[[nodiscard]] std::string quote_sql(std::string_view text, char mark);
 
 /// Keeps empty parts, so there is always one part more than there are separators.
 [[nodiscard]] std::vector<std::string> split_at(std::string_view text, char separator);

@@ -205,7 +205,7 @@ int bundle(const BundleArguments& arguments) {
 
 }  // namespace
 
-void add_bundle_verb(Verb& app, int& exit_code) {
+void add_bundle_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<BundleArguments>();
     auto* verb = app.add_subcommand(
         "bundle",

@@ -5,6 +5,6 @@
 
 namespace tapline::cli {
 
-void add_bundle_verb(Verb& app, int& exit_code);
+void add_bundle_verb(Command& app, int& exit_code);
 
 }  // namespace tapline::cli

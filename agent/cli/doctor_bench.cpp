@@ -111,7 +111,7 @@ int bench(const CardBenchArguments& arguments) {
 
 }  // namespace
 
-void add_doctor_bench(Verb& doctor, int& exit_code) {
+void add_doctor_bench(Command& doctor, int& exit_code) {
     auto arguments = std::make_shared<CardBenchArguments>();
     auto* verb = doctor.add_subcommand(
         "bench", "Measure the card's speed and how long a pour takes to commit"

@@ -5,6 +5,6 @@
 
 namespace tapline::cli {
 
-void add_doctor_bench(Verb& doctor, int& exit_code);
+void add_doctor_bench(Command& doctor, int& exit_code);
 
 }  // namespace tapline::cli

@@ -74,7 +74,7 @@ int report_to_central(const DoctorArguments& arguments) {
 
 }  // namespace
 
-void add_report_verb(Verb& app, int& exit_code) {
+void add_report_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<DoctorArguments>();
     auto* verb = app.add_subcommand("report", "Send this machine's problems to central's page");
     add_settings_flags(*verb, arguments->flags);
@@ -93,7 +93,7 @@ void add_report_verb(Verb& app, int& exit_code) {
     verb->callback(verb_callback(arguments, exit_code, report_to_central));
 }
 
-void add_doctor_verb(Verb& app, int& exit_code) {
+void add_doctor_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<DoctorArguments>();
     auto* verb = app.add_subcommand("doctor", "Check this machine for problems and suggest fixes");
     add_settings_flags(*verb, arguments->flags);

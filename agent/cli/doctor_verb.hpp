@@ -5,9 +5,9 @@
 
 namespace tapline::cli {
 
-void add_doctor_verb(Verb& app, int& exit_code);
+void add_doctor_verb(Command& app, int& exit_code);
 
 /// `tapline-agent report`: sends the findings of the quick checks to central.
-void add_report_verb(Verb& app, int& exit_code);
+void add_report_verb(Command& app, int& exit_code);
 
 }  // namespace tapline::cli

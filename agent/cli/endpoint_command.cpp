@@ -8,7 +8,7 @@
 
 namespace tapline::cli {
 
-void add_endpoint_command(Verb& app, int& exit_code) {
+void add_endpoint_command(Command& app, int& exit_code) {
     auto flags = std::make_shared<endpoint::Flags>();
     auto* command =
         app.add_subcommand("endpoint", "Stand between the tap's program and the bar's backend");

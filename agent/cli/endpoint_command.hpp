@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// Adds `tapline-agent endpoint`. Both references outlive the parsing.
-void add_endpoint_command(Verb& app, int& exit_code);
+void add_endpoint_command(Command& app, int& exit_code);
 
 }  // namespace tapline::cli

@@ -125,7 +125,7 @@ nlohmann::json run_enroll(const EnrollArguments& arguments) {
     return report_identity(arguments, made, true);
 }
 
-void add_enroll_verb(Verb& app, int& exit_code) {
+void add_enroll_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<EnrollArguments>();
     auto* verb = app.add_subcommand("enroll", "Get this device's certificate from central");
     verb->add_option("url", arguments->url, "central: https://HOST:PORT")->required();

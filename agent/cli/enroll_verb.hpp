@@ -20,6 +20,6 @@ struct EnrollArguments {
 /// Returns the result for --json. Without that flag it also prints the result as text.
 [[nodiscard]] nlohmann::json run_enroll(const EnrollArguments& arguments);
 
-void add_enroll_verb(Verb& app, int& exit_code);
+void add_enroll_verb(Command& app, int& exit_code);
 
 }  // namespace tapline::cli

@@ -141,7 +141,7 @@ json run_adopt(const AdoptArguments& arguments) {
     return report_json(report);
 }
 
-void add_journal_adopt(Verb& journal_verbs, int& exit_code) {
+void add_journal_adopt(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<AdoptArguments>();
     auto* verb =
         journal_verbs.add_subcommand("adopt", "Let tapline manage a journal from any tap release");

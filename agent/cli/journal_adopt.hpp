@@ -23,6 +23,6 @@ struct AdoptArguments {
 [[nodiscard]] nlohmann::json run_adopt(const AdoptArguments& arguments);
 
 /// `tapline-agent journal adopt FILE`
-void add_journal_adopt(Verb& journal_verbs, int& exit_code);
+void add_journal_adopt(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -34,7 +34,7 @@ int print_diff(const DiffArguments& arguments) {
 
 }  // namespace
 
-void add_journal_diff(Verb& journal_verbs, int& exit_code) {
+void add_journal_diff(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<DiffArguments>();
     auto* verb = journal_verbs.add_subcommand("diff", "Compare the schemas of two files");
     verb->add_option("expected", arguments->expected, "The file with the expected schema")

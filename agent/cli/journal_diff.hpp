@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `tapline-agent journal diff EXPECTED LIVE`; exit code 1 when they differ.
-void add_journal_diff(Verb& journal_verbs, int& exit_code);
+void add_journal_diff(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -89,7 +89,7 @@ int run_export(const ExportArguments& arguments) {
 
 }  // namespace
 
-void add_journal_export(Verb& journal_verbs, int& exit_code) {
+void add_journal_export(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<ExportArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "export", "Write pours that central doesn't have to a file for `tapline-central import`"

@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `journal export`. Both references outlive the parsing.
-void add_journal_export(Verb& journal_verbs, int& exit_code);
+void add_journal_export(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -108,7 +108,7 @@ nlohmann::json run_handover(const HandoverArguments& arguments) {
         {"exit_code", outcome.exit_code}};
 }
 
-void add_handover_options(Verb& command, HandoverArguments& arguments) {
+void add_handover_options(Command& command, HandoverArguments& arguments) {
     auto& order = arguments.order;
     add_config_flag(command, order.flags);
     command.add_option(
@@ -150,7 +150,7 @@ void add_handover_options(Verb& command, HandoverArguments& arguments) {
     command.add_option("--root", arguments.root)->hidden();  // a planted /proc and /etc, for tests
 }
 
-void add_journal_handover(Verb& journal_verbs, int& exit_code) {
+void add_journal_handover(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<HandoverArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "handover", "Replace the tap's old sync loop with the agent, or undo that"

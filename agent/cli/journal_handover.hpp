@@ -23,9 +23,9 @@ struct HandoverArguments {
 [[nodiscard]] nlohmann::json run_handover(const HandoverArguments& arguments);
 
 /// The options that `journal handover` shares with `setup`.
-void add_handover_options(Verb& command, HandoverArguments& arguments);
+void add_handover_options(Command& command, HandoverArguments& arguments);
 
 /// `tapline-agent journal handover`. Both references outlive the parsing.
-void add_journal_handover(Verb& journal_verbs, int& exit_code);
+void add_journal_handover(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -124,7 +124,7 @@ int print_check(const LookArguments& arguments) {
 }
 
 void add_look_verb(
-    Verb& journal_verbs,
+    Command& journal_verbs,
     int& exit_code,
     const char* name,
     const char* about,
@@ -145,7 +145,7 @@ void add_look_verb(
 
 }  // namespace
 
-void add_journal_look(Verb& journal_verbs, int& exit_code) {
+void add_journal_look(Command& journal_verbs, int& exit_code) {
     add_look_verb(
         journal_verbs, exit_code, "current", "Show the file's revision or shape", print_current
     );

@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `tapline-agent journal current|history|check FILE`
-void add_journal_look(Verb& journal_verbs, int& exit_code);
+void add_journal_look(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

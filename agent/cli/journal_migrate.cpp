@@ -74,7 +74,7 @@ int migrate(const MigrateArguments& arguments, Direction direction) {
     return 0;
 }
 
-void add_migrate_verb(Verb& journal_verbs, int& exit_code, Direction direction) {
+void add_migrate_verb(Command& journal_verbs, int& exit_code, Direction direction) {
     const auto arguments = std::make_shared<MigrateArguments>();
     const bool up = direction == Direction::upgrade;
     auto* verb = journal_verbs.add_subcommand(
@@ -128,7 +128,7 @@ int stamp(const MigrateArguments& arguments) {
     return 0;
 }
 
-void add_stamp(Verb& journal_verbs, int& exit_code) {
+void add_stamp(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<MigrateArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "stamp", "Correct the revision log after a manual schema change; runs no migration"
@@ -148,7 +148,7 @@ void add_stamp(Verb& journal_verbs, int& exit_code) {
 
 }  // namespace
 
-void add_journal_migrate(Verb& journal_verbs, int& exit_code) {
+void add_journal_migrate(Command& journal_verbs, int& exit_code) {
     add_migrate_verb(journal_verbs, exit_code, Direction::upgrade);
     add_migrate_verb(journal_verbs, exit_code, Direction::downgrade);
     add_stamp(journal_verbs, exit_code);

@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `tapline-agent journal upgrade|downgrade|stamp FILE REVISION`
-void add_journal_migrate(Verb& journal_verbs, int& exit_code);
+void add_journal_migrate(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -105,7 +105,7 @@ int run_salvage(const SalvageArguments& arguments) {
 
 }  // namespace
 
-void add_journal_salvage(Verb& journal_verbs, int& exit_code) {
+void add_journal_salvage(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<SalvageArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "salvage", "Rebuild a damaged journal in place and keep the damaged copy"

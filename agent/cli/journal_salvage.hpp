@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `journal salvage FILE`. Both references outlive the parsing.
-void add_journal_salvage(Verb& journal_verbs, int& exit_code);
+void add_journal_salvage(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

@@ -173,7 +173,7 @@ int schema(const StatsArguments& arguments) {
 
 }  // namespace
 
-void add_journal_stats(Verb& journal_verbs, int& exit_code) {
+void add_journal_stats(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<StatsArguments>();
     auto* verb = journal_verbs.add_subcommand(
         "stats", "Show pours by status, backlog by tap, daily totals and file sizes"

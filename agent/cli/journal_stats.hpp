@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `journal stats` and `journal schema`. Both references outlive the parsing.
-void add_journal_stats(Verb& journal_verbs, int& exit_code);
+void add_journal_stats(Command& journal_verbs, int& exit_code);
 
 }  // namespace tapline::cli

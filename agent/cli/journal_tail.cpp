@@ -233,7 +233,7 @@ int show(const TailArguments& arguments) {
 
 }  // namespace
 
-void add_journal_tail(Verb& journal_verbs, int& exit_code) {
+void add_journal_tail(Command& journal_verbs, int& exit_code) {
     const auto arguments = std::make_shared<TailArguments>();
     auto* verb = journal_verbs.add_subcommand("tail", "List the newest pours and their status");
     add_journal_file(*verb, arguments->file);

@@ -13,7 +13,7 @@
 
 namespace tapline::cli {
 
-void add_journal_verbs(Verb& app, int& exit_code) {
+void add_journal_verbs(Command& app, int& exit_code) {
     auto* verbs = app.add_subcommand(
         "journal",
         "Inspect, adopt, upgrade or downgrade a journal file; only handover needs central"

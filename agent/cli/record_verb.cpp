@@ -155,7 +155,7 @@ int record(const RecordArguments& arguments) {
 
 }  // namespace
 
-void add_record_verb(Verb& app, int& exit_code) {
+void add_record_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<RecordArguments>();
     auto* verb = app.add_subcommand(
         "record", "Write a test pour without beer or money, and see whether central gets it"

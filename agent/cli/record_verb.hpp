@@ -5,6 +5,6 @@
 
 namespace tapline::cli {
 
-void add_record_verb(Verb& app, int& exit_code);
+void add_record_verb(Command& app, int& exit_code);
 
 }  // namespace tapline::cli

@@ -31,7 +31,7 @@ int run_agent(const service::Flags& flags) {
 
 }  // namespace
 
-void add_run_verb(Verb& app, int& exit_code) {
+void add_run_verb(Command& app, int& exit_code) {
     auto flags = std::make_shared<service::Flags>();
     auto* verb = app.add_subcommand("run", "Send the pours of this machine's journals to central");
     verb->add_option("--config", flags->config, "Settings (default /etc/tapline/agent.toml)");

@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `tapline-agent run`: serves until SIGTERM. Both references outlive the parsing.
-void add_run_verb(Verb& app, int& exit_code);
+void add_run_verb(Command& app, int& exit_code);
 
 }  // namespace tapline::cli

@@ -17,15 +17,15 @@ std::string refuse_empty(const std::string& name) {
 
 }  // namespace
 
-Option* add_journal_file(Verb& verb, std::string& file, const std::string& about) {
+Option* add_journal_file(Command& verb, std::string& file, const std::string& about) {
     return verb.add_option("file", file, about)->required()->check(refuse_empty);
 }
 
-void add_config_flag(Verb& verb, service::Flags& flags) {
+void add_config_flag(Command& verb, service::Flags& flags) {
     verb.add_option("--config", flags.config, "Settings (default /etc/tapline/agent.toml)");
 }
 
-void add_settings_flags(Verb& verb, service::Flags& flags) {
+void add_settings_flags(Command& verb, service::Flags& flags) {
     verb.add_option("--journal", flags.journals, "Journal file (default: from the settings)")
         ->check(refuse_empty);
     add_config_flag(verb, flags);
@@ -34,7 +34,7 @@ void add_settings_flags(Verb& verb, service::Flags& flags) {
     verb.add_option("--state-dir", flags.state_dir, "Directory for the key and certificate");
 }
 
-void add_pace_flags(Verb& verb, bool& writer_stopped, bool& in_steps) {
+void add_pace_flags(Command& verb, bool& writer_stopped, bool& in_steps) {
     auto* stopped = verb.add_flag(
         "--writer-stopped", writer_stopped, "The tap's program is stopped, so no time limit applies"
     );

@@ -10,16 +10,18 @@
 namespace tapline::cli {
 
 /// The verb's positional journal; an empty name is a mistake of a script, not a file.
-Option* add_journal_file(Verb& verb, std::string& file, const std::string& about = "The journal");
+Option* add_journal_file(
+    Command& verb, std::string& file, const std::string& about = "The journal"
+);
 
 /// --config. `flags` outlives the verb.
-void add_config_flag(Verb& verb, service::Flags& flags);
+void add_config_flag(Command& verb, service::Flags& flags);
 
 /// --journal, --config, --central, --name, --state-dir. `flags` outlives the verb.
-void add_settings_flags(Verb& verb, service::Flags& flags);
+void add_settings_flags(Command& verb, service::Flags& flags);
 
 /// --writer-stopped and --in-steps, which exclude each other.
-void add_pace_flags(Verb& verb, bool& writer_stopped, bool& in_steps);
+void add_pace_flags(Command& verb, bool& writer_stopped, bool& in_steps);
 
 /// What can be read of them; the rest is told on stderr.
 [[nodiscard]] service::Settings settings_with_warnings(const service::Flags& flags);

@@ -106,7 +106,7 @@ int run_setup(const SetupArguments& given) {
 
 }  // namespace
 
-void add_setup_command(Verb& app, int& exit_code) {
+void add_setup_command(Command& app, int& exit_code) {
     const auto arguments = std::make_shared<SetupArguments>();
     arguments->adopt.keep_root = true;
     auto* command =

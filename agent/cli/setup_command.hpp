@@ -5,6 +5,6 @@
 namespace tapline::cli {
 
 /// `tapline-agent setup`. Both references outlive the parsing.
-void add_setup_command(Verb& app, int& exit_code);
+void add_setup_command(Command& app, int& exit_code);
 
 }  // namespace tapline::cli

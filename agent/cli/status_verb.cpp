@@ -292,7 +292,7 @@ int watch(const StatusArguments& arguments) {
 
 }  // namespace
 
-void add_status_verb(Verb& app, int& exit_code) {
+void add_status_verb(Command& app, int& exit_code) {
     auto arguments = std::make_shared<StatusArguments>();
     auto* verb = app.add_subcommand(
         "status", "Show the state of this machine's journals and what to do next"

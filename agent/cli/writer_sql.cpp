@@ -36,7 +36,7 @@ std::string read_statements_file(const std::string& path) {
 
 }  // namespace
 
-void add_writer_sql(Verb& verb, WriterSql& options) {
+void add_writer_sql(Command& verb, WriterSql& options) {
     verb.add_option(
         "--writer-sql",
         options.file,

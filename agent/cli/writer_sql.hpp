@@ -16,7 +16,7 @@ struct WriterSql {
 };
 
 /// `--writer-sql FILE` and `--config FILE`.
-void add_writer_sql(Verb& verb, WriterSql& options);
+void add_writer_sql(Command& verb, WriterSql& options);
 
 /// writer_statements of agent.toml, then those of the file. Throws usage/"writer_sql", "config".
 /// To be called before a verb drops to the journal's owner, who may not read them.

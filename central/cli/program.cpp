@@ -54,8 +54,8 @@ constexpr VerbGroup verb_groups[] = {
 };
 
 /// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
-void group_verbs(Verb& app) {
-    for (Verb& verb : app.subcommands()) {
+void group_verbs(Command& app) {
+    for (Command& verb : app.subcommands()) {
         for (const VerbGroup& group : verb_groups) {
             if (group.verbs.find(' ' + verb.name() + ' ') != std::string_view::npos) {
                 verb.group(std::string(group.heading));
@@ -108,7 +108,7 @@ int report_error(const Context& context, const Error& error) {
 
 }  // namespace
 
-void add_database_options(Verb& verb, Context& context) {
+void add_database_options(Command& verb, Context& context) {
     verb.add_option("--config", context.config_path, "configuration file")
         ->type_name("FILE")
         ->option_text(std::string("FILE (") + default_config_path + ")");
@@ -120,11 +120,11 @@ void add_database_options(Verb& verb, Context& context) {
         ->type_name("URL");
 }
 
-void add_json_option(Verb& verb, Context& context) {
+void add_json_option(Command& verb, Context& context) {
     verb.add_flag("--json", context.json, "print JSON");
 }
 
-void add_common_options(Verb& verb, Context& context) {
+void add_common_options(Command& verb, Context& context) {
     add_json_option(verb, context);
     add_database_options(verb, context);
 }
@@ -137,7 +137,7 @@ int run_program(int argc, char** argv) {
     }
     Context context;
     CommandLine line(program_name, about);
-    Verb& app = line.program();
+    Command& app = line.program();
     add_setup_command(app, context);
     add_serve_verb(app, context);
     add_revision_verbs(app, context);
@@ -167,7 +167,7 @@ int run_program(int argc, char** argv) {
     try {
         const std::vector<std::string_view> arguments(argv, argv + argc);
         context.json = has_item(arguments, "--json");
-        line.check_verbs(argc, argv);
+        line.check_subcommands(argc, argv);
         if (const std::optional<std::string> wrong = line.run(argc, argv)) {
             return report_error(
                 context, {ErrorKind::usage, "usage", *wrong, "run the command with --help"}

@@ -111,9 +111,9 @@ void run_serve(const Context& context, const ServeFlags& flags) {
 
 }  // namespace
 
-void add_serve_verb(Verb& app, Context& context) {
+void add_serve_verb(Command& app, Context& context) {
     const auto flags = std::make_shared<ServeFlags>();
-    Verb* verb = app.add_subcommand("serve", "receive pours and settle them");
+    Command* verb = app.add_subcommand("serve", "receive pours and settle them");
     add_common_options(*verb, context);
     verb->add_option(
             "--listen", flags->listen, "local address to listen on, default 127.0.0.1:8080"

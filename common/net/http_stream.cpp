@@ -72,7 +72,7 @@ asio::awaitable<void> HttpStream::async_client_handshake(Token token) {
     return tls_->async_handshake(asio::ssl::stream_base::client, token);
 }
 
-asio::awaitable<std::size_t> HttpStream::async_welcome(
+asio::awaitable<std::size_t> HttpStream::async_server_handshake(
     asio::const_buffer heard, Judge judge, Token token
 ) {
     tls_->set_verify_callback(std::move(judge));

@@ -69,7 +69,7 @@ class HttpStream {
     /// Both only with TLS. The server's side gets what async_read_below() has read of the hello,
     /// and returns how much of it was used.
     boost::asio::awaitable<void> async_client_handshake(Token token);
-    boost::asio::awaitable<std::size_t> async_welcome(
+    boost::asio::awaitable<std::size_t> async_server_handshake(
         boost::asio::const_buffer heard, Judge judge, Token token
     );
 

@@ -37,7 +37,7 @@ inline std::string respell_sql(
         if (tokens[i].kind != revision::TokenKind::word) {
             result += text;
         } else if ((names.contains(folded) || is_dot(i - 1) || is_dot(i + 1)) && random() % 2 == 0) {
-            result += in_marks(folded, '"');
+            result += quote_sql(folded, '"');
         } else {
             result += random() % 2 == 0 ? folded : upper_case(text);
         }

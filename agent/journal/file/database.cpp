@@ -587,11 +587,11 @@ void Transaction::commit() {
 }
 
 std::string quote_name(std::string_view name) {
-    return in_marks(name, '"');
+    return quote_sql(name, '"');
 }
 
 std::string quote_text(std::string_view text) {
-    return in_marks(text, '\'');
+    return quote_sql(text, '\'');
 }
 
 RulesAside::RulesAside(Database& database) : database_(database) {

@@ -164,12 +164,12 @@ void grant_roles(const Context& context, const AccessOptions& options) {
     );
 }
 
-Option* add_role(Verb& verb, AccessOptions& options) {
+Option* add_role(Command& verb, AccessOptions& options) {
     return verb.add_option("role", options.role, "a PostgreSQL login role")->required();
 }
 
-void add_maintainers_verb(Verb& app, Context& context) {
-    Verb* family = add_verb(app, context, "maintainers", "manage the roles that may stamp");
+void add_maintainers_verb(Command& app, Context& context) {
+    Command* family = add_verb(app, context, "maintainers", "manage the roles that may stamp");
     family->allow_subcommand();
     family->footer(
         "Examples:\n  tapline-central maintainers\n  tapline-central maintainers add anna\n"
@@ -181,12 +181,12 @@ void add_maintainers_verb(Verb& app, Context& context) {
         }
     });
 
-    Verb* list =
+    Command* list =
         add_verb(*family, context, "list", "list the maintainers, with who added each and when");
     list->callback([&context] { show_list(context); });
 
     const auto added = std::make_shared<AccessOptions>();
-    Verb* verb =
+    Command* verb =
         add_verb(*family, context, "add", "add a role, with the privileges needed to stamp");
     add_role(*verb, *added);
     verb->callback([&context, added] { add_to_maintainers(context, *added); });
@@ -199,15 +199,15 @@ void add_maintainers_verb(Verb& app, Context& context) {
     verb->callback([&context, removed] { remove(context, *removed); });
 }
 
-void add_grants_verb(Verb& app, Context& context) {
+void add_grants_verb(Command& app, Context& context) {
     const auto options = std::make_shared<AccessOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         app,
         context,
         "grants",
         "set the privileges of the role that the application, `serve` or the page uses"
     );
-    Verb* which = verb->add_alternatives("role");
+    Command* which = verb->add_alternatives("role");
     which->add_option("--app-role", options->role, "the login role of the bar's application")
         ->type_name("ROLE");
     which
@@ -227,7 +227,7 @@ void add_grants_verb(Verb& app, Context& context) {
 
 }  // namespace
 
-void add_access_verbs(Verb& app, Context& context) {
+void add_access_verbs(Command& app, Context& context) {
     add_maintainers_verb(app, context);
     add_grants_verb(app, context);
 }

@@ -57,9 +57,9 @@ void run_environment(const Context& context, const EnvironmentOptions& options) 
 
 }  // namespace
 
-void add_environment_verb(Verb& app, Context& context) {
+void add_environment_verb(Command& app, Context& context) {
     const auto options = std::make_shared<EnvironmentOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         app,
         context,
         "environment",

@@ -110,7 +110,7 @@ void start(Context& context) {
     );
 }
 
-void add_trial_options(Verb* verb, Context& context, bool store) {
+void add_trial_options(Command* verb, Context& context, bool store) {
     const auto options = std::make_shared<setup::RulesCheck>();
     options->store = store;
     verb->add_option(
@@ -142,11 +142,11 @@ void add_trial_options(Verb* verb, Context& context, bool store) {
 
 }  // namespace
 
-void add_rules_commands(Verb& app, Context& context) {
-    Verb* family =
+void add_rules_commands(Command& app, Context& context) {
+    Command* family =
         app.add_subcommand("rules", "manage the SQL by which pours are settled into this database");
     family->require_subcommand();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         *family,
         context,
         "list",

@@ -185,13 +185,13 @@ void set_taps(const Context& context, const ControllerFlags& flags) {
     );
 }
 
-void add_taps(Verb& verb, ControllerFlags& flags) {
+void add_taps(Command& verb, ControllerFlags& flags) {
     verb.add_option("--tap", flags.taps, "a tap that the device may report for; repeatable")
         ->in_range(std::int64_t{1}, std::int64_t{INT32_MAX})
         ->type_name("N");
 }
 
-void add_enroll_options(Verb& verb, ControllerFlags& flags) {
+void add_enroll_options(Command& verb, ControllerFlags& flags) {
     add_taps(verb, flags);
     verb.add_option("--minutes", flags.minutes, "how long the token can be used")
         ->in_range(std::int64_t{1}, max_minutes)
@@ -203,8 +203,8 @@ void add_enroll_options(Verb& verb, ControllerFlags& flags) {
 
 }  // namespace
 
-void add_controllers_verbs(Verb& app, Context& context) {
-    Verb* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
+void add_controllers_verbs(Command& app, Context& context) {
+    Command* family = add_verb(app, context, "controllers", "enrol, list and manage the devices");
     family->require_subcommand();
     family->footer(
         "Examples:\n  tapline-central controllers enroll bar-3 --tap 3 --tap 4\n"
@@ -213,18 +213,18 @@ void add_controllers_verbs(Verb& app, Context& context) {
     );
     const auto flags = std::make_shared<ControllerFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
-        Verb* verb = add_verb(*family, context, name, help);
+        Command* verb = add_verb(*family, context, name, help);
         verb->add_option("name", flags->name, "the controller")->required();
         verb->callback([&context, flags, run] { run(context, *flags); });
         return verb;
     };
     add_enroll_options(*add("enroll", "print an enrolment token for one device", enroll), *flags);
-    Verb* listing = add_verb(
+    Command* listing = add_verb(
         *family, context, "list", "list the devices with their status, taps and certificates"
     );
     listing->callback([&context] { print_controllers(context); });
 
-    Verb* verb = add("revoke", "revoke a device's access", revoke_controller);
+    Command* verb = add("revoke", "revoke a device's access", revoke_controller);
     add_reason_option(*verb, flags->reason);
 
     verb = add("retire", "retire a device permanently", retire);

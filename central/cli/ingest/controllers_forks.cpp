@@ -178,15 +178,15 @@ void move(const Context& context, const ForkFlags& flags) {
     );
 }
 
-void add_journal(Verb& verb, ForkFlags& flags) {
+void add_journal(Command& verb, ForkFlags& flags) {
     verb.add_option("journal", flags.journal, "the journal's id, or a prefix of it")->required();
 }
 
 }  // namespace
 
-void add_forks_verbs(Verb& family, Context& context) {
+void add_forks_verbs(Command& family, Context& context) {
     const auto flags = std::make_shared<ForkFlags>();
-    Verb* forks = add_verb(family, context, "forks", "list journals that two devices report");
+    Command* forks = add_verb(family, context, "forks", "list journals that two devices report");
     forks->allow_subcommand();
     forks->add_flag("--all", flags->all, "include forks that were repaired automatically");
     forks->footer(
@@ -200,7 +200,7 @@ void add_forks_verbs(Verb& family, Context& context) {
             print_forks(context, *flags);
         }
     });
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         *forks,
         context,
         "grant",

@@ -246,8 +246,8 @@ void compat_of(Context& context, const CompatOptions& options) {
 
 }  // namespace
 
-void add_fleet_verbs(Verb& app, Context& context) {
-    Verb* family =
+void add_fleet_verbs(Command& app, Context& context) {
+    Command* family =
         add_verb(app, context, "fleet", "show the last reported state of each controller");
     family->allow_subcommand();
     family->footer(
@@ -258,7 +258,7 @@ void add_fleet_verbs(Verb& app, Context& context) {
         "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
     );
     const auto options = std::make_shared<CompatOptions>();
-    Verb* verb = add_revision_verb(
+    Command* verb = add_revision_verb(
         *family,
         context,
         "compat",

@@ -157,9 +157,9 @@ void run_close(Context& context, bool despite_change) {
     );
 }
 
-void add_open(Verb& family, Context& context) {
+void add_open(Command& family, Context& context) {
     const auto options = std::make_shared<HoldOptions>();
-    Verb* verb = add_verb(family, context, "open", "stop accepting pours");
+    Command* verb = add_verb(family, context, "open", "stop accepting pours");
     verb->add_option("--reason", options->reason, "shown to operators and technicians")->required();
     verb->add_option("--for", options->length, "time until the hold ends by itself: 90s, 30m, 2h");
     verb->add_option(
@@ -187,15 +187,15 @@ void add_open(Verb& family, Context& context) {
 
 }  // namespace
 
-void add_hold_verbs(Verb& app, Context& context) {
-    Verb* family =
+void add_hold_verbs(Command& app, Context& context) {
+    Command* family =
         app.add_subcommand("hold", "pause the intake of pours; taps keep them meanwhile");
     family->require_subcommand();
     add_open(*family, context);
-    Verb* status =
+    Command* status =
         add_verb(*family, context, "status", "show the current hold; exit 1 if there is one");
     status->callback([&context] { run_status(context); });
-    Verb* close = add_verb(*family, context, "close", "resume accepting pours");
+    Command* close = add_verb(*family, context, "close", "resume accepting pours");
     const auto despite_change = std::make_shared<bool>(false);
     close->add_flag(
         "--despite-change", *despite_change, "close even while a change is running on this database"

@@ -96,9 +96,9 @@ void run_import(const Context& context, const ImportFlags& flags) {
 
 }  // namespace
 
-void add_import_pours_verb(Verb& app, Context& context) {
+void add_import_pours_verb(Command& app, Context& context) {
     const auto flags = std::make_shared<ImportFlags>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         app, context, "import", "settle pours from a file written by `tapline-agent journal export`"
     );
     verb->add_option("file", flags->file, "the export file, compressed or not")->required();

@@ -243,9 +243,9 @@ void dismiss(Context& context, const QuarantineOptions& options) {
     print_results(context, {settle::dismiss_quarantined(session, options.id, word)});
 }
 
-void add_looking_verbs(Verb& family, Context& context) {
+void add_looking_verbs(Command& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family,
         context,
         "list",
@@ -272,9 +272,9 @@ void add_looking_verbs(Verb& family, Context& context) {
     verb->callback([&context, shown] { show_waiting(context, *shown); });
 }
 
-void add_retry_verb(Verb& family, Context& context) {
+void add_retry_verb(Command& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family,
         context,
         "retry",
@@ -292,9 +292,9 @@ void add_retry_verb(Verb& family, Context& context) {
     verb->callback([&context, options] { retry(context, *options); });
 }
 
-void add_deciding_verbs(Verb& family, Context& context) {
+void add_deciding_verbs(Command& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family,
         context,
         "resolve",
@@ -338,8 +338,8 @@ void add_deciding_verbs(Verb& family, Context& context) {
 
 }  // namespace
 
-void add_quarantine_verbs(Verb& app, Context& context) {
-    Verb* family =
+void add_quarantine_verbs(Command& app, Context& context) {
+    Command* family =
         app.add_subcommand("quarantine", "manage pours that wait for an operator's decision");
     family->footer(
         "Examples:\n  tapline-central quarantine list\n  tapline-central quarantine retry --all"

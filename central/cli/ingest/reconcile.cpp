@@ -128,9 +128,9 @@ void reconcile_all(Context& context, const ReconcileOptions& options) {
 
 }  // namespace
 
-void add_reconcile_verb(Verb& app, Context& context) {
+void add_reconcile_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ReconcileOptions>();
-    Verb* verb = app.add_subcommand(
+    Command* verb = app.add_subcommand(
         "reconcile", "check balances and kegs against their history; exit 1 on a difference"
     );
     verb->add_option("--guest", options->guest, "one guest")->type_name("UUID|all");

@@ -88,8 +88,8 @@ trust::Material load_tls(const TlsFlags& flags) {
 
 }  // namespace
 
-void add_tls_verbs(Verb& app, Context& context) {
-    Verb* family = app.add_subcommand(
+void add_tls_verbs(Command& app, Context& context) {
+    Command* family = app.add_subcommand(
         "tls", "manage central's certificate and its certificate authority (CA)"
     );
     family->require_subcommand();
@@ -99,7 +99,7 @@ void add_tls_verbs(Verb& app, Context& context) {
     );
     const auto flags = std::make_shared<TlsFlags>();
     const auto add = [&](const char* name, const char* help, auto run) {
-        Verb* verb = family->add_subcommand(name, help);
+        Command* verb = family->add_subcommand(name, help);
         add_json_option(*verb, context);
         verb->add_option("--dir", flags->directory, "the directory of the certificates and keys")
             ->type_name("DIR")
@@ -116,7 +116,7 @@ void add_tls_verbs(Verb& app, Context& context) {
     add("renew", "issue a new server certificate", renew_tls)
         ->add_option("--name", flags->names, "replace the certificate's names; repeatable")
         ->type_name("HOST");
-    Verb* verb = add("rotate", "replace the CA, in two steps", rotate_tls);
+    Command* verb = add("rotate", "replace the CA, in two steps", rotate_tls);
     verb->add_flag("--finish", flags->finish, "start signing with the new CA");
     verb->footer(
         "First run `tls rotate` and send SIGHUP. Each device gets the new root when it renews. "

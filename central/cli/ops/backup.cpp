@@ -46,8 +46,8 @@ void mark_verified(const Context& context, const std::string& id) {
 
 }  // namespace
 
-void add_backup_verbs(Verb& app, Context& context) {
-    Verb* family = app.add_subcommand(
+void add_backup_verbs(Command& app, Context& context) {
+    Command* family = app.add_subcommand(
         "backup",
         "take, verify and restore backups; devices may delete pours that are in a verified backup"
     );
@@ -63,7 +63,7 @@ void add_backup_verbs(Verb& app, Context& context) {
     );
     add_backup_file_verbs(*family, context);
     const auto note = std::make_shared<std::string>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         *family, context, "begin", "record the journal cursors before a backup with another tool"
     );
     verb->add_option("--note", *note, "a note on where the backup will be stored");

@@ -212,9 +212,9 @@ void print_backups(const Context& context, const BackupFileOptions& options) {
 
 }  // namespace
 
-void add_backup_file_verbs(Verb& family, Context& context) {
+void add_backup_file_verbs(Command& family, Context& context) {
     const auto options = std::make_shared<BackupFileOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family, context, "take", "dump the database, then verify the dump by restoring it"
     );
     options->common.add_to(*verb);

@@ -7,7 +7,7 @@
 
 namespace tapline::cli {
 
-void BackupOptions::add_to(Verb& verb) {
+void BackupOptions::add_to(Command& verb) {
     constexpr int most_jobs = 32;
     constexpr int most_days = 3'650;
     verb.add_option("--dir", directory, "the backup directory")

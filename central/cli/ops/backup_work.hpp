@@ -20,7 +20,7 @@ struct BackupOptions {
     int keep_days = 0;
     int job_count = 0;
 
-    void add_to(Verb& verb);
+    void add_to(Command& verb);
     [[nodiscard]] backup::Store store(const Context& context) const;
     [[nodiscard]] std::chrono::hours keep(const Context& context) const;
     [[nodiscard]] int jobs(const Context& context) const;

@@ -13,7 +13,7 @@
 
 namespace tapline::cli {
 
-void ChangeOptions::add_to(Verb& verb, bool with_id) {
+void ChangeOptions::add_to(Command& verb, bool with_id) {
     if (with_id) {
         verb.add_option("change", id, "an id from `change list`; default: the newest");
     }
@@ -72,7 +72,7 @@ change::OpenScratchServer ChangeOptions::scratch_server(const Context& context) 
     };
 }
 
-void add_hold_options(Verb& verb, change::HoldTimes& times) {
+void add_hold_options(Command& verb, change::HoldTimes& times) {
     constexpr int longest_minutes = 24 * 60;
     verb.add_option(
             "--hold",
@@ -90,8 +90,8 @@ void add_hold_options(Verb& verb, change::HoldTimes& times) {
         ->in_range(0, static_cast<int>(hold::longest_spread.count()));
 }
 
-void add_change_verbs(Verb& app, Context& context) {
-    Verb* family = app.add_subcommand(
+void add_change_verbs(Command& app, Context& context) {
+    Command* family = app.add_subcommand(
         "change", "plan, approve, run and record a migration of a production database"
     );
     family->require_subcommand();

@@ -24,7 +24,7 @@ struct ChangeOptions {
     std::string confirm;
     BackupOptions backups;
 
-    void add_to(Verb& verb, bool with_id = true);
+    void add_to(Command& verb, bool with_id = true);
     [[nodiscard]] std::string changes(const Context& context) const;
     [[nodiscard]] change::Record record(
         const Context& context, change::Record::Trust trust = change::Record::Trust::whole
@@ -35,14 +35,14 @@ struct ChangeOptions {
 };
 
 /// --hold and --spread
-void add_hold_options(Verb& verb, change::HoldTimes& times);
+void add_hold_options(Command& verb, change::HoldTimes& times);
 
 /// Into the family `change`.
-void add_change_plan(Verb& family, Context& context);
-void add_change_rehearse(Verb& family, Context& context);
-void add_change_run(Verb& family, Context& context);
-void add_change_recover(Verb& family, Context& context);
+void add_change_plan(Command& family, Context& context);
+void add_change_rehearse(Command& family, Context& context);
+void add_change_run(Command& family, Context& context);
+void add_change_recover(Command& family, Context& context);
 /// approve, abandon, status, list, report.
-void add_change_looks(Verb& family, Context& context);
+void add_change_looks(Command& family, Context& context);
 
 }  // namespace tapline::cli

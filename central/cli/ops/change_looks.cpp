@@ -210,10 +210,10 @@ void audit(Context& context, const LookOptions& options) {
 
 }  // namespace
 
-void add_change_looks(Verb& family, Context& context) {
+void add_change_looks(Command& family, Context& context) {
     const auto options = std::make_shared<LookOptions>();
     const auto add = [&](const char* name, const char* help, auto run) {
-        Verb* verb = add_verb(family, context, name, help);
+        Command* verb = add_verb(family, context, name, help);
         options->common.add_to(*verb, verb->name() != "list");
         verb->callback([&context, options, run] { run(context, *options); });
         return verb;
@@ -237,11 +237,11 @@ void add_change_looks(Verb& family, Context& context) {
         ->add_flag("--html", options->html, "print one self-contained HTML page");
 }
 
-void add_audit_verbs(Verb& app, Context& context) {
-    Verb* family = app.add_subcommand("audit", "check that the change records are unaltered");
+void add_audit_verbs(Command& app, Context& context) {
+    Command* family = app.add_subcommand("audit", "check that the change records are unaltered");
     family->require_subcommand();
     const auto options = std::make_shared<LookOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         *family, context, "verify", "verify every line, file and hash link of every change"
     );
     options->common.add_to(*verb, false);

@@ -75,9 +75,9 @@ void run_plan(const Context& context, const PlanOptions& options) {
 
 }  // namespace
 
-void add_change_plan(Verb& family, Context& context) {
+void add_change_plan(Command& family, Context& context) {
     const auto options = std::make_shared<PlanOptions>();
-    Verb* verb =
+    Command* verb =
         add_verb(family, context, "plan", "record the steps of a change without running them");
     options->common.add_to(*verb, false);
     verb->add_option("--title", options->title, "a short description of the change")->required();

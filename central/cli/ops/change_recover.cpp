@@ -192,9 +192,9 @@ void recover(const Context& context, const RecoverOptions& options) {
 
 }  // namespace
 
-void add_change_recover(Verb& family, Context& context) {
+void add_change_recover(Command& family, Context& context) {
     const auto options = std::make_shared<RecoverOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family,
         context,
         "recover",

@@ -87,9 +87,9 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
 
 }  // namespace
 
-void add_change_rehearse(Verb& family, Context& context) {
+void add_change_rehearse(Command& family, Context& context) {
     const auto options = std::make_shared<ChangeOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family,
         context,
         "rehearse",

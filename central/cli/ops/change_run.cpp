@@ -147,9 +147,9 @@ void run_change(Context& context, const RunOptions& options) {
 
 }  // namespace
 
-void add_change_run(Verb& family, Context& context) {
+void add_change_run(Command& family, Context& context) {
     const auto options = std::make_shared<RunOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family, context, "run", "check every gate, ask for confirmation and run the change"
     );
     options->common.add_to(*verb);

@@ -343,9 +343,9 @@ class SetupCommand {
 
 }  // namespace
 
-void add_setup_command(Verb& app, Context& context) {
+void add_setup_command(Command& app, Context& context) {
     const auto options = std::make_shared<SetupOptions>();
-    Verb* command = add_verb(
+    Command* command = add_verb(
         app,
         context,
         "setup",

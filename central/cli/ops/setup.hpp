@@ -5,6 +5,6 @@
 
 namespace tapline::cli {
 
-void add_setup_command(Verb& app, Context& context);
+void add_setup_command(Command& app, Context& context);
 
 }  // namespace tapline::cli

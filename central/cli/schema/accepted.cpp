@@ -62,8 +62,8 @@ void withdraw(const Context& context, const WithdrawOptions& options) {
 
 }  // namespace
 
-void add_accepted_verb(Verb& app, Context& context) {
-    Verb* family =
+void add_accepted_verb(Command& app, Context& context) {
+    Command* family =
         add_verb(app, context, "accepted", "list or withdraw accepted schema differences");
     family->allow_subcommand();
     family->footer(
@@ -76,12 +76,12 @@ void add_accepted_verb(Verb& app, Context& context) {
         }
     });
 
-    Verb* list =
+    Command* list =
         add_verb(*family, context, "list", "list them, with who accepted each, when and why");
     list->callback([&context] { show_accepted(context); });
 
     const auto options = std::make_shared<WithdrawOptions>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         *family,
         context,
         "withdraw",

@@ -40,7 +40,7 @@ struct CatalogOptions {
     bool sql = false;
 };
 
-void add_lineage_options(Verb& verb, RevisionOptions& files) {
+void add_lineage_options(Command& verb, RevisionOptions& files) {
     verb.add_option("--lineage", files.lineage, "only this lineage: app or tapline");
     verb.add_option(
             "--dir",
@@ -230,9 +230,9 @@ void run_snapshot(Context& context, CatalogOptions options) {
 
 }  // namespace
 
-void add_catalog_verbs(Verb& app, Context& context) {
+void add_catalog_verbs(Command& app, Context& context) {
     const auto options = std::make_shared<CatalogOptions>();
-    Verb* check = add_verb(
+    Command* check = add_verb(
         app, context, "check", "compare the database with its revisions; exit 1 if it differs"
     );
     add_lineage_options(*check, options->files);
@@ -240,7 +240,7 @@ void add_catalog_verbs(Verb& app, Context& context) {
     check->add_flag("--sql", options->sql, "print the SQL that would remove the differences");
     check->callback([&context, options] { run_check(context, *options); });
 
-    Verb* diff =
+    Command* diff =
         app.add_subcommand("diff", "compare the schemas of two databases; exit 1 if they differ");
     add_json_option(*diff, context);
     diff->add_option("--from", options->from, "URL of the reference database, without a password")
@@ -254,7 +254,7 @@ void add_catalog_verbs(Verb& app, Context& context) {
     );
     diff->callback([&context, options] { run_diff(context, *options); });
 
-    Verb* snapshot = add_verb(
+    Command* snapshot = add_verb(
         app,
         context,
         "snapshot",

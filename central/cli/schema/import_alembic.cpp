@@ -103,9 +103,9 @@ void import_project(Context& context, alembic::Project& project, const ImportOpt
 
 }  // namespace
 
-void add_import_verb(Verb& app, Context& context) {
+void add_import_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ImportOptions>();
-    Verb* verb = app.add_subcommand(
+    Command* verb = app.add_subcommand(
         "import-alembic", "convert an Alembic project to revision files and verify them"
     );
     verb->add_option(

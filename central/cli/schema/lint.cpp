@@ -52,10 +52,11 @@ std::string lint_text(const lint::Report& report) {
 
 }  // namespace
 
-void add_lint_verb(Verb& app, Context& context) {
+void add_lint_verb(Command& app, Context& context) {
     const auto options = std::make_shared<preflight::LintOptions>();
     options->on_directory = tell_passed_over;
-    Verb* verb = app.add_subcommand("lint", "find migrations that are unsafe on a live database");
+    Command* verb =
+        app.add_subcommand("lint", "find migrations that are unsafe on a live database");
     add_json_option(*verb, context);
     verb->add_option(
             "--schema", options->schema, "SQL of the existing schema; its tables count as non-empty"

@@ -104,9 +104,9 @@ void run_recognise(Context& context, const RevisionOptions& options) {
 
 }  // namespace
 
-void add_recognise_verb(Verb& app, Context& context) {
+void add_recognise_verb(Command& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    Verb* verb = add_revision_verb(
+    Command* verb = add_revision_verb(
         app,
         context,
         "recognise",

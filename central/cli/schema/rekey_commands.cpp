@@ -289,17 +289,17 @@ class Rekey {
     RekeyOutput out_;
 };
 
-Option* add_rekey_type(Verb& verb, RekeyOptions& options) {
+Option* add_rekey_type(Command& verb, RekeyOptions& options) {
     return verb.add_option("--to", options.to, "the new type; default: uuid")
         ->one_of({"uuid", "bigint"});
 }
 
-Option* add_rekey_directory(Verb& verb, RekeyOptions& options) {
+Option* add_rekey_directory(Command& verb, RekeyOptions& options) {
     return verb.add_option("--dir", options.directory, "directory of the revision files")
         ->type_name("DIR");
 }
 
-void add_rekey_write_options(Verb& verb, RekeyOptions& options) {
+void add_rekey_write_options(Command& verb, RekeyOptions& options) {
     auto* tables = verb.add_option("tables", options.tables, "the tables whose keys to convert")
                        ->delimiter(',');
     add_rekey_type(verb, options);
@@ -326,7 +326,7 @@ void add_rekey_write_options(Verb& verb, RekeyOptions& options) {
         ->needs(contract);
 }
 
-void add_rekey_repair_options(Verb& verb, RekeyOptions& options) {
+void add_rekey_repair_options(Command& verb, RekeyOptions& options) {
     auto* directory = add_rekey_directory(verb, options);
     auto* complete = verb.add_flag("--complete", options.complete, "complete the interrupted phase")
                          ->needs(directory);
@@ -339,15 +339,15 @@ void add_rekey_repair_options(Verb& verb, RekeyOptions& options) {
 
 }  // namespace
 
-void add_rekey_commands(Verb& app, Context& context) {
-    Verb* family =
+void add_rekey_commands(Command& app, Context& context) {
+    Command* family =
         app.add_subcommand("rekey", "convert integer keys to uuid or bigint while the bar is open");
     family->require_subcommand();
     const auto options = std::make_shared<RekeyOptions>();
     const auto add =
         [&](const char* name, const char* help, const char* example, void (Rekey::*work)()
-        ) -> Verb& {
-        Verb* verb = add_verb(*family, context, name, help);
+        ) -> Command& {
+        Command* verb = add_verb(*family, context, name, help);
         verb->footer(fmt::format("Example:\n  tapline-central rekey {} {}", name, example));
         verb->callback([&context, options, work] {
             Rekey run(context, *options);
@@ -356,7 +356,7 @@ void add_rekey_commands(Verb& app, Context& context) {
         });
         return *verb;
     };
-    Verb& plan =
+    Command& plan =
         add("plan",
             "show the tables, disk space and time of a conversion, and the keys it can't convert",
             "--table guests,kegs",

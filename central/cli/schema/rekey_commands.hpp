@@ -6,6 +6,6 @@
 
 namespace tapline::cli {
 
-void add_rekey_commands(Verb& app, Context& context);
+void add_rekey_commands(Command& app, Context& context);
 
 }  // namespace tapline::cli

@@ -28,9 +28,9 @@ void export_alembic(const Context& context, const RevisionOptions& options) {
 
 }  // namespace
 
-void add_export_verb(Verb& app, Context& context) {
+void add_export_verb(Command& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    Verb* verb = add_revision_verb(
+    Command* verb = add_revision_verb(
         app,
         context,
         "export-alembic",

@@ -57,9 +57,9 @@ void edit(const RevisionOptions& options) {
     throw Error(ErrorKind::storage, "spawn", "/bin/sh can't be run");
 }
 
-void add_edit_verb(Verb& app, Context& context) {
+void add_edit_verb(Command& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    Verb* verb =
+    Command* verb =
         add_revision_verb(app, context, "edit", "open a revision's file in $EDITOR", *options);
     verb->require_option("--dir");
     options->targets = {""};
@@ -71,9 +71,9 @@ void add_edit_verb(Verb& app, Context& context) {
 
 }  // namespace
 
-void add_init_verbs(Verb& app, Context& context) {
+void add_init_verbs(Command& app, Context& context) {
     const auto directory = std::make_shared<std::string>();
-    Verb* verb = app.add_subcommand(
+    Command* verb = app.add_subcommand(
         "init", "create a directory for your own revision files, for use with --dir"
     );
     add_json_option(*verb, context);

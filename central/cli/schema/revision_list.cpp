@@ -123,14 +123,14 @@ void show_revisions(const Context& context, const ListOptions& options) {
     print_entries(context, entries, {true, false, true});
 }
 
-Verb* add_list_verb(
-    Verb& app,
+Command* add_list_verb(
+    Command& app,
     Context& context,
     const char* name,
     const char* help,
     const SharedListOptions& options
 ) {
-    Verb* verb = add_revision_verb(app, context, name, help, *options);
+    Command* verb = add_revision_verb(app, context, name, help, *options);
     add_current_option(*verb, *options);
     return verb;
 }
@@ -171,9 +171,9 @@ nlohmann::ordered_json mismatch_json(const migration::Mismatch& mismatch) {
         {"files_first", mismatch.files_first}};
 }
 
-void add_current_verb(Verb& app, Context& context) {
+void add_current_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    Verb* verb =
+    Command* verb =
         add_list_verb(app, context, "current", "show the database's current revisions", options);
     add_database_options(*verb, context);
     verb->add_flag(
@@ -204,9 +204,9 @@ void add_current_verb(Verb& app, Context& context) {
     });
 }
 
-void add_history_verb(Verb& app, Context& context) {
+void add_history_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    Verb* verb =
+    Command* verb =
         add_list_verb(app, context, "history", "list the revisions, newest first", options);
     add_database_options(*verb, context);
     verb->add_option("-r,--rev-range", options->range, "FROM and TO may each be empty or 'current'")
@@ -220,9 +220,9 @@ void add_history_verb(Verb& app, Context& context) {
     verb->callback([&context, options] { history(context, *options); });
 }
 
-void add_heads_verb(Verb& app, Context& context) {
+void add_heads_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    Verb* verb =
+    Command* verb =
         add_list_verb(app, context, "heads", "list the revisions that have no children", options);
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->add_flag(
@@ -237,9 +237,9 @@ void add_heads_verb(Verb& app, Context& context) {
     });
 }
 
-void add_bases_verb(Verb& app, Context& context) {
+void add_bases_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    Verb* verb =
+    Command* verb =
         add_list_verb(app, context, "bases", "list the revisions that have no parent", options);
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->callback([&context, options] {
@@ -249,18 +249,18 @@ void add_bases_verb(Verb& app, Context& context) {
     });
 }
 
-void add_branches_verb(Verb& app, Context& context) {
+void add_branches_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    Verb* verb = add_list_verb(
+    Command* verb = add_list_verb(
         app, context, "branches", "list the branch points and their children", options
     );
     verb->add_flag("-v,--verbose", options->verbose, "show all headers and the file");
     verb->callback([&context, options] { list_revisions(context, *options, true, branch_points); });
 }
 
-void add_show_verb(Verb& app, Context& context) {
+void add_show_verb(Command& app, Context& context) {
     const auto options = std::make_shared<ListOptions>();
-    Verb* verb = add_list_verb(app, context, "show", "show the details of revisions", options);
+    Command* verb = add_list_verb(app, context, "show", "show the details of revisions", options);
     add_database_options(*verb, context);
     verb->add_option("revision", options->targets, "ids, labels, head, heads, label@…, current")
         ->required();
@@ -270,7 +270,7 @@ void add_show_verb(Verb& app, Context& context) {
 
 }  // namespace
 
-void add_list_verbs(Verb& app, Context& context) {
+void add_list_verbs(Command& app, Context& context) {
     add_current_verb(app, context);
     add_history_verb(app, context);
     add_heads_verb(app, context);

@@ -186,10 +186,14 @@ void merge(const Context& context, NewOptions& options) {
     write(context, destination, fresh);
 }
 
-Verb* add_new_verb(
-    Verb& app, Context& context, const char* name, const char* help, const SharedNewOptions& options
+Command* add_new_verb(
+    Command& app,
+    Context& context,
+    const char* name,
+    const char* help,
+    const SharedNewOptions& options
 ) {
-    Verb* verb = add_revision_verb(app, context, name, help, *options);
+    Command* verb = add_revision_verb(app, context, name, help, *options);
     verb->add_option("-m,--message", options->message, "a short description of the revision");
     verb->add_option("--branch-label", options->labels, "a name for the branch; may be repeated")
         ->type_name("LABEL")
@@ -199,9 +203,9 @@ Verb* add_new_verb(
     return verb;
 }
 
-void add_revision_verb_itself(Verb& app, Context& context) {
+void add_revision_verb_itself(Command& app, Context& context) {
     const auto options = std::make_shared<NewOptions>();
-    Verb* verb = add_new_verb(app, context, "revision", "write a new revision file", options);
+    Command* verb = add_new_verb(app, context, "revision", "write a new revision file", options);
     verb->require_option("--message");
     options->targets = {"head"};
     verb->add_option("--head", options->targets, "the parent revision: an id, label@head, base")
@@ -251,9 +255,9 @@ void add_revision_verb_itself(Verb& app, Context& context) {
     });
 }
 
-void add_merge_verb(Verb& app, Context& context) {
+void add_merge_verb(Command& app, Context& context) {
     const auto options = std::make_shared<NewOptions>();
-    Verb* verb = add_new_verb(
+    Command* verb = add_new_verb(
         app, context, "merge", "write a revision that joins heads and changes nothing", options
     );
     verb->add_option(
@@ -271,7 +275,7 @@ void add_merge_verb(Verb& app, Context& context) {
 
 }  // namespace
 
-void add_new_verbs(Verb& app, Context& context) {
+void add_new_verbs(Command& app, Context& context) {
     add_revision_verb_itself(app, context);
     add_merge_verb(app, context);
 }

@@ -84,10 +84,10 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     print(context, report_json(report), report_text(set, report));
 }
 
-void add_migrate_verb(Verb& app, Context& context, Direction direction) {
+void add_migrate_verb(Command& app, Context& context, Direction direction) {
     const auto options = std::make_shared<RevisionOptions>();
     const bool up = direction == Direction::upgrade;
-    Verb* verb = add_revision_verb(
+    Command* verb = add_revision_verb(
         app,
         context,
         up ? "upgrade" : "downgrade",
@@ -195,9 +195,9 @@ void stamp(Context& context, const RevisionOptions& options) {
     print(context, report_json(*report), report_text(set, *report));
 }
 
-void add_stamp_verb(Verb& app, Context& context) {
+void add_stamp_verb(Command& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    Verb* verb = add_revision_verb(
+    Command* verb = add_revision_verb(
         app,
         context,
         "stamp",
@@ -233,9 +233,9 @@ void ensure_version(Context& context, const RevisionOptions& options) {
     print(context, current_json(set, applied), current_text(set, applied, false));
 }
 
-void add_ensure_version_verb(Verb& app, Context& context) {
+void add_ensure_version_verb(Command& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    Verb* verb = add_revision_verb(
+    Command* verb = add_revision_verb(
         app, context, "ensure-version", "create the version tables if they are missing", *options
     );
     add_database_options(*verb, context);
@@ -245,7 +245,7 @@ void add_ensure_version_verb(Verb& app, Context& context) {
 
 }  // namespace
 
-void add_revision_verbs(Verb& app, Context& context) {
+void add_revision_verbs(Command& app, Context& context) {
     add_migrate_verb(app, context, Direction::upgrade);
     add_migrate_verb(app, context, Direction::downgrade);
     add_stamp_verb(app, context);

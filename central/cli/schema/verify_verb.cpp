@@ -83,9 +83,9 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
 
 }  // namespace
 
-void add_verify_verb(Verb& app, Context& context) {
+void add_verify_verb(Command& app, Context& context) {
     const auto options = std::make_shared<RevisionOptions>();
-    Verb* verb = add_revision_verb(
+    Command* verb = add_revision_verb(
         app,
         context,
         "verify-migrations",

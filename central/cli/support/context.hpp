@@ -87,49 +87,49 @@ struct Context {
 );
 
 /// --database-url, --config and --json; each verb that talks to the database calls it.
-void add_common_options(Verb& verb, Context& context);
-void add_json_option(Verb& verb, Context& context);
+void add_common_options(Command& verb, Context& context);
+void add_json_option(Command& verb, Context& context);
 /// The same without --json.
-void add_database_options(Verb& verb, Context& context);
+void add_database_options(Command& verb, Context& context);
 
 // One per verb or family of verbs; each registers a callback that runs it.
-void add_revision_verbs(Verb& app, Context& context);
-void add_serve_verb(Verb& app, Context& context);
+void add_revision_verbs(Command& app, Context& context);
+void add_serve_verb(Command& app, Context& context);
 /// diff, snapshot, check.
-void add_catalog_verbs(Verb& app, Context& context);
-void add_quarantine_verbs(Verb& app, Context& context);
-void add_reconcile_verb(Verb& app, Context& context);
-void add_verify_verb(Verb& app, Context& context);
-void add_lint_verb(Verb& app, Context& context);
-void add_environment_verb(Verb& app, Context& context);
+void add_catalog_verbs(Command& app, Context& context);
+void add_quarantine_verbs(Command& app, Context& context);
+void add_reconcile_verb(Command& app, Context& context);
+void add_verify_verb(Command& app, Context& context);
+void add_lint_verb(Command& app, Context& context);
+void add_environment_verb(Command& app, Context& context);
 /// rules list, show, check, add, start.
-void add_rules_commands(Verb& app, Context& context);
+void add_rules_commands(Command& app, Context& context);
 /// maintainers, grants.
-void add_access_verbs(Verb& app, Context& context);
-void add_hold_verbs(Verb& app, Context& context);
-void add_accepted_verb(Verb& app, Context& context);
-void add_recognise_verb(Verb& app, Context& context);
+void add_access_verbs(Command& app, Context& context);
+void add_hold_verbs(Command& app, Context& context);
+void add_accepted_verb(Command& app, Context& context);
+void add_recognise_verb(Command& app, Context& context);
 /// tls init, renew, rotate, show.
-void add_tls_verbs(Verb& app, Context& context);
+void add_tls_verbs(Command& app, Context& context);
 /// controllers enroll, list, approve, revoke, retire, taps, forks, move.
-void add_controllers_verbs(Verb& app, Context& context);
-void add_fleet_verbs(Verb& app, Context& context);
+void add_controllers_verbs(Command& app, Context& context);
+void add_fleet_verbs(Command& app, Context& context);
 /// Into the family `controllers`.
-void add_forks_verbs(Verb& family, Context& context);
-void add_bar_verb(Verb& family, Context& context);
+void add_forks_verbs(Command& family, Context& context);
+void add_bar_verb(Command& family, Context& context);
 /// people add, role, password, remove, list, log.
-void add_people_verbs(Verb& app, Context& context);
+void add_people_verbs(Command& app, Context& context);
 /// backup take, verify, restore, list; begin, mark-verified for other tools' backups.
-void add_backup_verbs(Verb& app, Context& context);
+void add_backup_verbs(Command& app, Context& context);
 /// change plan, rehearse, approve, run, recover, status, list, report, abandon; audit verify.
-void add_change_verbs(Verb& app, Context& context);
-void add_audit_verbs(Verb& app, Context& context);
+void add_change_verbs(Command& app, Context& context);
+void add_audit_verbs(Command& app, Context& context);
 /// Into the family `backup`: those that work on files.
-void add_backup_file_verbs(Verb& family, Context& context);
+void add_backup_file_verbs(Command& family, Context& context);
 /// import-alembic.
-void add_import_verb(Verb& app, Context& context);
+void add_import_verb(Command& app, Context& context);
 /// import: pours that come as a file.
-void add_import_pours_verb(Verb& app, Context& context);
+void add_import_pours_verb(Command& app, Context& context);
 
 /// The whole program but for main's own lines. Returns the exit code; prints errors itself.
 [[nodiscard]] int run_program(int argc, char** argv);

@@ -49,10 +49,10 @@ migration::Scope RevisionOptions::scope(const Context& context) const {
     return {{lineage, directory}, context.connect_options()};
 }
 
-Verb* add_verb(
-    Verb& parent, Context& context, const char* name, const char* help, const char* footer
+Command* add_verb(
+    Command& parent, Context& context, const char* name, const char* help, const char* footer
 ) {
-    Verb* verb = parent.add_subcommand(name, help);
+    Command* verb = parent.add_subcommand(name, help);
     add_common_options(*verb, context);
     if (footer != nullptr) {
         verb->footer(footer);
@@ -60,7 +60,7 @@ Verb* add_verb(
     return verb;
 }
 
-void add_reason_option(Verb& verb, std::string& reason) {
+void add_reason_option(Command& verb, std::string& reason) {
     const auto not_blank = [](const std::string& text) {
         const bool blank = text.find_first_not_of(" \t\n") == std::string::npos;
         return blank ? std::string("give a reason for the record") : std::string{};
@@ -68,15 +68,15 @@ void add_reason_option(Verb& verb, std::string& reason) {
     verb.add_option("--reason", reason, "the reason to record")->required()->check(not_blank);
 }
 
-void add_confirm_option(Verb& verb, std::string& word) {
+void add_confirm_option(Command& verb, std::string& word) {
     verb.add_option("--confirm", word, "the confirmation word, for non-interactive use")
         ->type_name("WORD");
 }
 
-Verb* add_revision_verb(
-    Verb& app, Context& context, const char* name, const char* help, RevisionOptions& options
+Command* add_revision_verb(
+    Command& app, Context& context, const char* name, const char* help, RevisionOptions& options
 ) {
-    Verb* verb = app.add_subcommand(name, help);
+    Command* verb = app.add_subcommand(name, help);
     verb->add_option("--lineage", options.lineage, "only this lineage: app or tapline");
     verb->add_option(
             "--dir", options.directory, "directory of revision files, instead of the built-in ones"
@@ -86,7 +86,7 @@ Verb* add_revision_verb(
     return verb;
 }
 
-void add_current_option(Verb& verb, RevisionOptions& options) {
+void add_current_option(Command& verb, RevisionOptions& options) {
     verb.add_option_function(
             "--current",
             [&options](const std::string& text) { options.current = text; },

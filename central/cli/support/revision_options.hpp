@@ -37,23 +37,27 @@ struct RevisionOptions : revision::LineageSelection {
 void tell_passed_over(const std::string& directory);
 
 /// A sub-command with --json, --config and --database-url. Without a footer it keeps its parent's.
-Verb* add_verb(
-    Verb& parent, Context& context, const char* name, const char* help, const char* footer = nullptr
+Command* add_verb(
+    Command& parent,
+    Context& context,
+    const char* name,
+    const char* help,
+    const char* footer = nullptr
 );
 
 /// A required --reason. It can't be blank, because somebody may read the record in a year.
-void add_reason_option(Verb& verb, std::string& reason);
+void add_reason_option(Command& verb, std::string& reason);
 
 /// --confirm, for require_word().
-void add_confirm_option(Verb& verb, std::string& word);
+void add_confirm_option(Command& verb, std::string& word);
 
 /// A sub-command with --lineage, --dir and --json.
-Verb* add_revision_verb(
-    Verb& app, Context& context, const char* name, const char* help, RevisionOptions& options
+Command* add_revision_verb(
+    Command& app, Context& context, const char* name, const char* help, RevisionOptions& options
 );
 
 /// --current, for verbs that can do without a database; options must outlive the App.
-void add_current_option(Verb& verb, RevisionOptions& options);
+void add_current_option(Command& verb, RevisionOptions& options);
 
 /// From --current, else from the database.
 [[nodiscard]] revision::AppliedHeads applied_heads(
@@ -66,9 +70,9 @@ void add_current_option(Verb& verb, RevisionOptions& options);
 void print(const Context& context, const nlohmann::ordered_json& json, const std::string& text);
 
 // Families of verbs, called by add_revision_verbs.
-void add_list_verbs(Verb& app, Context& context);
-void add_new_verbs(Verb& app, Context& context);
-void add_export_verb(Verb& app, Context& context);
-void add_init_verbs(Verb& app, Context& context);
+void add_list_verbs(Command& app, Context& context);
+void add_new_verbs(Command& app, Context& context);
+void add_export_verb(Command& app, Context& context);
+void add_init_verbs(Command& app, Context& context);
 
 }  // namespace tapline::cli

@@ -140,8 +140,8 @@ void print_audit_log(const Context& context, pg::Session& session, const PeopleF
 
 }  // namespace
 
-void add_people_verbs(Verb& app, Context& context) {
-    Verb* family = app.add_subcommand("people", "manage the accounts of the page");
+void add_people_verbs(Command& app, Context& context) {
+    Command* family = app.add_subcommand("people", "manage the accounts of the page");
     family->require_subcommand();
     family->footer(
         "Passwords are asked for, or read from standard input. Examples:\n"
@@ -150,7 +150,7 @@ void add_people_verbs(Verb& app, Context& context) {
     );
     const auto flags = std::make_shared<PeopleFlags>();
     const auto add = [&](const char* name, const char* help, decltype(&add_person) run) {
-        Verb* verb = add_verb(*family, context, name, help);
+        Command* verb = add_verb(*family, context, name, help);
         verb->callback([&context, flags, run] {
             pg::Session session(context.connect_options());
             page::require_page_tables(session);
@@ -158,14 +158,15 @@ void add_people_verbs(Verb& app, Context& context) {
         });
         return verb;
     };
-    Verb* adding = add("add", "add an account", add_person);
-    Verb* role = add("role", "change the role of an account", change_role);
-    Verb* password =
+    Command* adding = add("add", "add an account", add_person);
+    Command* role = add("role", "change the role of an account", change_role);
+    Command* password =
         add("password", "set a new password and end the account's sessions", change_password);
-    for (Verb* verb : {adding, role, password, add("remove", "remove an account", remove_person)}) {
+    for (Command* verb :
+         {adding, role, password, add("remove", "remove an account", remove_person)}) {
         verb->add_option("name", flags->name, "the person's name or e-mail address")->required();
     }
-    for (Verb* verb : {adding, password}) {
+    for (Command* verb : {adding, password}) {
         verb->add_flag(
             "--by-proxy",
             flags->by_proxy,
@@ -191,10 +192,10 @@ void add_people_verbs(Verb& app, Context& context) {
         ->type_name("N");
 }
 
-void add_bar_verb(Verb& family, Context& context) {
+void add_bar_verb(Command& family, Context& context) {
     const auto name = std::make_shared<std::string>();
     const auto controllers = std::make_shared<std::vector<std::string>>();
-    Verb* verb = add_verb(
+    Command* verb = add_verb(
         family, context, "bar", "assign devices to a bar; the web page groups them by bar"
     );
     verb->add_option("bar", *name, "the bar's name; '' for none")->required();

@@ -13,9 +13,9 @@ namespace {
 std::string quoted(const std::string& table) {
     std::vector<std::string> parts = split_at(table, '.');
     for (std::string& part : parts) {
-        part = in_marks(part, '"');
+        part = quote_sql(part, '"');
     }
-    return in_marks(joined(parts, "."), '\'');
+    return quote_sql(joined(parts, "."), '\'');
 }
 
 }  // namespace

@@ -264,10 +264,10 @@ Tree Tree::run_parser(const std::string& sql, int mode) {
 }
 
 Tree Tree::parse_plpgsql(const std::string& body) {
-    Tree tree = parse_plpgsql_function("DO " + in_marks(body, '\''), body);
+    Tree tree = parse_plpgsql_function("DO " + quote_sql(body, '\''), body);
     if (tree.problem_) {
         const std::string quoted = quote_new_keywords(blank_comments(body)).sql;
-        Tree older = parse_plpgsql_function("DO " + in_marks(quoted, '\''), quoted);
+        Tree older = parse_plpgsql_function("DO " + quote_sql(quoted, '\''), quoted);
         if (!older.problem_) {
             return older;
         }

@@ -28,7 +28,7 @@ std::vector<Token> significant_tokens(std::string_view sql) {
 bool spells(const Token& token, const std::string& identifier) {
     return token.kind == TokenKind::word ? lower_case(token.text) == identifier
                                          : token.kind == TokenKind::quoted_identifier &&
-                                               token.text == in_marks(identifier, '"');
+                                               token.text == quote_sql(identifier, '"');
 }
 
 /// Returns how many of the first tokens spell the name, or 0.
@@ -96,7 +96,7 @@ std::string replace_tokens(
 std::string quote(const std::string& identifier) {
     const Tree tree = Tree::parse("DELETE FROM " + identifier);
     const bool is_plain = tree.statement()["relation"]["relname"].text() == identifier;
-    return is_plain ? identifier : in_marks(identifier, '"');
+    return is_plain ? identifier : quote_sql(identifier, '"');
 }
 
 std::string quote(const Name& name) {

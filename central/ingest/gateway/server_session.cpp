@@ -121,7 +121,8 @@ asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
     auto token = asio::redirect_error(asio::use_awaitable, failure);
     const auto said = session->buffer.cdata();
     session->stream.tcp().expires_at(until);
-    const std::size_t taken = co_await session->stream.async_welcome(said, std::move(judge), token);
+    const std::size_t taken =
+        co_await session->stream.async_server_handshake(said, std::move(judge), token);
     session->buffer.consume(taken);
     if (failure || session->buffer.size() > 0) {
         const bool late = failure == beast::error::timeout;

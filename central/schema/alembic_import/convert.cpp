@@ -32,8 +32,8 @@ RenderedPiece guard(const AlembicRevision& facts, const Half& half) {
         {fmt::format(
             "{} EXCEPTION USING MESSAGE = {}, HINT = {}; END $by_hand$",
             guard_start,
-            in_marks(fmt::format("{} was not imported from Alembic: {}", facts.id, reason), '\''),
-            in_marks(fmt::format("write the SQL of {} into this section by hand", facts.id), '\'')
+            quote_sql(fmt::format("{} was not imported from Alembic: {}", facts.id, reason), '\''),
+            quote_sql(fmt::format("write the SQL of {} into this section by hand", facts.id), '\'')
         )}};
 }
 

@@ -151,7 +151,7 @@ Word read_word(std::string_view object) {
 
 std::string identifier(std::string_view name) {
     const std::string plain = catalog::quoted(name);
-    return plain == name && !is_free_word(plain) ? in_marks(plain, '"') : plain;
+    return plain == name && !is_free_word(plain) ? quote_sql(plain, '"') : plain;
 }
 
 std::string literal(std::string_view text) {

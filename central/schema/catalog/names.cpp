@@ -19,7 +19,7 @@ bool is_plain(std::string_view name) noexcept {
 }  // namespace
 
 std::string quoted(std::string_view name) {
-    return is_plain(name) ? std::string(name) : in_marks(name, '"');
+    return is_plain(name) ? std::string(name) : quote_sql(name, '"');
 }
 
 std::string qualified(std::string_view schema, std::string_view name) {

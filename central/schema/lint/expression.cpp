@@ -125,7 +125,7 @@ std::optional<std::string> format_text(const std::vector<Node>& arguments) {
         if (!value || (kind != 'I' && kind != 'L' && kind != 's')) {
             return std::nullopt;
         }
-        result += kind == 's' ? *value : in_marks(*value, kind == 'I' ? '"' : '\'');
+        result += kind == 's' ? *value : quote_sql(*value, kind == 'I' ? '"' : '\'');
     }
     return result;
 }
@@ -228,7 +228,7 @@ std::optional<std::string> constant_text(Node expression) {
     }
     if (arguments.size() == 1 && (function == "quote_ident" || function == "quote_literal")) {
         const auto text = constant_text(arguments.front());
-        return text ? std::optional(in_marks(*text, function == "quote_ident" ? '"' : '\''))
+        return text ? std::optional(quote_sql(*text, function == "quote_ident" ? '"' : '\''))
                     : std::nullopt;
     }
     if (function == "concat") {

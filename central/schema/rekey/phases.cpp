@@ -77,11 +77,11 @@ class PhaseWriter {
             sql.up += analyze + under_lock({member.name}, triggers.up);
             sql.up += fmt::format(
                 "-- tapline: batch table={} key={} rows={} pause={}ms while={}\n{};\n",
-                in_marks(member.name, '"'),
-                in_marks(key, '"'),
+                quote_sql(member.name, '"'),
+                quote_sql(key, '"'),
                 paging.rows,
                 paging.pause_ms,
-                in_marks(is_unfilled(member), '"'),
+                quote_sql(is_unfilled(member), '"'),
                 fill_statement(conversion_, member, fmt::format("t.{} = ANY(:keys)", key))
             );
             sql.up += under_lock({member.name}, triggers.down) + analyze + "\n";

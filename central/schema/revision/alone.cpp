@@ -23,7 +23,7 @@ constexpr const char* closed_list =
     "ALTER TABLE … VALIDATE CONSTRAINT, VACUUM, ANALYZE and batch steps";
 
 std::string quoted(const std::string& name) {
-    return in_marks(name, '"');
+    return quote_sql(name, '"');
 }
 
 std::string relation_name(sql::Node range) {

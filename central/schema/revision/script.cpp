@@ -18,7 +18,7 @@ namespace tapline::revision {
 namespace {
 
 std::string literal(std::string_view text) {
-    return in_marks(text, '\'');
+    return quote_sql(text, '\'');
 }
 
 std::string text_array(const std::vector<std::string>& texts) {

@@ -27,7 +27,7 @@ TEST_CASE("Any list of texts or whole numbers can be joined") {
 }
 
 TEST_CASE("A quoted name can't end its own quotes") {
-    CHECK(in_marks(R"(a"b'c)", '"') == R"("a""b'c")");
+    CHECK(quote_sql(R"(a"b'c)", '"') == R"("a""b'c")");
 }
 
 TEST_CASE("Changing the case leaves bytes outside ASCII alone") {
