@@ -16,8 +16,8 @@ using prometheus::MetricType;
 /// Collects families of values without a library object behind each.
 class Writer {
   public:
-    void gauge(const char* name, const char* help, double value) {
-        add(name, help, MetricType::Gauge, "", "", value);
+    void gauge(const char* name, const char* help, auto value) {
+        add(name, help, MetricType::Gauge, "", "", static_cast<double>(value));
     }
 
     void counter(const char* name, const char* help, std::uint64_t value) {
@@ -81,8 +81,7 @@ std::vector<std::pair<std::string_view, std::uint64_t>> named(
 }
 
 void write_sockets(Writer& to, const gateway::Tally& tally, const gateway::Load& load) {
-    const auto number = [](std::size_t value) { return static_cast<double>(value); };
-    to.gauge("tapline_connections", "Open connections.", number(load.connections));
+    to.gauge("tapline_connections", "Open connections.", load.connections);
     to.counter("tapline_connections_total", "Connections accepted.", tally.accepted);
     to.counters(
         "tapline_connections_refused_total",
@@ -96,11 +95,11 @@ void write_sockets(Writer& to, const gateway::Tally& tally, const gateway::Load&
         "deadline",
         named(gateway::deadline_names, tally.timed_out)
     );
-    to.gauge("tapline_handshakes", "TLS handshakes in progress.", number(load.handshakes));
+    to.gauge("tapline_handshakes", "TLS handshakes in progress.", load.handshakes);
     to.gauge(
         "tapline_handshakes_waiting",
         "TLS handshakes waiting for their turn.",
-        number(load.handshakes_waiting)
+        load.handshakes_waiting
     );
     to.counter("tapline_handshakes_total", "TLS handshakes that succeeded.", tally.handshakes);
     to.counters(
@@ -112,7 +111,7 @@ void write_sockets(Writer& to, const gateway::Tally& tally, const gateway::Load&
     to.gauge(
         "tapline_requests_in_flight",
         "Requests with a body that are being read or answered.",
-        number(load.requests)
+        load.requests
     );
     to.counters(
         "tapline_requests_refused_total",
@@ -123,32 +122,27 @@ void write_sockets(Writer& to, const gateway::Tally& tally, const gateway::Load&
 }
 
 void write_fleet(Writer& to, const FleetView& fleet) {
-    to.gauge(
-        "tapline_database_up",
-        "1 when the fleet's numbers could be read.",
-        fleet.reached ? 1.0 : 0.0
-    );
+    to.gauge("tapline_database_up", "1 when the fleet's numbers could be read.", fleet.reached);
     if (!fleet.reached) {
         return;
     }
-    const auto number = [](std::int64_t value) { return static_cast<double>(value); };
-    to.gauge("tapline_journals", "Journals that central knows.", number(fleet.journals));
+    to.gauge("tapline_journals", "Journals that central knows.", fleet.journals);
     to.gauge(
         "tapline_journals_silent",
         "Journals without a hello for ten minutes.",
-        number(fleet.silent_journals)
+        fleet.silent_journals
     );
     to.gauge(
         "tapline_fleet_depth_pours",
         "Pours waiting in the journals, according to their last hellos.",
-        number(fleet.depth_pours)
+        fleet.depth_pours
     );
     to.gauge(
         "tapline_fleet_depth_pours_max",
         "The largest number of waiting pours in one journal.",
-        number(fleet.max_depth_pours)
+        fleet.max_depth_pours
     );
-    to.gauge("tapline_hold_open", "1 while the fleet is on hold.", fleet.hold_open ? 1.0 : 0.0);
+    to.gauge("tapline_hold_open", "1 while the fleet is on hold.", fleet.hold_open);
     to.gauges("tapline_controllers", "Controllers by status.", "status", fleet.controllers);
     to.gauges("tapline_quarantine_open", "Pours waiting in quarantine.", "code", fleet.quarantine);
 }
@@ -160,28 +154,22 @@ std::vector<MetricFamily> families_of(const Moment& moment) {
     const std::array build{std::pair<std::string_view, int>(version, 1)};
     to.gauges("tapline_build_info", "The running program.", "version", build);
     const ProcessNumbers process = read_process_numbers();
-    to.gauge(
-        "process_resident_memory_bytes",
-        "Resident memory.",
-        static_cast<double>(process.resident_bytes)
-    );
-    to.gauge("process_open_fds", "Open files.", static_cast<double>(process.open_files));
+    to.gauge("process_resident_memory_bytes", "Resident memory.", process.resident_bytes);
+    to.gauge("process_open_fds", "Open files.", process.open_files);
     write_sockets(to, moment.tally, moment.load);
     to.gauge(
-        "tapline_settle_queue",
-        "Batches that wait for their transaction.",
-        static_cast<double>(moment.settle_queue)
+        "tapline_settle_queue", "Batches that wait for their transaction.", moment.settle_queue
     );
     to.gauge(
         "tapline_question_queue",
         "Hellos, enrolments and renewals that wait for the database.",
-        static_cast<double>(moment.question_queue)
+        moment.question_queue
     );
     if (moment.certificate_end_s) {
         to.gauge(
             "tapline_tls_certificate_end_timestamp_seconds",
             "When the server's certificate expires, Unix time.",
-            static_cast<double>(*moment.certificate_end_s)
+            *moment.certificate_end_s
         );
     }
     write_fleet(to, moment.fleet);

@@ -42,49 +42,23 @@ double seconds(std::chrono::nanoseconds took) {
 
 class Metrics::Impl {
   public:
-    void request(const std::string& route, int status, double took_s) {
-        request_seconds.Add({{"route", route}}, bounds).Observe(took_s);
-        requests.Add({{"route", route}, {"status", std::to_string(status)}}).Increment();
-    }
-
-    void batch(std::size_t rows, const settle::Outcome& outcome, double took_s) {
-        settle_seconds.Observe(took_s);
-        const auto* problem = std::get_if<wire::Problem>(&outcome);
-        batches.Add({{"outcome", problem == nullptr ? "ok" : problem->code}}).Increment();
-        if (problem != nullptr) {
-            return;
-        }
-        const auto& waiting = std::get<wire::Ack>(outcome).quarantined;
-        const std::size_t quarantined_rows = std::min(waiting.size(), rows);
-        settled.Increment(static_cast<double>(rows - quarantined_rows));
-        quarantined.Increment(static_cast<double>(quarantined_rows));
-        for (const auto& one : waiting) {
-            by_code.Add({{"code", one.code}}).Increment();
-        }
+    prometheus::Family<prometheus::Counter>& add_counter(const char* name, const char* help) {
+        return prometheus::BuildCounter().Name(name).Help(help).Register(registry);
     }
 
     prometheus::Registry registry;
-    prometheus::Family<prometheus::Counter>& pours =
-        prometheus::BuildCounter()
-            .Name("tapline_pours_total")
-            .Help("Pours in answered batches. A pour that is sent again is counted again.")
-            .Register(registry);
+    prometheus::Family<prometheus::Counter>& pours = add_counter(
+        "tapline_pours_total",
+        "Pours in answered batches. A pour that is sent again is counted again."
+    );
     prometheus::Counter& settled = pours.Add({{"outcome", "settled"}});
     prometheus::Counter& quarantined = pours.Add({{"outcome", "quarantined"}});
     prometheus::Family<prometheus::Counter>& by_code =
-        prometheus::BuildCounter()
-            .Name("tapline_pours_quarantined_total")
-            .Help("Pours that went to quarantine, by code.")
-            .Register(registry);
+        add_counter("tapline_pours_quarantined_total", "Pours that went to quarantine, by code.");
     prometheus::Family<prometheus::Counter>& batches =
-        prometheus::BuildCounter()
-            .Name("tapline_batches_total")
-            .Help("Batches that reached the settler, by outcome.")
-            .Register(registry);
-    prometheus::Family<prometheus::Counter>& requests = prometheus::BuildCounter()
-                                                            .Name("tapline_requests_total")
-                                                            .Help("Requests answered by a route.")
-                                                            .Register(registry);
+        add_counter("tapline_batches_total", "Batches that reached the settler, by outcome.");
+    prometheus::Family<prometheus::Counter>& requests =
+        add_counter("tapline_requests_total", "Requests answered by a route.");
     prometheus::Family<prometheus::Histogram>& request_seconds =
         prometheus::BuildHistogram()
             .Name("tapline_request_seconds")
@@ -103,13 +77,27 @@ Metrics::Metrics() : impl_(std::make_unique<Impl>()) {}
 Metrics::~Metrics() = default;
 
 void Metrics::request(std::string_view route, int status, std::chrono::nanoseconds took) {
-    impl_->request(std::string(route), status, seconds(took));
+    const std::string name(route);
+    impl_->request_seconds.Add({{"route", name}}, bounds).Observe(seconds(took));
+    impl_->requests.Add({{"route", name}, {"status", std::to_string(status)}}).Increment();
 }
 
 void Metrics::batch(
     std::size_t rows, const settle::Outcome& outcome, std::chrono::nanoseconds took
 ) {
-    impl_->batch(rows, outcome, seconds(took));
+    impl_->settle_seconds.Observe(seconds(took));
+    const auto* problem = std::get_if<wire::Problem>(&outcome);
+    impl_->batches.Add({{"outcome", problem == nullptr ? "ok" : problem->code}}).Increment();
+    if (problem != nullptr) {
+        return;
+    }
+    const auto& waiting = std::get<wire::Ack>(outcome).quarantined;
+    const std::size_t quarantined_rows = std::min(waiting.size(), rows);
+    impl_->settled.Increment(static_cast<double>(rows - quarantined_rows));
+    impl_->quarantined.Increment(static_cast<double>(quarantined_rows));
+    for (const auto& one : waiting) {
+        impl_->by_code.Add({{"code", one.code}}).Increment();
+    }
 }
 
 std::string Metrics::text(const Moment& moment) const {

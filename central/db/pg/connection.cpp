@@ -49,15 +49,6 @@ libpq::Settings parse_settings(const std::string& url) {
     return std::move(*settings);
 }
 
-void add_unless_set(libpq::Settings& settings, std::string name, std::string value) {
-    for (const auto& setting : settings) {
-        if (setting.first == name) {
-            return;
-        }
-    }
-    settings.emplace_back(std::move(name), std::move(value));
-}
-
 bool has_several_hosts(const libpq::Settings& settings) {
     return std::any_of(settings.begin(), settings.end(), [](const auto& setting) {
         return setting.first.starts_with("host") && setting.second.find(',') != std::string::npos;
@@ -73,34 +64,25 @@ std::string escaped(const std::string& value) {
     return text;
 }
 
-void add_role(libpq::Settings& settings, const std::string& role) {
-    const std::string text = "-c role=" + escaped(role);
-    for (auto& setting : settings) {
-        if (setting.first == "options") {
-            setting.second += ' ' + text;
-            return;
-        }
-    }
-    settings.emplace_back("options", text);
-}
-
 libpq::Settings settings_of(const ConnectOptions& options) {
-    libpq::Settings settings = parse_settings(options.url);
+    const libpq::Settings given = parse_settings(options.url);
+    std::map<std::string, std::string> settings(given.begin(), given.end());
     if (!options.role.empty()) {
-        add_role(settings, options.role);
+        std::string& arguments = settings["options"];
+        arguments += (arguments.empty() ? "-c role=" : " -c role=") + escaped(options.role);
     }
-    add_unless_set(settings, "application_name", options.application_name);
-    add_unless_set(settings, "client_encoding", "UTF8");
-    add_unless_set(settings, "connect_timeout", std::to_string(options.connect_timeout.count()));
-    add_unless_set(settings, "tcp_user_timeout", std::to_string(options.tcp_user_timeout.count()));
-    add_unless_set(settings, "keepalives_idle", "10");
-    add_unless_set(settings, "keepalives_interval", "5");
-    add_unless_set(settings, "keepalives_count", "3");
-    if (has_several_hosts(settings)) {
+    settings.try_emplace("application_name", options.application_name);
+    settings.try_emplace("client_encoding", "UTF8");
+    settings.try_emplace("connect_timeout", std::to_string(options.connect_timeout.count()));
+    settings.try_emplace("tcp_user_timeout", std::to_string(options.tcp_user_timeout.count()));
+    settings.try_emplace("keepalives_idle", "10");
+    settings.try_emplace("keepalives_interval", "5");
+    settings.try_emplace("keepalives_count", "3");
+    if (has_several_hosts(given)) {
         // After a failover one of them is a standby, or will be.
-        add_unless_set(settings, "target_session_attrs", "read-write");
+        settings.try_emplace("target_session_attrs", "read-write");
     }
-    return settings;
+    return {settings.begin(), settings.end()};
 }
 
 }  // namespace

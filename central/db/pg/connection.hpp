@@ -54,8 +54,6 @@ class Connection {
 
     [[nodiscard]] const libpq::Handle& handle() const noexcept { return handle_; }
 
-    [[nodiscard]] const ConnectOptions& options() const noexcept { return options_; }
-
     [[nodiscard]] int backend_pid() const noexcept { return backend_pid_; }
 
   private:

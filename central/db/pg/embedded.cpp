@@ -16,6 +16,7 @@
 
 #include "central/db/pg/embedded_directory.hpp"
 #include "central/db/pg/session.hpp"
+#include "central/db/pg/url.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/files.hpp"
@@ -151,12 +152,7 @@ void EmbeddedServer::make_cluster() {
 }
 
 std::string EmbeddedServer::url_for(const std::string& name) const {
-    std::string host;
-    for (const char c : socket_.string()) {
-        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                           (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
-        host += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
+    const std::string host = percent_encoded(socket_.string());
     return fmt::format("postgresql://{}@{}:{}/{}", options_.superuser, host, port_, name);
 }
 

@@ -104,8 +104,4 @@ int Session::server_version() const noexcept {
     return connection_->client().server_version();
 }
 
-const std::string& Session::application_name() const noexcept {
-    return connection_->options().application_name;
-}
-
 }  // namespace tapline::pg

@@ -234,7 +234,6 @@ class Session {
     [[nodiscard]] bool is_pooled() const noexcept;
     /// 150004 for 15.4.
     [[nodiscard]] int server_version() const noexcept;
-    [[nodiscard]] const std::string& application_name() const noexcept;
 
     /// For the code in central/db/pg.
     [[nodiscard]] const std::shared_ptr<Connection>& connection() noexcept { return connection_; }

@@ -2,7 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
+#include <iomanip>
+#include <sstream>
 #include <string_view>
 #include <utility>
 
@@ -40,18 +41,9 @@ std::string without_driver(const std::string& text) {
     return text.substr(0, plus) + text.substr(scheme_end);
 }
 
-std::string percent_encoded(std::string_view text) {
-    static constexpr std::string_view unreserved =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
-    std::string encoded;
-    for (const char c : text) {
-        if (unreserved.find(c) != std::string_view::npos) {
-            encoded.push_back(c);
-        } else {
-            fmt::format_to(std::back_inserter(encoded), "%{:02X}", static_cast<unsigned char>(c));
-        }
-    }
-    return encoded;
+/// Quotes a value for a "key=value" string.
+std::string quoted_value(std::string_view text) {
+    return (std::ostringstream() << std::quoted(text, '\'')).str();
 }
 
 /// As libpq pairs them: one port is everybody's, an empty one is the default.
@@ -251,15 +243,18 @@ bool agrees(const DatabaseUrl& url, const DatabaseUrl& other, const Variables& v
 
 }  // namespace
 
-std::string quoted_value(std::string_view text) {
-    std::string quoted = "'";
+std::string percent_encoded(std::string_view text) {
+    static constexpr std::string_view unreserved =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
+    std::string encoded;
     for (const char c : text) {
-        if (c == '\'' || c == '\\') {
-            quoted.push_back('\\');
+        if (unreserved.find(c) != std::string_view::npos) {
+            encoded.push_back(c);
+        } else {
+            fmt::format_to(std::back_inserter(encoded), "%{:02X}", static_cast<unsigned char>(c));
         }
-        quoted.push_back(c);
     }
-    return quoted + "'";
+    return encoded;
 }
 
 DatabaseUrl parse_database_url(const std::string& text, const std::string& source) {

@@ -46,8 +46,8 @@ struct DatabaseUrl {
     const std::string& url, const std::string& host, const std::string& port
 );
 
-/// A value as it stands in a "key=value" string.
-[[nodiscard]] std::string quoted_value(std::string_view text);
+/// Encodes one part of a URI.
+[[nodiscard]] std::string percent_encoded(std::string_view text);
 
 struct ProgramUrl {
     std::string conninfo;  ///< "key=value", without secrets
