@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "common/error.hpp"
 
 namespace tapline::revision {
@@ -15,16 +17,16 @@ class VersionTableError : public Error {
     using Error::Error;
 };
 
-/// An error in one statement of a revision. Its message is "FILE line N: <cause>".
+/// An error in one statement of a revision. `format` lays out the file, line and cause.
 class StatementError : public Error {
   public:
     StatementError(
-        const std::string& file, int line, const Error& cause, const char* separator = ": "
+        const std::string& file, int line, const Error& cause, const char* format = "{} line {}: {}"
     )
         : Error(
               cause.kind(),
               cause.code(),
-              file + " line " + std::to_string(line) + separator + cause.what(),
+              fmt::format(fmt::runtime(format), file, line, cause.what()),
               cause.hint(),
               cause.sqlstate()
           ),

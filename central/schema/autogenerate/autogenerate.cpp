@@ -233,7 +233,7 @@ class Autogeneration {
             if (!in_draft) {
                 throw;
             }
-            result.failure = TrialFailure{error.file(), error.line(), error.cause()};
+            result.failure = error;
         }
         return result;
     }

@@ -1,13 +1,11 @@
 #include "central/schema/autogenerate/finish.hpp"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include <fmt/format.h>
 
 #include "central/schema/autogenerate/builder.hpp"
 #include "central/schema/lint/lint.hpp"
-#include "common/error.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::draft {
@@ -77,18 +75,17 @@ std::size_t item_at(const DraftFile& file, int line, std::size_t none) {
     return next == file.page.lines.begin() ? none : std::prev(next)->second;
 }
 
-/// "FILE:LINE: …", as lint says what PostgreSQL can't read.
-bool propose_unreadable(
-    std::vector<Item>& items, const std::vector<DraftFile>& files, const std::string& what
+/// Turns the item that caused the error into a proposal. Returns false if no written item did.
+bool propose_failed_item(
+    std::vector<Item>& items,
+    const std::vector<DraftFile>& files,
+    const revision::StatementError& error,
+    const std::string& prefix
 ) {
     for (const DraftFile& file : files) {
-        if (!what.starts_with(file.file.name + ":")) {
-            continue;
-        }
-        const std::string rest = what.substr(file.file.name.size() + 1);
-        const std::size_t item = item_at(file, std::atoi(rest.c_str()), items.size());
-        if (item < items.size() && !items[item].proposed()) {
-            items[item].decide = "PostgreSQL can't read the drafted SQL: " + rest;
+        const std::size_t item = item_at(file, error.line(), items.size());
+        if (file.file.name == error.file() && item < items.size() && !items[item].proposed()) {
+            items[item].decide = prefix + error.cause();
             return true;
         }
     }
@@ -105,8 +102,10 @@ bool propose_hazards(
         lint::Report report;
         try {
             report = lint::lint_revision(known, file.read);
-        } catch (const Error& error) {
-            if (error.code() != "sql_syntax" || !propose_unreadable(items, files, error.what())) {
+        } catch (const revision::StatementError& error) {
+            const auto prefix =
+                fmt::format("PostgreSQL can't read the drafted SQL: {}: ", error.line());
+            if (error.code() != "sql_syntax" || !propose_failed_item(items, files, error, prefix)) {
                 throw;
             }
             return true;
@@ -132,26 +131,18 @@ bool propose_hazards(
 }
 
 void propose_failure(
-    std::vector<Item>& items, const std::vector<DraftFile>& files, const TrialFailure& failure
+    std::vector<Item>& items,
+    const std::vector<DraftFile>& files,
+    const revision::StatementError& error
 ) {
-    for (const DraftFile& file : files) {
-        if (file.file.name != failure.file) {
-            continue;
-        }
-        const std::size_t item = item_at(file, failure.line, items.size());
-        if (item < items.size() && !items[item].proposed()) {
-            items[item].decide = "it didn't run in the draft's trial: " + failure.message;
-            return;
-        }
+    if (!propose_failed_item(items, files, error, "it didn't run in the draft's trial: ")) {
+        throw Error(
+            ErrorKind::bug,
+            "draft",
+            fmt::format("the draft doesn't run: {}", error.what()),
+            "nothing was written; report this to tapline's developers"
+        );
     }
-    throw Error(
-        ErrorKind::bug,
-        "draft",
-        fmt::format(
-            "the draft doesn't run: {} line {}: {}", failure.file, failure.line, failure.message
-        ),
-        "nothing was written; report this to tapline's developers"
-    );
 }
 
 /// What the files leave different and no proposal names: told, whatever the reason.

@@ -9,6 +9,7 @@
 
 #include "central/schema/autogenerate/pages.hpp"
 #include "common/revision/compose.hpp"
+#include "common/revision/errors.hpp"
 
 namespace tapline::draft {
 
@@ -24,14 +25,8 @@ struct Draft {
     std::vector<DraftFile> files;  ///< in the order in which they revise each other
 };
 
-struct TrialFailure {
-    std::string file;
-    int line = 0;
-    std::string message;
-};
-
 struct Trial {
-    std::optional<TrialFailure> failure;
+    std::optional<revision::StatementError> failure;
     std::vector<catalog::Finding> left;  ///< between what the files make and what is wanted
 };
 

@@ -11,6 +11,7 @@
 #include "central/schema/lint/statement.hpp"
 #include "central/schema/lint/transaction.hpp"
 #include "common/error.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::lint {
@@ -102,17 +103,14 @@ void SectionLint::check_syntax() {
         const Tree tree = Tree::parse(sql::bind_keys(each.text));
         const auto& problem = tree.problem();
         if (problem) {
-            throw Error(
+            const Error cause(
                 ErrorKind::usage,
                 "sql_syntax",
-                fmt::format(
-                    "{}:{}: {}",
-                    context_.file,
-                    each.line + line_of(each.text, problem->offset),
-                    problem->message
-                ),
+                problem->message,
                 "correct the statement; lint uses the grammar of PostgreSQL 15"
             );
+            const int line = each.line + line_of(each.text, problem->offset);
+            throw revision::StatementError(context_.file, line, cause, "{}:{}: {}");
         }
         auto& remakes = remakes_.emplace_back();
         for (const Node node : tree.statements()) {

@@ -72,7 +72,7 @@ void refuse_cluster_wide(pg::Session& session, const Revision& revision, Directi
             "take that statement out of the revision: roles and their rights on databases are set "
             "up by hand, or with `tapline-central grants`"
         );
-        throw StatementError(revision.file, statement.line, cause, " ");
+        throw StatementError(revision.file, statement.line, cause, "{} line {} {}");
     }
 }
 
