@@ -33,11 +33,7 @@ std::string read_text(const fs::path& path) {
 }
 
 std::string doubled_percents(const std::string& text) {
-    std::string result;
-    for (const char c : text) {
-        result += c == '%' ? "%%" : std::string(1, c);
-    }
-    return result;
+    return joined(split_at(text, '%'), "%%");
 }
 
 /// "postgresql+psycopg" of a URL for PostgreSQL, else nothing.
@@ -352,7 +348,7 @@ std::string Project::downgrade(const AlembicRevision& revision) const {
 
 std::filesystem::path find_program(const std::string& text) {
     const auto runs = [](const fs::path& file) {
-        return access(file.c_str(), X_OK) == 0 && !fs::is_directory(file);
+        return ::access(file.c_str(), X_OK) == 0 && !fs::is_directory(file);
     };
     if (text.find('/') != std::string::npos) {
         if (runs(text)) {

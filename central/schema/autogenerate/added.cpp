@@ -29,11 +29,6 @@ void add_extension(Builder& builder, const std::string& object) {
 
 }  // namespace
 
-std::string value_of(const catalog::Attributes& attributes, const std::string& name) {
-    const auto found = attributes.find(name);
-    return found == attributes.end() ? std::string() : found->second;
-}
-
 std::string spoken(const Word& word) {
     if (word.part_kind == "column") {
         return "COLUMN " + word.sql() + "." + identifier(word.part);
@@ -49,18 +44,6 @@ std::string spoken(const Word& word) {
         return "OPERATOR " + word.rest;
     }
     return upper_case(word.kind) + " " + word.sql() + (routine ? "(" + word.arguments + ")" : "");
-}
-
-std::set<std::string> attribute_names(
-    const catalog::Attributes& expected, const catalog::Attributes& found
-) {
-    std::set<std::string> names;
-    for (const catalog::Attributes* side : {&expected, &found}) {
-        for (const auto& [name, value] : *side) {
-            names.insert(name);
-        }
-    }
-    return names;
 }
 
 std::string bare_definition(const catalog::Attributes& attributes) {

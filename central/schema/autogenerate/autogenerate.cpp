@@ -22,17 +22,13 @@ namespace {
 using revision::LineageName;
 
 catalog::Catalog part_of(catalog::Catalog whole, LineageName name) {
-    catalog::Parts parts = catalog::split(std::move(whole));
-    catalog::Catalog part = std::move(name == LineageName::tapline ? parts.tapline : parts.app);
+    catalog::Catalog part = std::move(catalog::split(std::move(whole)).of(name));
     drop_own_objects(part.objects);
     return part;
 }
 
 revision::RunOptions quiet(const pg::ConnectOptions& connect) {
-    revision::RunOptions options;
-    options.connect = connect;
-    options.discard_rows = true;
-    return options;
+    return {.connect = connect, .discard_rows = true};
 }
 
 std::string shown_ids(const std::vector<std::string>& ids) {

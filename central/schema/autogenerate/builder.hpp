@@ -54,17 +54,12 @@ class Builder {
     std::map<std::string, std::vector<std::string>> parts_;
 };
 
-/// "" for what isn't there.
-[[nodiscard]] std::string value_of(const catalog::Attributes& attributes, const std::string& name);
+using catalog::attribute_names;
+using catalog::value_of;
 
 /// "TABLE public.pours", "COLUMN public.pours.x", "TRIGGER t ON public.pours": what COMMENT ON and
 /// the like call it. relation: the kind of the relation that a trigger is on.
 [[nodiscard]] std::string spoken(const Word& word);
-
-/// The names of the attributes that either side has.
-[[nodiscard]] std::set<std::string> attribute_names(
-    const catalog::Attributes& expected, const catalog::Attributes& found
-);
 
 /// The attribute "definition" without the semicolon at its end.
 [[nodiscard]] std::string bare_definition(const catalog::Attributes& attributes);

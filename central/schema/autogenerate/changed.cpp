@@ -30,24 +30,16 @@ struct Differences {
     }
 };
 
-void put_property(Builder& builder, const Differences& d, std::string up, std::string down) {
-    Item item{.object = d.object, .rank = Rank::property};
-    item.up = std::move(up);
-    item.down = std::move(down);
-    builder.put(std::move(item));
-}
-
 void change_comment(Builder& builder, Differences& d) {
     if (!d.found.contains("comment")) {
         return;
     }
     const std::string old = value_of(d.expected, "comment");
     const std::string head = "COMMENT ON " + spoken(d.word) + " IS ";
-    put_property(
-        builder,
-        d,
-        head + literal(d.found.at("comment")) + ";",
-        head + (d.expected.contains("comment") ? literal(old) : "NULL") + ";"
+    builder.put(
+        {.object = d.object,
+         .up = head + literal(d.found.at("comment")) + ";",
+         .down = head + (d.expected.contains("comment") ? literal(old) : "NULL") + ";"}
     );
     d.done("comment");
 }
@@ -60,7 +52,9 @@ void change_privileges(Builder& builder, Differences& d) {
         grants_on(d.word, value_of(d.expected, "privileges"), value_of(d.found, "privileges"));
     if (!grants.give.empty()) {
         std::vector<std::string> back(grants.back.rbegin(), grants.back.rend());
-        put_property(builder, d, joined(grants.give, "\n"), joined(back, "\n"));
+        builder.put(
+            {.object = d.object, .up = joined(grants.give, "\n"), .down = joined(back, "\n")}
+        );
     }
     if (!grants.proposed.empty()) {
         builder.propose(
@@ -136,8 +130,10 @@ void change_default(Builder& builder, Differences& d) {
         return;
     }
     const std::string head = alter_column(d.word);
-    put_property(
-        builder, d, head + "SET DEFAULT " + d.found.at("default") + ";", head + "DROP DEFAULT;"
+    builder.put(
+        {.object = d.object,
+         .up = head + "SET DEFAULT " + d.found.at("default") + ";",
+         .down = head + "DROP DEFAULT;"}
     );
     d.done("default");
     for (const std::string& part : builder.parts_of(d.object)) {
@@ -147,6 +143,9 @@ void change_default(Builder& builder, Differences& d) {
         }
     }
 }
+
+constexpr const char* unsupported_change =
+    "drafts can't make this change: check that it is intended, and write the SQL by hand";
 
 struct Proposal {
     std::string up;
@@ -192,10 +191,7 @@ Proposal propose_column(const Differences& d) {
         );
     }
     if (decide.empty()) {
-        return {
-            "",
-            "",
-            "drafts can't make this change: check that it is intended, and write the SQL by hand"};
+        return {"", "", unsupported_change};
     }
     return {joined(up, "\n"), joined(down, "\n"), joined(decide, "; ")};
 }
@@ -260,10 +256,7 @@ Proposal propose_anything(Builder& builder, const Differences& d) {
             "the index's definition changes: build the new index CONCURRENTLY under another name, "
             "then drop the old one"};
     }
-    return {
-        "",
-        "",
-        "drafts can't make this change: check that it is intended, and write the SQL by hand"};
+    return {"", "", unsupported_change};
 }
 
 std::string difference_text(const Differences& d) {

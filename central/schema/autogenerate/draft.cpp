@@ -93,9 +93,7 @@ bool Builder::gets_keys(const std::string& table) const {
 }
 
 bool Builder::covers(const std::string& object) const {
-    return std::any_of(items.begin(), items.end(), [&](const Item& item) {
-        return item.object == object;
-    });
+    return std::ranges::find(items, object, &Item::object) != items.end();
 }
 
 Item& Builder::put(Item item) {

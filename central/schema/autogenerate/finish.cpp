@@ -19,28 +19,15 @@ std::string message_of(const std::string& message, Stage stage, bool only) {
     return fmt::format("{} ({})", message, to_string(stage));
 }
 
-/// Ids stay the same from one attempt to the next.
-class Ids {
-  public:
-    explicit Ids(const FinishOptions& options) : options_(options), ids_{options.first.id} {}
-
-    const std::string& at(std::size_t index) {
-        while (ids_.size() <= index) {
-            ids_.push_back(options_.fresh_id());
-        }
-        return ids_[index];
-    }
-
-  private:
-    const FinishOptions& options_;
-    std::vector<std::string> ids_;
-};
-
+/// Extends `ids` as needed, so that they stay the same from one attempt to the next.
 std::vector<DraftFile> compose(
-    const std::vector<Item>& items, const FinishOptions& options, Ids& ids
+    const std::vector<Item>& items, const FinishOptions& options, std::vector<std::string>& ids
 ) {
     std::vector<DraftFile> files;
     std::vector<Page> pages = pages_of(items);
+    while (ids.size() < pages.size()) {
+        ids.push_back(options.fresh_id());
+    }
     for (std::size_t i = 0; i < pages.size(); ++i) {
         DraftFile file;
         file.page = std::move(pages[i]);
@@ -178,7 +165,7 @@ bool propose_left(std::vector<Item>& items, const std::vector<catalog::Finding>&
 }  // namespace
 
 Draft finish(const Sides& sides, std::vector<Item> items, const FinishOptions& options) {
-    Ids ids(options);
+    std::vector<std::string> ids{options.first.id};
     bool told = false;
     while (true) {
         std::vector<DraftFile> files = compose(items, options, ids);

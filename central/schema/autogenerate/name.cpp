@@ -50,32 +50,12 @@ constexpr std::array<std::string_view, 29> kinds{
 constexpr std::array<std::string_view, 6> without_schema{
     "extension", "schema", "publication", "event trigger", "server", "foreign-data wrapper"};
 
-std::string take_identifier(std::string_view& text) {
-    std::string name;
-    if (!text.starts_with('"')) {
-        const std::size_t end = text.find_first_of(" .(");
-        name = text.substr(0, end);
-        text.remove_prefix(std::min(end, text.size()));
-        return name;
-    }
-    text.remove_prefix(1);
-    while (!text.empty()) {
-        const char c = text.front();
-        text.remove_prefix(1);
-        if (c == '"' && !take_prefix(text, "\"")) {
-            break;
-        }
-        name += c;
-    }
-    return name;
-}
-
 void take_qualified(std::string_view& text, Word& word) {
     word.schema = "public";
-    word.name = take_identifier(text);
+    word.name = catalog::take_identifier(text);
     if (take_prefix(text, ".")) {
         word.schema = std::move(word.name);
-        word.name = take_identifier(text);
+        word.name = catalog::take_identifier(text);
     }
 }
 
@@ -127,20 +107,20 @@ Word read_word(std::string_view object) {
     if (word.kind == "trigger" || word.kind == "rule" || word.kind == "policy") {
         word.part_kind = std::move(word.kind);
         word.kind.clear();
-        word.part = take_identifier(text);
+        word.part = catalog::take_identifier(text);
         take_prefix(text, " on ");
         take_qualified(text, word);
         return word;
     }
     if (has_item(without_schema, word.kind)) {
-        word.name = take_identifier(text);
+        word.name = catalog::take_identifier(text);
         return word;
     }
     take_qualified(text, word);
     for (const char* part : {"column", "constraint"}) {
         if (take_prefix(text, fmt::format(" {} ", part))) {
             word.part_kind = part;
-            word.part = take_identifier(text);
+            word.part = catalog::take_identifier(text);
         }
     }
     if (text.starts_with('(') && text.ends_with(')')) {
@@ -156,19 +136,15 @@ std::string identifier(std::string_view name) {
 
 std::string literal(std::string_view text) {
     const bool escaped = has_control(text);
-    std::string quoted = escaped ? "E'" : "'";
+    std::string body;
     for (const char c : text) {
-        if (escaped && (c == '\\' || (static_cast<unsigned char>(c) < 0x20 && c != '\n'))) {
-            quoted += c == '\\' ? std::string("\\\\")
-                                : fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
-            continue;
-        }
-        quoted += c;
-        if (c == '\'') {
-            quoted += c;
+        if (escaped && static_cast<unsigned char>(c) < 0x20 && c != '\n') {
+            body += fmt::format("\\x{:02x}", static_cast<unsigned char>(c));
+        } else {
+            body.append(c == '\\' ? 2 : 1, c);
         }
     }
-    return quoted + "'";
+    return (escaped ? "E" : "") + quote_sql(body, '\'');
 }
 
 std::string body_literal(std::string_view text) {

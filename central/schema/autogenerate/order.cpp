@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 
 #include "central/schema/autogenerate/draft.hpp"
+#include "central/schema/catalog/names.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
@@ -24,94 +26,73 @@ bool is_word(char c) noexcept {
            c == '$' || static_cast<unsigned char>(c) >= 0x80;
 }
 
-/// The identifier at `at`, which moves behind it; empty where there is none.
-std::string take_word(std::string_view text, std::size_t& at) {
-    std::string word;
-    if (text[at] == '"') {
-        for (++at; at < text.size(); ++at) {
-            if (text[at] == '"' && (at + 1 == text.size() || text[at + 1] != '"')) {
-                ++at;
-                break;
-            }
-            at += text[at] == '"' ? 1U : 0U;
-            word += text[at];
-        }
-        return word;
+/// Removes the identifier at the front of the text; returns "" if there is none.
+std::string take_word(std::string_view& text) {
+    if (text.starts_with('"')) {
+        return catalog::take_identifier(text);
     }
-    while (at < text.size() && is_word(text[at])) {
-        word += text[at++];
-    }
+    std::string word(text.begin(), std::ranges::find_if_not(text, is_word));
+    text.remove_prefix(word.size());
     return word;
 }
 
 Mentions mentions_in(std::string_view text) {
     Mentions mentions;
     std::string before;
-    for (std::size_t at = 0; at < text.size();) {
-        std::string word = take_word(text, at);
+    while (!text.empty()) {
+        std::string word = take_word(text);
         if (word.empty()) {
             before.clear();
-            at += at < text.size() ? 1U : 0U;
+            text.remove_prefix(text.empty() ? 0 : 1);
             continue;
         }
         if (!before.empty()) {
             mentions.qualified.emplace(before, word);
         }
         mentions.words.insert(word);
-        const bool dot = at < text.size() && text[at] == '.';
-        before = dot ? std::move(word) : std::string();
-        at += dot ? 1U : 0U;
+        before = take_prefix(text, ".") ? std::move(word) : std::string();
     }
     return mentions;
 }
 
 /// Of each item, the indices of those that it needs.
-class Needs {
-  public:
-    explicit Needs(const std::vector<Item>& items) : needs_(items.size()) {
-        std::map<Name, std::vector<std::size_t>> makers;
-        std::map<Name, std::vector<std::size_t>> columns;
-        for (std::size_t i = 0; i < items.size(); ++i) {
-            for (const Name& name : items[i].provides) {
-                makers[name].push_back(i);
-            }
-            if (!items[i].column.empty()) {
-                columns[items[i].table].push_back(i);
-            }
+using Needs = std::vector<std::set<std::size_t>>;
+
+Needs find_needs(const std::vector<Item>& items) {
+    Needs needs(items.size());
+    std::map<Name, std::vector<std::size_t>> makers;
+    std::map<Name, std::vector<std::size_t>> columns;
+    for (std::size_t i = 0; i < items.size(); ++i) {
+        for (const Name& name : items[i].provides) {
+            makers[name].push_back(i);
         }
-        for (std::size_t i = 0; i < items.size(); ++i) {
-            const Mentions mentions = mentions_in(items[i].up);
-            for (const Name& name : mentions.qualified) {
-                for (const std::size_t maker : makers[name]) {
-                    add(i, maker);
-                }
-                for (const std::size_t maker : columns[name]) {
-                    if (mentions.words.contains(items[maker].column)) {
-                        add(i, maker);
-                    }
-                }
-            }
+        if (!items[i].column.empty()) {
+            columns[items[i].table].push_back(i);
         }
     }
-
-    [[nodiscard]] const std::set<std::size_t>& of(std::size_t item) const { return needs_[item]; }
-
-  private:
-    void add(std::size_t item, std::size_t maker) {
-        if (item != maker) {
-            needs_[item].insert(maker);
+    for (std::size_t i = 0; i < items.size(); ++i) {
+        const Mentions mentions = mentions_in(items[i].up);
+        for (const Name& name : mentions.qualified) {
+            for (const std::size_t maker : makers[name]) {
+                needs[i].insert(maker);
+            }
+            for (const std::size_t maker : columns[name]) {
+                if (mentions.words.contains(items[maker].column)) {
+                    needs[i].insert(maker);
+                }
+            }
         }
+        needs[i].erase(i);
     }
-
-    std::vector<std::set<std::size_t>> needs_;
-};
+    return needs;
+}
 
 /// A proposal runs nothing, so what stands on it can't be written out either.
 void propose_dependents(std::vector<Item>& items, const Needs& needs) {
     for (bool again = true; again;) {
         again = false;
         for (std::size_t i = 0; i < items.size(); ++i) {
-            for (const std::size_t maker : needs.of(i)) {
+            for (const std::size_t maker : needs[i]) {
                 // Only what makes something holds others up: a proposed comment doesn't.
                 const bool makes = !items[maker].provides.empty() || !items[maker].column.empty();
                 if (!items[i].proposed() && items[maker].proposed() && makes) {
@@ -144,12 +125,8 @@ void propose_later_steps(std::vector<Item>& items) {
 }  // namespace
 
 void put_in_order(std::vector<Item>& items) {
-    const Needs needs(items);
-    const auto proposals = [&items] {
-        return std::count_if(items.begin(), items.end(), [](const Item& each) {
-            return each.proposed();
-        });
-    };
+    const Needs needs = find_needs(items);
+    const auto proposals = [&items] { return std::ranges::count_if(items, &Item::proposed); };
     for (auto before = proposals() - 1; before != proposals();) {
         before = proposals();
         propose_later_steps(items);
@@ -167,7 +144,7 @@ void put_in_order(std::vector<Item>& items) {
     std::set<std::size_t> done;
     while (!left.empty()) {
         auto next = std::find_if(left.begin(), left.end(), [&](std::size_t each) {
-            const std::set<std::size_t>& wanted = needs.of(each);
+            const std::set<std::size_t>& wanted = needs[each];
             return std::all_of(wanted.begin(), wanted.end(), [&](std::size_t maker) {
                 return done.contains(maker) || items[maker].stage > items[each].stage;
             });
@@ -184,11 +161,9 @@ void put_in_order(std::vector<Item>& items) {
         Item& item = sorted.back();
         // Goes with its container, unless something that it needs has to go before that.
         bool waits = false;
-        for (const std::size_t maker : needs.of(each)) {
+        for (const std::size_t maker : needs[each]) {
             const auto at = [&](const std::string& object) {
-                return std::find_if(sorted.begin(), sorted.end(), [&](const Item& one) {
-                    return one.object == object;
-                });
+                return std::ranges::find(sorted, object, &Item::object);
             };
             waits = waits || at(items[maker].object) > at(item.container);
         }

@@ -2,6 +2,21 @@
 
 namespace tapline::catalog {
 
+std::string value_of(const Attributes& attributes, const std::string& name) {
+    const auto found = attributes.find(name);
+    return found == attributes.end() ? std::string() : found->second;
+}
+
+std::set<std::string> attribute_names(const Attributes& expected, const Attributes& found) {
+    std::set<std::string> names;
+    for (const Attributes* side : {&expected, &found}) {
+        for (const auto& [name, value] : *side) {
+            names.insert(name);
+        }
+    }
+    return names;
+}
+
 Parts split(Catalog whole) {
     Parts parts;
     parts.tapline = {whole.server_major, whole.owners, {}};

@@ -3,13 +3,24 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
+
+#include "central/schema/revision/lineage_set.hpp"
 
 namespace tapline::catalog {
 
 /// By name ("type", "not null", "definition"), in PostgreSQL's own words. What is at its default
 /// isn't there.
 using Attributes = std::map<std::string, std::string>;
+
+/// "" for what isn't there.
+[[nodiscard]] std::string value_of(const Attributes& attributes, const std::string& name);
+
+/// The names of the attributes that either side has.
+[[nodiscard]] std::set<std::string> attribute_names(
+    const Attributes& expected, const Attributes& found
+);
 
 struct Object {
     Attributes attributes;
@@ -43,6 +54,10 @@ struct Catalog {
 struct Parts {
     Catalog app;
     Catalog tapline;
+
+    [[nodiscard]] Catalog& of(revision::LineageName name) {
+        return name == revision::LineageName::app ? app : tapline;
+    }
 };
 
 [[nodiscard]] Parts split(Catalog whole);

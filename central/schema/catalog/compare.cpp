@@ -80,14 +80,7 @@ Findings all_differences(const Objects& expected, const Objects& found) {
 }
 
 std::set<std::string> attributes_of(const Finding& finding) {
-    std::set<std::string> names;
-    for (const auto& [name, value] : finding.expected) {
-        names.insert(name);
-    }
-    for (const auto& [name, value] : finding.found) {
-        names.insert(name);
-    }
-    return names;
+    return attribute_names(finding.expected, finding.found);
 }
 
 /// Adding a table adds its columns; making a column an identity makes its sequence.

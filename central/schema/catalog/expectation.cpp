@@ -20,16 +20,6 @@ namespace {
 
 using revision::LineageName;
 
-Catalog& part_of(Parts& parts, LineageName lineage) {
-    return lineage == LineageName::tapline ? parts.tapline : parts.app;
-}
-
-revision::RunOptions quiet(const pg::ConnectOptions& connect) {
-    revision::RunOptions options;
-    options.connect = connect;
-    return options;
-}
-
 bool at_base(const revision::AppliedHeads& heads) {
     return std::all_of(heads.begin(), heads.end(), [](const auto& ids) { return ids.empty(); });
 }
@@ -75,15 +65,15 @@ Catalog build_expected(
     // First, because one runner at a time works on a database.
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (beside_own_tables(i)) {
-            revision::begin_with_own_tables(quiet(scratch.connect()), heads[i].front());
+            revision::begin_with_own_tables({.connect = scratch.connect()}, heads[i].front());
         }
     }
     if (!own_tables && set.front().name == LineageName::tapline) {
         // Our triggers need the bar's tables, even though those aren't compared.
         const revision::LineageSet app = revision::load_lineages({std::nullopt, LineageName::app});
-        revision::Runner(app, quiet(scratch.connect())).upgrade("heads");
+        revision::Runner(app, {.connect = scratch.connect()}).upgrade("heads");
     }
-    revision::Runner runner(set, quiet(scratch.connect()));
+    revision::Runner runner(set, {.connect = scratch.connect()});
     for (std::size_t i = 0; i < set.size(); ++i) {
         for (const std::string& id : heads[i]) {
             if (!beside_own_tables(i)) {
@@ -106,9 +96,7 @@ std::vector<Snapshot> make_snapshots(
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (!heads[i].empty()) {
             snapshots.push_back(
-                {std::string(to_string(set[i].name)),
-                 heads[i],
-                 std::move(part_of(parts, set[i].name))}
+                {std::string(to_string(set[i].name)), heads[i], std::move(parts.of(set[i].name))}
             );
         }
     }
@@ -116,7 +104,7 @@ std::vector<Snapshot> make_snapshots(
 }
 
 std::vector<Finding> check_database(const revision::LineageSet& set, const CheckOptions& options) {
-    revision::Runner runner(set, quiet(options.connect));
+    revision::Runner runner(set, {.connect = options.connect});
     const revision::AppliedHeads heads = options.heads ? *options.heads : runner.applied();
     if (at_base(heads)) {
         throw revision::VersionTableError(
@@ -159,9 +147,9 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
             if (!built) {
                 built = split(build_expected(set, heads, options.connect));
             }
-            snapshot = Snapshot{{}, {}, part_of(*built, name)};
+            snapshot = Snapshot{{}, {}, built->of(name)};
         }
-        Catalog& found = part_of(live, name);
+        Catalog& found = live.of(name);
         ignore_maintenance(snapshot->catalog, found);
         if (options.look) {
             options.look(snapshot->catalog, found);
@@ -188,7 +176,7 @@ std::vector<Finding> left_behind(
 ) {
     const LineageName name = set[index].name;
     Parts live = split(read_catalog(options.connect));
-    const Catalog& found = part_of(live, name);
+    const Catalog& found = live.of(name);
     std::vector<Finding> there = compare(nothing_made(found), found);
     std::erase_if(there, [](const Finding& finding) {
         return is_bookkeeping(finding) || finding.object.starts_with("schema ") ||
@@ -202,7 +190,7 @@ std::vector<Finding> left_behind(
     std::optional<Snapshot> made = find_snapshot(options.directory, name, heads[index]);
     if (!made || !made->is_for(found.server_major)) {
         Parts built = split(build_expected(set, heads, options.connect));
-        made = Snapshot{{}, {}, std::move(part_of(built, name))};
+        made = Snapshot{{}, {}, std::move(built.of(name))};
     }
     // With a directory of other files the bar's tables are still the bar's.
     const revision::LineageSet ours = revision::load_lineages({std::nullopt, name});

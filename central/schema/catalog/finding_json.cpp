@@ -65,9 +65,7 @@ std::string findings_text(const std::vector<Finding>& findings) {
         if (finding.change != Change::changed) {
             continue;
         }
-        Attributes names = finding.expected;
-        names.insert(finding.found.begin(), finding.found.end());
-        for (const auto& [name, value] : names) {
+        for (const std::string& name : attribute_names(finding.expected, finding.found)) {
             text += fmt::format(
                 "         {}: expected {}\n         {:>{}}  found {}\n",
                 name,

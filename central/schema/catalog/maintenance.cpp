@@ -1,7 +1,6 @@
 #include "central/schema/catalog/maintenance.hpp"
 
 #include <set>
-#include <string_view>
 
 #include "central/schema/catalog/default_value.hpp"
 #include "central/schema/catalog/names.hpp"
@@ -10,25 +9,23 @@ namespace tapline::catalog {
 
 namespace {
 
-std::string_view value_of(const Object& object, const char* attribute) {
-    const auto found = object.attributes.find(attribute);
-    return found == object.attributes.end() ? std::string_view() : found->second;
-}
-
 /// Jobs rotate range and list partitions. DEFAULT and hash partitions are part of the design.
 bool is_rolling(const Object& table) {
-    const std::string_view bound = value_of(table, "partition bound");
+    const std::string bound = value_of(table.attributes, "partition bound");
     return bound.starts_with("FOR VALUES FROM ") || bound.starts_with("FOR VALUES IN ");
 }
 
 /// Whether a partition that only `side` has hangs below a table that both have.
 bool is_rotated_partition(const Object& table, const Objects& side, const Objects& other) {
     for (const Object* at = &table; is_rolling(*at);) {
-        const std::string parent = "table " + without_public(value_of(*at, "partition of"));
+        const std::string parent =
+            "table " + without_public(value_of(at->attributes, "partition of"));
         const auto parent_entry = side.find(parent);
         if (parent_entry == side.end() ||
-            value_of(*at, "owner") != value_of(parent_entry->second, "owner") ||
-            value_of(*at, "persistence") != value_of(parent_entry->second, "persistence")) {
+            value_of(at->attributes, "owner") !=
+                value_of(parent_entry->second.attributes, "owner") ||
+            value_of(at->attributes, "persistence") !=
+                value_of(parent_entry->second.attributes, "persistence")) {
             return false;
         }
         if (other.contains(parent)) {
@@ -65,10 +62,12 @@ void drop_partitions(Objects& side, const Objects& other) {
 
 /// Compares two columns or two domains.
 bool has_same_default(const Object& object, const Object& other) {
-    const std::string_view type = value_of(object, "type");
-    return !type.empty() && type == value_of(other, "type") &&
+    const std::string type = value_of(object.attributes, "type");
+    return !type.empty() && type == value_of(other.attributes, "type") &&
            object.attributes.contains("default") && other.attributes.contains("default") &&
-           same_default(type, value_of(object, "default"), value_of(other, "default"));
+           same_default(
+               type, value_of(object.attributes, "default"), value_of(other.attributes, "default")
+           );
 }
 
 }  // namespace

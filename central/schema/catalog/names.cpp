@@ -29,6 +29,26 @@ std::string qualified(std::string_view schema, std::string_view name) {
     return quoted(schema) + "." + quoted(name);
 }
 
+std::string take_identifier(std::string_view& text, std::string_view ends) {
+    std::string name;
+    if (!text.starts_with('"')) {
+        const std::size_t end = text.find_first_of(ends);
+        name = text.substr(0, end);
+        text.remove_prefix(std::min(end, text.size()));
+        return name;
+    }
+    text.remove_prefix(1);
+    while (!text.empty()) {
+        const char c = text.front();
+        text.remove_prefix(1);
+        if (c == '"' && !take_prefix(text, "\"")) {
+            break;
+        }
+        name += c;
+    }
+    return name;
+}
+
 std::string without_public(std::string_view types) {
     std::string text;
     while (!types.empty()) {

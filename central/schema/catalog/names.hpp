@@ -13,6 +13,9 @@ namespace tapline::catalog {
 /// "pours", "tapline.receipt"; an empty schema and `public` are left out.
 [[nodiscard]] std::string qualified(std::string_view schema, std::string_view name);
 
+/// Removes a name from the front of the text and unquotes it. A plain name stops at any of `ends`.
+[[nodiscard]] std::string take_identifier(std::string_view& text, std::string_view ends = " .(");
+
 /// "public.mood, integer" as PostgreSQL prints types -> "mood, integer".
 [[nodiscard]] std::string without_public(std::string_view types);
 

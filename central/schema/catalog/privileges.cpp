@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/catalog/names.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::catalog {
@@ -45,31 +46,6 @@ std::string word_of(char letter) {
     return std::string("privilege ") + letter;
 }
 
-/// Takes the grantee off the front of an item; it is quoted when it isn't plain.
-std::string take_grantee(std::string_view& item) {
-    std::string name;
-    if (!item.starts_with('"')) {
-        const std::size_t end = item.find('=');
-        name = item.substr(0, end);
-        item.remove_prefix(end == std::string_view::npos ? item.size() : end + 1);
-        return name;
-    }
-    item.remove_prefix(1);
-    while (!item.empty()) {
-        const char c = item.front();
-        item.remove_prefix(1);
-        if (c == '"') {
-            if (!item.starts_with('"')) {
-                break;
-            }
-            item.remove_prefix(1);
-        }
-        name += c;
-    }
-    item.remove_prefix(item.empty() ? 0 : 1);
-    return name;
-}
-
 using Grants = std::map<std::string, std::set<std::string>>;
 
 Grants parse(std::string_view acl, std::string_view owner) {
@@ -78,7 +54,8 @@ Grants parse(std::string_view acl, std::string_view owner) {
         const std::size_t end = acl.find('\n');
         std::string_view item = acl.substr(0, end);
         acl.remove_prefix(end == std::string_view::npos ? acl.size() : end + 1);
-        const std::string grantee = take_grantee(item);
+        const std::string grantee = take_identifier(item, "=");
+        take_prefix(item, "=");
         std::set<std::string>& words =
             grants[grantee.empty() ? std::string("public") : role_word(grantee, owner)];
         item = item.substr(0, item.find('/'));

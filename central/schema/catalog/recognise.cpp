@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
 
 #include <fmt/format.h>
 
@@ -11,6 +10,7 @@
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "central/schema/revision/execute.hpp"
+#include "central/schema/revision/known_heads.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::catalog {
@@ -42,26 +42,22 @@ class Walk {
         if (!scratch_ ||
             !std::includes(wanted.begin(), wanted.end(), there_.begin(), there_.end())) {
             runner_.reset();
-            scratch_ = std::make_unique<ScratchDatabase>(server_);
-            revision::RunOptions options;
-            options.connect = scratch_->connect();
-            runner_ = std::make_unique<revision::Runner>(set_, options);
+            scratch_.emplace(server_);
+            runner_.emplace(set_, revision::RunOptions{.connect = scratch_->connect()});
         }
         for (const std::string& id : heads) {
             runner_->upgrade(id);
         }
         there_ = wanted;
-        Parts parts = split(read_catalog(runner_->session()));
-        return set_[index_].name == LineageName::app ? std::move(parts.app)
-                                                     : std::move(parts.tapline);
+        return std::move(split(read_catalog(runner_->session())).of(set_[index_].name));
     }
 
   private:
     const revision::LineageSet& set_;
     std::size_t index_;
     pg::ConnectOptions server_;
-    std::unique_ptr<ScratchDatabase> scratch_;
-    std::unique_ptr<revision::Runner> runner_;  // goes before the database that it is connected to
+    std::optional<ScratchDatabase> scratch_;
+    std::optional<revision::Runner> runner_;  // goes before the database that it is connected to
     IdSet there_;
 };
 
@@ -156,9 +152,7 @@ std::vector<Likeness> likenesses(
     if (lineage.real_heads().size() > 1) {
         states.push_back(lineage.real_heads());
     }
-    const bool known = std::all_of(options.rows.begin(), options.rows.end(), [&](const auto& id) {
-        return lineage.find(id) != nullptr;
-    });
+    const bool known = revision::heads_with_files(lineage, options.rows) == options.rows;
     const Ids rows = known ? lineage.heads_of(lineage.with_ancestors(options.rows)) : Ids{};
     if (rows.size() > 1 && !has_item(states, rows)) {
         states.push_back(rows);

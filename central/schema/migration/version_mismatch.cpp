@@ -261,17 +261,15 @@ std::vector<Recognition> recognise(const Scope& scope) {
     revision::Ledger ledger(session);
     like.accepted = catalog::read_accepted(session);
     const bool own_tables = revision::has_own_tables(session) || revision::keeps_alembic(session);
-    const catalog::Parts live = catalog::split(catalog::read_catalog(like.connect));
+    catalog::Parts live = catalog::split(catalog::read_catalog(like.connect));
     std::vector<Recognition> all;
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (scope.only().value_or(set[i].name) == set[i].name) {
-            const catalog::Catalog& part =
-                set[i].name == LineageName::app ? live.app : live.tapline;
             if (own_tables && set[i].name == LineageName::tapline) {
                 all.push_back(recognise_beside_own_tables(set, like, ledger));
                 continue;
             }
-            Recognition one = recognise_one(set, i, part, like, ledger);
+            Recognition one = recognise_one(set, i, live.of(set[i].name), like, ledger);
             if (!one.is_fine() && one.nearest.heads.empty() && !one.nearest.equal()) {
                 one.other_files = !catalog::left_behind(set, i, scope.check_options()).empty();
             }

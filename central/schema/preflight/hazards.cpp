@@ -15,14 +15,6 @@ namespace tapline::preflight {
 
 namespace {
 
-/// Only those of the upgrade: a downgrade isn't what is about to run.
-void append_upgrade_findings(lint::Report& into, lint::Report report) {
-    std::erase_if(report.findings, [](const lint::Finding& finding) {
-        return finding.direction != revision::Direction::upgrade;
-    });
-    into.append(std::move(report));
-}
-
 void print_findings(const lint::Report& report, std::ostream& log) {
     for (const lint::Finding& finding : report.findings) {
         log << fmt::format(
@@ -88,9 +80,13 @@ lint::Report upgrade_findings(
         const revision::Revision& revision = set[step.part].lineage.at(step.step.id);
         lint::Report revision_report = lint::lint_revision(catalog, revision);
         if (!applied[step.part].empty()) {
-            append_upgrade_findings(report, std::move(revision_report));
+            report.append(std::move(revision_report));
         }
     }
+    // The downgrades aren't about to run.
+    std::erase_if(report.findings, [](const lint::Finding& finding) {
+        return finding.direction != revision::Direction::upgrade;
+    });
     return report;
 }
 

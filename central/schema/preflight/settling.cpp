@@ -22,9 +22,7 @@ bool will_settle(
     const std::vector<revision::PartStep>& steps
 ) {
     for (std::size_t i = 0; i < set.size(); ++i) {
-        const bool comes = std::any_of(steps.begin(), steps.end(), [i](const auto& step) {
-            return step.part == i;
-        });
+        const bool comes = std::ranges::count(steps, i, &revision::PartStep::part) > 0;
         if (set[i].name == revision::LineageName::tapline && (comes || !heads[i].empty())) {
             return true;
         }

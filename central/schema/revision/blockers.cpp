@@ -52,16 +52,9 @@ std::string describe_blockers(pg::Session& session, int pid) {
 }
 
 BlockerWatch::BlockerWatch(pg::ConnectOptions connect, int pid)
-    : connect_(std::move(connect)), pid_(pid), thread_([this] { watch(); }) {}
-
-BlockerWatch::~BlockerWatch() {
-    {
-        const std::lock_guard lock(mutex_);
-        stop_ = true;
-    }
-    wake_.notify_one();
-    thread_.join();
-}
+    : connect_(std::move(connect)),
+      pid_(pid),
+      thread_([this](const std::stop_token& stop) { watch(stop); }) {}
 
 void BlockerWatch::begin() {
     const std::lock_guard lock(mutex_);
@@ -83,10 +76,10 @@ bool BlockerWatch::is_time() const {
     return tried_since_ && std::chrono::steady_clock::now() - *tried_since_ >= look_after;
 }
 
-void BlockerWatch::watch() {
+void BlockerWatch::watch(const std::stop_token& stop) {
     std::optional<pg::Session> session;
     std::unique_lock lock(mutex_);
-    while (!wake_.wait_for(lock, look_pause, [this] { return stop_; })) {
+    while (!wake_.wait_for(lock, stop, look_pause, [&] { return stop.stop_requested(); })) {
         if (!is_time()) {
             continue;
         }
@@ -116,20 +109,8 @@ BuildWatch::BuildWatch(
 )
     : connect_(std::move(connect)), pid_(pid), say_(std::move(say)) {
     if (say_) {
-        thread_ = std::thread([this] { watch(); });
+        thread_ = std::jthread([this](const std::stop_token& stop) { watch(stop); });
     }
-}
-
-BuildWatch::~BuildWatch() {
-    if (!thread_.joinable()) {
-        return;
-    }
-    {
-        const std::lock_guard lock(mutex_);
-        stop_ = true;
-    }
-    wake_.notify_one();
-    thread_.join();
 }
 
 std::string BuildWatch::look(pg::Session& session) const {
@@ -148,10 +129,10 @@ std::string BuildWatch::look(pg::Session& session) const {
     return text;
 }
 
-void BuildWatch::watch() {
+void BuildWatch::watch(const std::stop_token& stop) {
     std::optional<pg::Session> session;
     std::unique_lock lock(mutex_);
-    while (!wake_.wait_for(lock, build_pause, [this] { return stop_; })) {
+    while (!wake_.wait_for(lock, stop, build_pause, [&] { return stop.stop_requested(); })) {
         lock.unlock();
         try {
             if (!session) {

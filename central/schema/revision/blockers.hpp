@@ -23,9 +23,6 @@ namespace tapline::revision {
 class BlockerWatch {
   public:
     BlockerWatch(pg::ConnectOptions connect, int pid);
-    ~BlockerWatch();
-    BlockerWatch(const BlockerWatch&) = delete;
-    BlockerWatch& operator=(const BlockerWatch&) = delete;
 
     /// A try begins: what was seen before doesn't count.
     void begin();
@@ -34,17 +31,16 @@ class BlockerWatch {
     [[nodiscard]] std::string last_seen();
 
   private:
-    void watch();
+    void watch(const std::stop_token& stop);
     [[nodiscard]] bool is_time() const;
 
     pg::ConnectOptions connect_;
     int pid_;
     std::mutex mutex_;
-    std::condition_variable wake_;
-    bool stop_ = false;
+    std::condition_variable_any wake_;
     std::optional<std::chrono::steady_clock::time_point> tried_since_;
     std::string seen_;
-    std::thread thread_;
+    std::jthread thread_;
 };
 
 /// While a statement runs that may take long: says every few seconds how far the build of an index
@@ -54,21 +50,17 @@ class BuildWatch {
     BuildWatch(
         pg::ConnectOptions connect, int pid, std::function<void(const std::string& line)> say
     );
-    ~BuildWatch();
-    BuildWatch(const BuildWatch&) = delete;
-    BuildWatch& operator=(const BuildWatch&) = delete;
 
   private:
-    void watch();
+    void watch(const std::stop_token& stop);
     [[nodiscard]] std::string look(pg::Session& session) const;
 
     pg::ConnectOptions connect_;
     int pid_;
     std::function<void(const std::string& line)> say_;
     std::mutex mutex_;
-    std::condition_variable wake_;
-    bool stop_ = false;
-    std::thread thread_;
+    std::condition_variable_any wake_;
+    std::jthread thread_;
 };
 
 }  // namespace tapline::revision

@@ -75,9 +75,7 @@ Error half_done_error(const HalfDone& one, const std::string& directory) {
 }
 
 bool set_has_lineage(const LineageSet& set, LineageName name) {
-    return std::any_of(set.begin(), set.end(), [name](const DatabaseLineage& one) {
-        return one.name == name;
-    });
+    return std::ranges::find(set, name, &DatabaseLineage::name) != set.end();
 }
 
 /// What is applied now and won't be once `wanted` is stamped.
@@ -241,9 +239,7 @@ void Runner::check_half_done(const std::vector<PartStep>& steps) {
     for (std::size_t i = 0; i < set_.size(); ++i) {
         for (const HalfDone& one : ledger.all(set_[i].name)) {
             // The first of its lineage: with others before it, it wouldn't be what was begun.
-            const auto first = std::find_if(steps.begin(), steps.end(), [&](const PartStep& each) {
-                return each.part == i;
-            });
+            const auto first = std::ranges::find(steps, i, &PartStep::part);
             const bool goes_on = first != steps.end() && first->step.id == one.id &&
                                  first->step.direction == one.direction;
             if (!goes_on) {

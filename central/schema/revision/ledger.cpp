@@ -18,63 +18,29 @@ namespace tapline::revision {
 
 namespace {
 
+constexpr std::string_view write_log_sql = R"sql(
+INSERT INTO tapline.revision_log (heads_after, lineage, revision_id, action, outcome, digest,
+    duration_ms, system_user_name, downgrade_sql, error, heads_before)
+VALUES ($1::text[], $2, $3, $4, $5, nullif($6, ''), $7::bigint, $8, nullif($9, ''), nullif($10, ''),
+    CASE WHEN $4 = 'stamp' THEN $11::text[] END)
+)sql";
+
 /// The statements on a version table differ by its name only, and a name can't be a parameter.
 struct VersionSql {
-    std::string_view exists;
-    std::string_view create;
-    std::string_view read;
-    std::string_view lock_and_read;
-    std::string_view remove;
-    std::string_view insert;
-    pg::Statement record;  ///< remove, insert and the line in the log
-};
-
-constexpr std::string_view write_log_sql =
-    "INSERT INTO tapline.revision_log (heads_after, lineage, revision_id, action, outcome, digest, "
-    "duration_ms, system_user_name, downgrade_sql, error, heads_before) "
-    "VALUES ($1::text[], $2, $3, $4, $5, nullif($6, ''), $7::bigint, $8, nullif($9, ''), "
-    "nullif($10, ''), CASE WHEN $4 = 'stamp' THEN $11::text[] END)";
-
-// Name, type and constraint are Alembic's.
-constexpr VersionSql app_version_sql{
-    "SELECT to_regclass('public.alembic_version') IS NOT NULL",
-    "CREATE TABLE IF NOT EXISTS public.alembic_version ("
-    "version_num varchar(32) NOT NULL, CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num))",
-    "SELECT version_num FROM public.alembic_version ORDER BY version_num COLLATE \"C\"",
-    "LOCK TABLE public.alembic_version IN SHARE ROW EXCLUSIVE MODE; "
-    "SELECT version_num FROM public.alembic_version ORDER BY version_num COLLATE \"C\"",
-    "DELETE FROM public.alembic_version WHERE version_num <> ALL ($1::text[])",
-    "INSERT INTO public.alembic_version (version_num) SELECT unnest($1::text[]) ON CONFLICT DO "
-    "NOTHING",
-    {"record_app_step",
-     "WITH removed AS (DELETE FROM public.alembic_version WHERE version_num <> ALL ($1::text[])), "
-     "added AS (INSERT INTO public.alembic_version (version_num) SELECT unnest($1::text[]) "
-     "ON CONFLICT DO NOTHING) "
-     "INSERT INTO tapline.revision_log (heads_after, lineage, revision_id, action, outcome, "
-     "digest, "
-     "duration_ms, system_user_name, downgrade_sql, error) "
-     "VALUES ($1::text[], $2, $3, $4, $5, nullif($6, ''), $7::bigint, $8, nullif($9, ''), "
-     "nullif($10, ''))"},
-};
-constexpr VersionSql tapline_version_sql{
-    "SELECT to_regclass('tapline.alembic_version') IS NOT NULL",
-    "CREATE TABLE IF NOT EXISTS tapline.alembic_version ("
-    "version_num varchar(32) NOT NULL, CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num))",
-    "SELECT version_num FROM tapline.alembic_version ORDER BY version_num COLLATE \"C\"",
-    "LOCK TABLE tapline.alembic_version IN SHARE ROW EXCLUSIVE MODE; "
-    "SELECT version_num FROM tapline.alembic_version ORDER BY version_num COLLATE \"C\"",
-    "DELETE FROM tapline.alembic_version WHERE version_num <> ALL ($1::text[])",
-    "INSERT INTO tapline.alembic_version (version_num) SELECT unnest($1::text[]) ON CONFLICT DO "
-    "NOTHING",
-    {"record_tapline_step",
-     "WITH removed AS (DELETE FROM tapline.alembic_version WHERE version_num <> ALL ($1::text[])), "
-     "added AS (INSERT INTO tapline.alembic_version (version_num) SELECT unnest($1::text[]) "
-     "ON CONFLICT DO NOTHING) "
-     "INSERT INTO tapline.revision_log (heads_after, lineage, revision_id, action, outcome, "
-     "digest, "
-     "duration_ms, system_user_name, downgrade_sql, error) "
-     "VALUES ($1::text[], $2, $3, $4, $5, nullif($6, ''), $7::bigint, $8, nullif($9, ''), "
-     "nullif($10, ''))"},
+    std::string table;
+    const char* record_name;
+    std::string exists = "SELECT to_regclass('" + table + "') IS NOT NULL";
+    // Name, type and constraint are Alembic's.
+    std::string create = "CREATE TABLE IF NOT EXISTS " + table +
+                         " (version_num varchar(32) NOT NULL, "
+                         "CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num))";
+    std::string read = "SELECT version_num FROM " + table + " ORDER BY version_num COLLATE \"C\"";
+    std::string lock_and_read = "LOCK TABLE " + table + " IN SHARE ROW EXCLUSIVE MODE; " + read;
+    std::string remove = "DELETE FROM " + table + " WHERE version_num <> ALL ($1::text[])";
+    std::string insert =
+        "INSERT INTO " + table + " (version_num) SELECT unnest($1::text[]) ON CONFLICT DO NOTHING";
+    std::string record =
+        fmt::format("WITH removed AS ({}), added AS ({}) {}", remove, insert, write_log_sql);
 };
 
 constexpr std::string_view has_schema_sql = "SELECT to_regnamespace('tapline') IS NOT NULL";
@@ -137,8 +103,37 @@ constexpr std::string_view read_digests_sql =
     "WHERE lineage = $1 AND outcome = 'done' AND action IN ('upgrade', 'stamp') "
     "AND digest IS NOT NULL ORDER BY log_id";
 
-const VersionSql& sql_of(LineageName lineage) noexcept {
-    return lineage == LineageName::app ? app_version_sql : tapline_version_sql;
+const VersionSql& sql_of(LineageName lineage) {
+    static const VersionSql app{"public.alembic_version", "record_app_step"};
+    static const VersionSql ours{"tapline.alembic_version", "record_tapline_step"};
+    return lineage == LineageName::app ? app : ours;
+}
+
+std::string array_literal(const std::vector<std::string>& texts) {
+    pg::ArrayBuilder array;
+    for (const std::string& text : texts) {
+        array.text(text);
+    }
+    return array.literal();
+}
+
+/// Runs a statement that takes the parameters of write_log_sql.
+void log_entry(pg::Session& session, const pg::Statement& statement, const LogEntry& entry) {
+    static const std::string system_user = who();
+    session.exec(
+        statement,
+        array_literal(entry.heads_after),
+        to_string(entry.lineage),
+        entry.id,
+        entry.action,
+        entry.failed ? "failed" : "done",
+        entry.digest,
+        std::int64_t{entry.duration.count()},
+        system_user,
+        entry.downgrade_sql,
+        entry.error,
+        array_literal(entry.heads_before)
+    );
 }
 
 }  // namespace
@@ -155,36 +150,6 @@ std::string who() {
     // These names needn't be UTF-8, but PostgreSQL and a manifest accept nothing else.
     return printable(sudo_user == nullptr ? self : fmt::format("{} ({})", self, sudo_user));
 }
-
-namespace {
-
-void fill(pg::ArrayBuilder& array, const std::vector<std::string>& texts) {
-    for (const std::string& text : texts) {
-        array.text(std::string_view(text));
-    }
-}
-
-/// In the order of write_log_sql, which has one more, and VersionSql::record.
-template <typename Use>
-void with_parameters(const LogEntry& entry, const Use& use) {
-    static const std::string system_user = who();
-    pg::ArrayBuilder heads_after;
-    fill(heads_after, entry.heads_after);
-    pg::Params params;
-    params.add(heads_after);
-    params.add(to_string(entry.lineage));
-    params.add(entry.id);
-    params.add(entry.action);
-    params.add(entry.failed ? "failed" : "done");
-    params.add(entry.digest);
-    params.add(std::int64_t{entry.duration.count()});
-    params.add(system_user);
-    params.add(entry.downgrade_sql);
-    params.add(entry.error);
-    use(params);
-}
-
-}  // namespace
 
 void Ledger::bootstrap(LineageName lineage) {
     // Asked first, so that a role that may not create anything still gets by when all is there.
@@ -260,8 +225,7 @@ void Ledger::move_heads(
     const std::vector<std::string>& after
 ) {
     lock_heads(lineage, before);
-    pg::ArrayBuilder ids;
-    fill(ids, after);
+    const std::string ids = array_literal(after);
     session_.query(sql_of(lineage).remove, ids);
     session_.query(sql_of(lineage).insert, ids);
 }
@@ -279,18 +243,12 @@ std::map<std::string, std::string> Ledger::digests(LineageName lineage) {
 }
 
 void Ledger::write(const LogEntry& entry) {
-    pg::ArrayBuilder heads_before;
-    fill(heads_before, entry.heads_before);
-    with_parameters(entry, [&](pg::Params& params) {
-        params.add(heads_before);
-        session_.exec_params(write_log_sql, params);
-    });
+    log_entry(session_, {"write_revision_log", write_log_sql}, entry);
 }
 
 void Ledger::record(const LogEntry& entry) {
-    with_parameters(entry, [&](const pg::Params& params) {
-        session_.exec_prepared(sql_of(entry.lineage).record, params);
-    });
+    const VersionSql& sql = sql_of(entry.lineage);
+    log_entry(session_, {sql.record_name, sql.record}, entry);
 }
 
 void check_digests(

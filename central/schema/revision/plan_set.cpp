@@ -33,16 +33,6 @@ bool knows(const Lineage& lineage, const Name& name) {
     }
 }
 
-Plan plan_one(
-    const DatabaseLineage& one,
-    const std::vector<std::string>& applied,
-    Direction direction,
-    const std::string& target
-) {
-    return direction == Direction::upgrade ? plan_upgrade(one.lineage, applied, target)
-                                           : plan_downgrade(one.lineage, applied, target);
-}
-
 /// Lets the parts that the target doesn't name go as far as the named ones depend on.
 void bring_along(
     const LineageSet& set, std::vector<LineagePart>& parts, const std::vector<std::size_t>& named
@@ -140,7 +130,8 @@ std::vector<PartStep> plan_set(
     }
     const std::vector<std::size_t> named = owners_of(set, target);
     for (const std::size_t index : named) {
-        parts[index].plan = plan_one(set[index], applied[index], direction, target);
+        const auto plan = direction == Direction::upgrade ? plan_upgrade : plan_downgrade;
+        parts[index].plan = plan(set[index].lineage, applied[index], target);
     }
     if (direction == Direction::upgrade) {
         bring_along(set, parts, named);

@@ -50,14 +50,14 @@ struct RunOptions {
     const std::atomic<bool>* stop = nullptr;  ///< set: end after the page or statement that runs
     Company* company = nullptr;               ///< may be null
     /// Asked under the runner's lock, before the first step of what will run; throws to refuse.
-    std::function<void(const AppliedHeads&, const std::vector<PartStep>&)> gate;
+    std::function<void(const AppliedHeads&, const std::vector<PartStep>&)> gate{};
     /// In the transaction of each step that is one: before its first statement, and once more
     /// (done) before it commits; throws to take the step back.
-    std::function<void(pg::Session& session, const std::string& step, bool done)> inside;
-    std::function<void(const std::string& line)> say;        ///< for people; may be empty
-    std::function<void(const StatementProgress&)> progress;  ///< may be empty
+    std::function<void(pg::Session& session, const std::string& step, bool done)> inside{};
+    std::function<void(const std::string& line)> say{};        ///< for people; may be empty
+    std::function<void(const StatementProgress&)> progress{};  ///< may be empty
     /// If set, this gets the line that announces each step, and `say` does not.
-    std::function<void(const std::string& line)> announce_step;
+    std::function<void(const std::string& line)> announce_step{};
 };
 
 }  // namespace tapline::revision

@@ -2,15 +2,12 @@
 
 #include <algorithm>
 
+#include "central/schema/revision/known_heads.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::revision {
 
 namespace {
-
-bool holds(const IdSet& whole, const IdSet& part) {
-    return std::includes(whole.begin(), whole.end(), part.begin(), part.end());
-}
 
 /// Against rows that may stand as they are.
 VersionState judge_claim(
@@ -22,9 +19,9 @@ VersionState judge_claim(
         if (there == claimed) {
             return VersionState::fits;
         }
-        if (holds(claimed, there)) {
+        if (std::ranges::includes(claimed, there)) {
             state = VersionState::ahead;
-        } else if (holds(there, claimed)) {
+        } else if (std::ranges::includes(there, claimed)) {
             state = VersionState::behind;
         }
     }
@@ -69,10 +66,7 @@ VersionState judge_version(
         }
         return has_table ? VersionState::empty : VersionState::missing;
     }
-    const bool all_known = std::all_of(rows.begin(), rows.end(), [&](const std::string& id) {
-        return lineage.find(id) != nullptr;
-    });
-    if (!all_known) {
+    if (heads_with_files(lineage, rows) != rows) {
         return rows.size() > 1 ? VersionState::several : VersionState::unknown;
     }
     const IdSet claimed = lineage.with_ancestors(rows);
