@@ -12,12 +12,8 @@ namespace tapline::bar {
 namespace {
 
 std::vector<std::string> lacking(const Rules& rules, const Schema& schema) {
-    std::vector<std::string> columns;
-    for (const auto& column : rules.needs) {
-        if (!schema.columns.contains(column)) {
-            columns.push_back(column);
-        }
-    }
+    std::vector<std::string> columns = rules.needs;
+    std::erase_if(columns, [&](const auto& column) { return schema.columns.contains(column); });
     return columns;
 }
 
@@ -141,21 +137,20 @@ const SqlStatement* fitting_proof(
 std::variant<const Rules*, std::string> fitting(
     const std::vector<const Rules*>& newest_first, const Schema& schema
 ) {
-    std::vector<std::string> nearest;
-    for (const Rules* each : newest_first) {
-        const Rules& rules = *each;
-        auto missing = lacking(rules, schema);
-        if (missing.empty() && !schema.unfit.contains(rules.name)) {
-            const auto open = unfilled(rules, schema);
-            if (open.empty()) {
-                return each;
-            }
-            return fmt::format(
-                "no settling rules fill {}, which {} NOT NULL without a default",
-                joined(open),
-                open.size() == 1 ? "is" : "are"
-            );
+    if (const Rules* rules = readable(newest_first, schema)) {
+        const auto open = unfilled(*rules, schema);
+        if (open.empty()) {
+            return rules;
         }
+        return fmt::format(
+            "no settling rules fill {}, which {} NOT NULL without a default",
+            joined(open),
+            open.size() == 1 ? "is" : "are"
+        );
+    }
+    std::vector<std::string> nearest;
+    for (const Rules* rules : newest_first) {
+        auto missing = lacking(*rules, schema);
         if (!missing.empty() && (nearest.empty() || missing.size() < nearest.size())) {
             nearest = std::move(missing);
         }

@@ -6,24 +6,15 @@
 
 namespace tapline::bar {
 
-namespace {
-
-/// What to_regclass reads: an identifier in its own quotes, with its schema's or without, as a text
-/// in quotes.
-std::string quoted(const std::string& table) {
-    std::vector<std::string> parts = split_at(table, '.');
-    for (std::string& part : parts) {
-        part = quote_sql(part, '"');
-    }
-    return quote_sql(joined(parts, "."), '\'');
-}
-
-}  // namespace
-
 std::string schema_mark_sql(const std::vector<std::string>& tables) {
     std::string list;
     for (const std::string& table : tables) {
-        list += fmt::format("{}to_regclass({})", list.empty() ? "" : ", ", quoted(table));
+        std::vector<std::string> parts = split_at(table, '.');
+        for (std::string& part : parts) {
+            part = quote_sql(part, '"');
+        }
+        const std::string literal = quote_sql(joined(parts, "."), '\'');
+        list += fmt::format("{}to_regclass({})", list.empty() ? "" : ", ", literal);
     }
     return fmt::format(
         "SELECT current_database() || ' ' || current_user"

@@ -80,13 +80,12 @@ std::vector<std::string> disabled_sections(const bar::Rules& adapted) {
     if (complete == built_in.end()) {
         return {};
     }
-    const auto section_of = [](const bar::SqlStatement* text) {
-        return std::string(text->section);
-    };
     std::vector<std::string> sections;
-    std::ranges::transform(bar::sections_of(*complete), std::back_inserter(sections), section_of);
-    for (const bar::SqlStatement* text : bar::sections_of(adapted)) {
-        std::erase(sections, section_of(text));
+    for (const bar::SqlStatement* statement : bar::sections_of(*complete)) {
+        sections.emplace_back(statement->section);
+    }
+    for (const bar::SqlStatement* statement : bar::sections_of(adapted)) {
+        std::erase(sections, statement->section);
     }
     return sections;
 }

@@ -151,9 +151,7 @@ constexpr std::array subcommands = {
 constexpr Subcommand any_other{"", access_exclusive, nothing};
 
 const Subcommand& subcommand(std::string_view name) {
-    const auto found = std::find_if(subcommands.begin(), subcommands.end(), [&](const auto& each) {
-        return each.name == name;
-    });
+    const auto found = std::ranges::find(subcommands, name, &Subcommand::name);
     return found == subcommands.end() ? any_other : *found;
 }
 

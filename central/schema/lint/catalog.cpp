@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "central/db/sql/name.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::lint {
@@ -176,9 +177,7 @@ void Catalog::mark_in_use() {
 }
 
 std::string relation_name(Node node) {
-    const std::string schema = node["schemaname"].text();
-    const std::string name = node["relname"].text();
-    return schema.empty() || schema == "public" ? name : schema + "." + name;
+    return sql::Name{node["schemaname"].text(), node["relname"].text()}.text();
 }
 
 std::string dotted(const std::vector<std::string>& parts) {

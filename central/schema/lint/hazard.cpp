@@ -188,9 +188,7 @@ std::string_view to_string(Severity severity) noexcept {
 }
 
 std::optional<Hazard> parse_hazard(std::string_view name) noexcept {
-    const auto found = std::find_if(policies.begin(), policies.end(), [&](const auto& each) {
-        return each.name == name;
-    });
+    const auto found = std::ranges::find(policies, name, &HazardPolicy::name);
     return found == policies.end() ? std::nullopt : std::optional(found->hazard);
 }
 

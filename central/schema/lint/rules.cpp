@@ -243,9 +243,7 @@ constexpr std::array rows = {
 
 void judge(Statement& s, Node node) {
     judge_enum_use(s, node);
-    const auto row = std::find_if(rows.begin(), rows.end(), [&](const Row& each) {
-        return each.type == node.type();
-    });
+    const auto row = std::ranges::find(rows, node.type(), &Row::type);
     if (row != rows.end()) {
         row->rule(s, node);
     }

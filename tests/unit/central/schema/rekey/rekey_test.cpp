@@ -7,10 +7,10 @@
 #include "common/error.hpp"
 #include "common/revision/file.hpp"
 
+namespace tapline::rekey {
+
 namespace {
 
-using namespace tapline;
-using namespace tapline::rekey;
 using change::Figures;
 using change::Reaction;
 
@@ -104,3 +104,5 @@ TEST_CASE("Matrix.AFigureWaitsForEnoughEventsAndThenStartsAnew") {
 }
 
 }  // namespace
+
+}  // namespace tapline::rekey
