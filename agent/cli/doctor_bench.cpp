@@ -1,7 +1,6 @@
 #include "agent/cli/doctor_bench.hpp"
 
 #include <memory>
-#include <optional>
 #include <string>
 
 #include <fmt/format.h>

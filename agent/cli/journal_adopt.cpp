@@ -29,11 +29,8 @@ json report_json(const journal::AdoptReport& report) {
         {"recognised", report.recognised},
         {"head", report.head},
         {"adopted_through", report.adopted_through},
-        {"rows", json::object()},
+        {"rows", report.rows},
         {"backup", report.backup}};
-    for (const auto& [status, count] : report.rows) {
-        body["rows"][status] = count;
-    }
     if (!report.kept.empty()) {
         body["kept"] = report.kept;
     }

@@ -1,7 +1,6 @@
 #include "agent/doctor/look.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 #include <sstream>
 
@@ -12,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/lock_holder.hpp"
+#include "common/parse_integer.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 
@@ -25,13 +25,6 @@ constexpr std::size_t max_bytes = std::size_t{64} * 1024;
 constexpr std::size_t max_entries = 64;
 constexpr std::size_t max_processes = 4'096;
 constexpr std::size_t max_descriptors = 1'024;  ///< of one process
-
-std::optional<std::int64_t> process_number(const fs::path& entry) {
-    const auto name = entry.filename().string();
-    std::int64_t pid = 0;
-    const auto end = std::from_chars(name.data(), name.data() + name.size(), pid);
-    return end.ptr == name.data() + name.size() ? std::optional(pid) : std::nullopt;
-}
 
 /// The entries of a process's `fd` directory; none if it can't be read.
 std::vector<fs::path> open_descriptors(const fs::path& directory) {
@@ -156,7 +149,7 @@ std::vector<std::int64_t> Look::processes() const {
     std::vector<std::int64_t> found;
     std::error_code unreadable;
     for (const auto& entry : fs::directory_iterator(at("/proc"), unreadable)) {
-        const auto pid = process_number(entry.path());
+        const auto pid = parse_integer(entry.path().filename().string());
         if (pid && found.size() < max_processes) {
             found.push_back(*pid);
         }

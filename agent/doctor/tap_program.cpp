@@ -1,7 +1,6 @@
 #include "agent/doctor/tap_program.hpp"
 
 #include <array>
-#include <charconv>
 #include <sstream>
 #include <string_view>
 
@@ -12,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 
 namespace fs = std::filesystem;
@@ -176,10 +176,8 @@ std::optional<std::chrono::seconds> interval_of(const SyncSettings& settings) {
         return std::nullopt;
     }
     const auto text = trimmed(settings.interval->value, " \t\r\v\f");
-    std::int64_t seconds = 0;
-    const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), seconds);
-    const bool whole = failure == std::errc{} && end == text.data() + text.size();
-    if (!whole || seconds <= 0 || seconds > longest_interval_s) {
+    const auto seconds = parse_integer(text).value_or(0);
+    if (seconds <= 0 || seconds > longest_interval_s) {
         return std::nullopt;
     }
     return std::chrono::seconds(seconds);

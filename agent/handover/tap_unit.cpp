@@ -4,8 +4,6 @@
 #include <set>
 #include <sstream>
 
-#include <fmt/format.h>
-
 #include "agent/handover/endpoint_files.hpp"
 #include "agent/handover/switch_on.hpp"
 #include "agent/handover/systemctl.hpp"

@@ -1,7 +1,6 @@
 #include "agent/salvage/own_rows.hpp"
 
 #include <algorithm>
-#include <string_view>
 
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/salvage/record.hpp"

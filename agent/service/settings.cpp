@@ -14,6 +14,7 @@
 #include "agent/sync/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::service {
@@ -60,16 +61,14 @@ class Source {
         if (!variable) {
             return from_file;
         }
-        std::int64_t value = 0;
-        const auto* end = variable->data() + variable->size();
-        const auto [stopped, failure] = std::from_chars(variable->data(), end, value);
-        if (failure != std::errc{} || stopped != end) {
+        const auto value = parse_integer(*variable);
+        if (!value) {
             throw usage(
                 fmt::format("{}={} isn't a whole number", variable_of(key), printable(*variable)),
                 fmt::format("give a number from 0 to {}", max)
             );
         }
-        check_range(key, value, max);
+        check_range(key, *value, max);
         return value;
     }
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include <boost/asio/experimental/awaitable_operators.hpp>
-#include <fmt/format.h>
 
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/mount.hpp"

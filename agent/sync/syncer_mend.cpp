@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "agent/sync/syncer.hpp"
 #include "agent/sync/waits.hpp"
 #include "common/log.hpp"

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/parse_integer.hpp"
 #include "common/revision/placed.hpp"
 #include "common/revision/rebuild.hpp"
 #include "common/revision/split.hpp"
@@ -188,10 +188,8 @@ bool is_table_name(std::string_view text) {
 }
 
 int read_rows(const Source& source, int line, std::string_view text) {
-    int rows = 0;
-    const char* const end = text.data() + text.size();
-    const auto [stop, error] = std::from_chars(text.data(), end, rows);
-    if (error != std::errc{} || stop != end || rows < 1 || rows > max_batch_rows) {
+    const int rows = parse_integer<int>(text).value_or(0);
+    if (rows < 1 || rows > max_batch_rows) {
         syntax_error(
             source,
             line,

@@ -1,7 +1,6 @@
 #include "common/system/notify.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
 
 #include <sys/socket.h>
@@ -11,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "common/parse_integer.hpp"
 #include "common/system/file_descriptor.hpp"
 
 namespace tapline {
@@ -18,10 +18,8 @@ namespace tapline {
 Notifier::Notifier(const Environment& environment)
     : socket_(environment("NOTIFY_SOCKET").value_or("")) {
     const auto text = environment("WATCHDOG_USEC").value_or("");
-    std::int64_t microseconds = 0;
-    const auto [end, failure] =
-        std::from_chars(text.data(), text.data() + text.size(), microseconds);
-    if (failure == std::errc{} && end == text.data() + text.size() && microseconds >= 2'000) {
+    const auto microseconds = parse_integer(text).value_or(0);
+    if (microseconds >= 2'000) {
         watchdog_period_ = std::chrono::milliseconds(microseconds / 2'000);
     }
 }

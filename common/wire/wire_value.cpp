@@ -10,6 +10,7 @@
 #include <openssl/evp.h>
 
 #include "common/format.hpp"
+#include "common/parse_integer.hpp"
 #include "common/wire/wire.hpp"
 #include "common/wire/wire_json.hpp"
 
@@ -80,12 +81,11 @@ Value read_typed(const nlohmann::json& json) {
     const auto& type = member_text(json, "type");
     if (type == "integer") {
         const auto& text = member_text(json, "text");
-        std::int64_t value = 0;
-        const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), value);
-        if (failure != std::errc{} || end != text.data() + text.size()) {
+        const auto value = parse_integer(text);
+        if (!value) {
             malformed("a typed integer isn't a 64-bit number");
         }
-        return value;
+        return *value;
     }
     auto bytes = base64_decode(member_text(json, "b64"));
     if (type == "text") {

@@ -1,9 +1,7 @@
 #include "agent/journal/file/lock_holder.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
-#include <string_view>
 #include <system_error>
 
 #include <fcntl.h>
@@ -13,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "common/log.hpp"
+#include "common/parse_integer.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 
@@ -104,9 +103,7 @@ int own_descriptor(const FileKey& file) {
     std::error_code unreadable;
     int seen = 0;
     for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", unreadable)) {
-        const auto name = entry.path().filename().string();
-        int descriptor = -1;
-        std::from_chars(name.data(), name.data() + name.size(), descriptor);
+        const int descriptor = parse_integer<int>(entry.path().filename().string()).value_or(-1);
         if (descriptor >= 0 && key_of_descriptor(descriptor) == file) {
             return remembered[file.inode] = descriptor;
         }

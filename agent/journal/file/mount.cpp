@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <sstream>
 #include <vector>
 
@@ -15,6 +14,7 @@
 #include <fmt/format.h>
 #include <linux/magic.h>
 
+#include "common/parse_integer.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/shell.hpp"
@@ -198,17 +198,15 @@ std::optional<MountedAlone> find_mounted_alone(const std::filesystem::path& file
     int looked_at = 0;
     std::error_code ignored;
     for (const auto& entry : std::filesystem::directory_iterator("/proc", ignored)) {
-        const auto name = entry.path().filename().string();
-        std::int64_t pid = 0;
-        const auto read = std::from_chars(name.data(), name.data() + name.size(), pid);
-        if (read.ec != std::errc() || ++looked_at > most_processes) {
+        const auto pid = parse_integer(entry.path().filename().string());
+        if (!pid || ++looked_at > most_processes) {
             continue;
         }
         const auto text =
             read_file_head(entry.path() / "mountinfo", max_mountinfo_bytes).value_or("");
         const auto places = places_of_file(text, mount->device, path);
         if (!places.empty()) {
-            return MountedAlone{pid, places.front()};
+            return MountedAlone{*pid, places.front()};
         }
     }
     return std::nullopt;

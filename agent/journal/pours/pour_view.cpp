@@ -1,9 +1,9 @@
 #include "agent/journal/pours/pour_view.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 #include "agent/journal/pours/rows.hpp"
+#include "common/parse_integer.hpp"
 
 namespace tapline::journal {
 
@@ -68,11 +68,7 @@ std::vector<SeenPour> PourView::after(Seq seq, std::int64_t limit) {
 }
 
 std::vector<SeenPour> PourView::named(std::string_view id, std::int64_t limit) {
-    Seq seq = 0;  // no pour's
-    const auto [end, failure] = std::from_chars(id.data(), id.data() + id.size(), seq);
-    if (failure != std::errc{} || end != id.data() + id.size()) {
-        seq = 0;
-    }
+    const Seq seq = parse_integer(id).value_or(0);  // no pour has seq 0
     named_.bind(1, seq).bind(2, id).bind(3, bounded(limit));
     return read_all(named_);
 }

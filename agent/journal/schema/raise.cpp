@@ -1,7 +1,6 @@
 #include "agent/journal/schema/raise.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
 #include <fmt/format.h>
@@ -10,6 +9,7 @@
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/parse_integer.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
@@ -23,10 +23,8 @@ std::optional<int> number_of(std::string_view id) noexcept {
         return std::nullopt;
     }
     const std::size_t end = std::min(id.find('_'), id.size());
-    int number = 0;
-    const auto [stop, failure] = std::from_chars(id.data() + 1, id.data() + end, number);
-    const bool whole = failure == std::errc{} && stop == id.data() + end && number > 0;
-    return whole ? std::optional(number) : std::nullopt;
+    const int number = parse_integer<int>(id.substr(1, end - 1)).value_or(0);
+    return number > 0 ? std::optional(number) : std::nullopt;
 }
 
 constexpr std::size_t max_id_bytes = 32;  // of a revision

@@ -5,6 +5,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "common/parse_integer.hpp"
+
 using namespace tapline;  // NOLINT(google-build-using-namespace): test file
 
 TEST_CASE("Trimming keeps inner blanks and leaves nothing of a blank text") {
@@ -24,6 +26,14 @@ TEST_CASE("Any list of texts or whole numbers can be joined") {
     CHECK(joined(std::set<std::string_view>{"b", "a"}) == "a, b");
     CHECK(joined(std::vector<std::int64_t>{-1, 4'294'967'296}, ",") == "-1,4294967296");
     CHECK(joined(std::vector<int>{}).empty());
+}
+
+TEST_CASE("An integer must fill its text and fit its type") {
+    CHECK(parse_integer("-2147483649") == -2'147'483'649);
+    CHECK(parse_integer<int>("2147483647") == 2'147'483'647);
+    for (const char* text : {"", " 1", "1 ", "+1", "1.0", "2147483648"}) {
+        CHECK_FALSE(parse_integer<int>(text));
+    }
 }
 
 TEST_CASE("A quoted name can't end its own quotes") {
