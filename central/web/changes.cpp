@@ -49,10 +49,6 @@ SET changed_at = excluded.changed_at, summary = excluded.summary, details = excl
 WHERE c.changed_at <= excluded.changed_at OR $2 = ''
 )sql";
 
-std::string stored_text(const nlohmann::json& json) {
-    return json_text(json);
-}
-
 /// "unknown" sorts as the newest, so that a damaged record is never left out of a list.
 std::string origin_of_broken(const std::string& directory, const std::string& id) {
     try {
@@ -231,13 +227,13 @@ void copy_changes(pg::Session& session, const std::string& directory) {
         if (summary.state == "broken" && copy.empty()) {
             continue;
         }
-        if (const std::string text = stored_text(summary); text != copy) {
+        if (const std::string text = json_text<nlohmann::json>(summary); text != copy) {
             session.query(
                 save_copy_sql,
                 summary.id,
                 summary.at,
                 text,
-                stored_text(details_of(directory, summary)),
+                json_text<nlohmann::json>(details_of(directory, summary)),
                 summary.origin
             );
         }

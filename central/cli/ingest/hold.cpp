@@ -1,7 +1,6 @@
 // hold: central takes no pours for a while.
 #include "central/ingest/hold/hold.hpp"
 
-#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>

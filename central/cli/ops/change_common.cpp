@@ -1,7 +1,6 @@
 #include "central/cli/ops/change_common.hpp"
 
 #include <iostream>
-#include <map>
 
 #include <fmt/format.h>
 
@@ -9,7 +8,6 @@
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/system/output.hpp"
 
 namespace tapline::cli {
 

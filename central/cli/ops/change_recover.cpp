@@ -16,7 +16,6 @@
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
-#include "common/error.hpp"
 #include "common/log.hpp"
 
 namespace tapline::cli {

@@ -25,34 +25,26 @@ namespace {
 
 struct RunOptions {
     ChangeOptions common;
-    change::HoldTimes hold;
+    change::MigrateOptions migration;
     int lock_wait_seconds = 120;
-    std::string watch;                 ///< "10m"; empty: none
-    std::vector<std::string> despite;  ///< smoke checks that may fail
+    std::string watch;  ///< "10m"; empty: none
     bool gates_only = false;
-    bool hold_all = false;
 
     /// Throws Error{usage, "time"} for what isn't one.
     [[nodiscard]] change::MigrateOptions read() const {
-        return {
-            hold,
-            std::chrono::seconds(lock_wait_seconds),
-            watch.empty()
-                ? std::chrono::seconds(0)
-                : read_duration(watch, std::chrono::seconds(5), std::chrono::hours(24 * 7)),
-            despite,
-            hold_all};
+        change::MigrateOptions all = migration;
+        all.lock_wait = std::chrono::seconds(lock_wait_seconds);
+        if (!watch.empty()) {
+            all.watch = read_duration(watch, std::chrono::seconds(5), std::chrono::hours(24 * 7));
+        }
+        return all;
     }
 };
-
-bool all_open(const std::vector<change::Gate>& gates) {
-    return std::ranges::all_of(gates, &change::Gate::open);
-}
 
 /// What would be noticed only behind the steps.
 void check_options(const change::Change& found, const RunOptions& options) {
     const std::vector<std::string>& smoke = found.planned().settings.smoke;
-    for (const std::string& statement : options.despite) {
+    for (const std::string& statement : options.migration.despite) {
         if (!has_item(smoke, statement)) {
             throw Error(
                 ErrorKind::usage,
@@ -69,14 +61,14 @@ std::string hold_text(
     const change::Plan& plan, const RunOptions& options, const pg::ConnectOptions& connect
 ) {
     pg::Session session(connect);
-    const bool converts_online = !plan.conversion.empty() && !options.hold_all &&
+    const bool converts_online = !plan.conversion.empty() && !options.migration.hold_all &&
                                  plan.backup_outside_hold && !plan.outside_hold.empty() &&
                                  plan.kept_in_hold.empty();
     return !change::has_holds(session) || converts_online
                ? "without a hold"
                : fmt::format(
                      "with taps on hold for up to {} min (longer if the steps need it)",
-                     options.hold.minutes
+                     options.migration.hold.minutes
                  );
 }
 
@@ -92,9 +84,13 @@ void run_change(Context& context, const RunOptions& options) {
     const change::ChangeContext site = options.common.site(context);
     const change::DatabaseLock alone(site.connect);
     const change::GateInput input{
-        site, found, set, std::chrono::minutes(options.hold.minutes), options.hold_all};
+        site,
+        found,
+        set,
+        std::chrono::minutes(options.migration.hold.minutes),
+        options.migration.hold_all};
     const auto gates = change::evaluate_gates(input);
-    const bool open = all_open(gates);
+    const bool open = std::ranges::all_of(gates, &change::Gate::open);
     const Json json{{"change", found.id}, {"gates", change::gates_json(gates)}, {"open", open}};
     if (!open || options.gates_only) {
         print(
@@ -154,7 +150,7 @@ void add_change_run(Command& family, Context& context) {
     );
     options->common.add_to(*verb);
     options->common.backups.add_to(*verb);
-    add_hold_options(*verb, options->hold);
+    add_hold_options(*verb, options->migration.hold);
     verb->add_option(
             "--lock-wait",
             options->lock_wait_seconds,
@@ -166,14 +162,14 @@ void add_change_run(Command& family, Context& context) {
         ->type_name("10m");
     verb->add_option(
             "--despite",
-            options->despite,
+            options->migration.despite,
             "skip this `smoke` query; give its text exactly as in the plan"
     )
         ->type_name("STATEMENT");
     add_confirm_option(*verb, options->common.confirm);
     verb->add_flag(
         "--hold-all",
-        options->hold_all,
+        options->migration.hold_all,
         "keep taps on hold during the backup and the long statements, too"
     );
     verb->add_flag("--gates", options->gates_only, "only check the gates");

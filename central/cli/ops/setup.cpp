@@ -19,7 +19,6 @@
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
-#include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 #include "common/system/test_hook.hpp"
 

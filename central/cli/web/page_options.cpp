@@ -4,7 +4,6 @@
 #include "central/service/service.hpp"
 #include "central/web/people.hpp"
 #include "common/system/files.hpp"
-#include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
 

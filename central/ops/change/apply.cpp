@@ -51,14 +51,14 @@ class ApplySequence {
           request_(request),
           lock_(context.settings.directory, request.command, change_author().who),
           record_(plan_or_resume(context, request.plan)),
-          set_(files_to_run(recorded().planned())) {}
+          set_(files_to_run(fold(record_).planned())) {}
 
     ApplyResult run() {
         check_gates();
         // A backup can take an hour, so obstacles that it can't remove are reported first.
         if (auto obstacles = failed_except({"backup", "rehearsal", "growth", "roles"});
             !obstacles.empty()) {
-            return {ApplyOutcome::gate_failed, recorded(), std::move(obstacles)};
+            return {ApplyOutcome::gate_failed, fold(record_), std::move(obstacles)};
         }
         const bool needs_rehearsal = has_failed("rehearsal") || has_failed("growth");
         if (needs_rehearsal || has_failed("backup")) {
@@ -67,7 +67,7 @@ class ApplySequence {
         if (needs_rehearsal) {
             request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
             if (!rehearse_on_backup(context_, record_, request_.open_scratch_server).passed) {
-                return {ApplyOutcome::rehearsal_failed, recorded(), {}};
+                return {ApplyOutcome::rehearsal_failed, fold(record_), {}};
             }
         }
         const DatabaseLock database_lock(context_.connect);
@@ -76,22 +76,20 @@ class ApplySequence {
             const bool only_roles = failed_except({"roles"}).empty();
             return {
                 only_roles ? ApplyOutcome::needs_approval : ApplyOutcome::gate_failed,
-                recorded(),
+                fold(record_),
                 failed_};
         }
-        request_.confirm(recorded(), summary());
+        request_.confirm(fold(record_), summary());
         approve_vacant_roles();
         request_.on_stage("running " + record_.id());
         const bool closed = run_confirmed(context_, request_.run, record_, set_, lock_).closed;
-        return {closed ? ApplyOutcome::closed : ApplyOutcome::run_failed, recorded(), {}};
+        return {closed ? ApplyOutcome::closed : ApplyOutcome::run_failed, fold(record_), {}};
     }
 
   private:
-    [[nodiscard]] Change recorded() const { return fold(record_); }
-
     /// The change as it will be after the confirmation. Nobody approves before seeing the summary.
     [[nodiscard]] Change as_confirmed() const {
-        Change change = recorded();
+        Change change = fold(record_);
         if (context_.settings.one_person) {
             for (const std::string& role : change.missing_roles()) {
                 change.people[role] = {change_author().who, ""};
@@ -147,7 +145,7 @@ class ApplySequence {
     }
 
     void approve_vacant_roles() {
-        const Change change = recorded();
+        const Change change = fold(record_);
         for (const std::string& role : change.missing_roles()) {
             check_approval(change, role, change_author().who, context_.settings);
             approve(record_, change, role);

@@ -1,7 +1,6 @@
 #include "central/ops/change/gates.hpp"
 
 #include <algorithm>
-#include <set>
 
 #include <fmt/format.h>
 
@@ -132,7 +131,7 @@ class GateEvaluator {
             "environment",
             same,
             std::string(found),
-            same ? "" : "the environment has changed since the change was planned; plan again"};
+            "the environment has changed since the change was planned; plan again"};
     }
 
     Gate database() {
@@ -151,9 +150,8 @@ class GateEvaluator {
             ),
             !same
                 ? fmt::format("set DATABASE_URL to {} on server {}", plan_.database, plan_.cluster)
-            : named ? ""
-                    : "set DATABASE_URL to name the database, because the checklist relies on that "
-                      "variable"};
+                : "set DATABASE_URL to name the database, because the checklist relies on that "
+                  "variable"};
     }
 
     [[nodiscard]] const char* how_to_finish_rollback(const std::string& step) const {
@@ -202,8 +200,7 @@ class GateEvaluator {
             same,
             same ? fmt::format("steps left: {} of {}", left->size(), plan_.steps.size())
                  : "the files or the database have changed since the change was planned",
-            same ? ""
-            : input_.change.state < State::running
+            input_.change.state < State::running
                 ? "abandon the change and plan it again: a change runs only exactly as planned"
                 : "restore the planned files, or run `change recover` and plan again"};
     }
@@ -239,7 +236,7 @@ class GateEvaluator {
                 : fmt::format(
                       "{} to {}", from.empty() ? "now" : from, until.empty() ? "any time" : until
                   ),
-            open ? "" : "wait for the window, or plan again with another window"};
+            "wait for the window, or plan again with another window"};
     }
 
     Gate roles() {
@@ -280,11 +277,7 @@ class GateEvaluator {
             "roles",
             missing.empty(),
             named,
-            missing.empty()
-                ? ""
-                : fmt::format(
-                      "run `change approve {} --as {}`", input_.change.id, joined(missing, "|")
-                  )};
+            fmt::format("run `change approve {} --as {}`", input_.change.id, joined(missing, "|"))};
     }
 
     Gate rehearsal() {
@@ -321,7 +314,7 @@ class GateEvaluator {
                 change.rehearsal->backup,
                 change.rehearsal->steps.size()
             ),
-            young && same ? "" : "run `change rehearse " + change.id + "` again"};
+            "run `change rehearse " + change.id + "` again"};
     }
 
     /// Minutes on yesterday's rows can be hours on today's.
@@ -356,7 +349,7 @@ class GateEvaluator {
                                 settings_.growth_percent
                             )
                           : few(grown),
-            grown.empty() ? "" : "take a backup and rehearse again"};
+            "take a backup and rehearse again"};
     }
 
     Gate backup() {
@@ -379,7 +372,7 @@ class GateEvaluator {
             young,
             found ? fmt::format("{}, verified, {} h old", found->id, age.count())
                   : "there is no verified backup in " + printable(backups_.directory().string()),
-            young ? "" : "run `tapline-central backup take`"};
+            "run `tapline-central backup take`"};
     }
 
     /// Where the steps begin. The version rows tell that only once the plan's stamp is written.
@@ -413,9 +406,7 @@ class GateEvaluator {
             blocking.empty()
                 ? fmt::format("{}, nothing blocks", counted(report.findings.size(), "note"))
                 : few(blocking),
-            blocking.empty()
-                ? ""
-                : "use the safe form that `lint REVISION --dir DIR` shows, then plan again"};
+            "use the safe form that `lint REVISION --dir DIR` shows, then plan again"};
     }
 
     Gate drift() {
@@ -445,9 +436,8 @@ class GateEvaluator {
             "drift",
             found.empty(),
             found.empty() ? "the schema matches its revisions" : few(found),
-            found.empty() ? ""
-                          : "fix the schema (`check --sql`), or plan again with --accept "
-                            "'OBJECT=WHY' for each difference to keep"};
+            "fix the schema (`check --sql`), or plan again with --accept "
+            "'OBJECT=WHY' for each difference to keep"};
     }
 
     Gate fleet() {
@@ -479,7 +469,7 @@ class GateEvaluator {
                 wanted_s,
                 input_.hold.count()
             ),
-            enough ? "" : fmt::format("allow more time with --hold {}", wanted_s / 60 + 1)};
+            fmt::format("allow more time with --hold {}", wanted_s / 60 + 1)};
     }
 
     Gate room() {
@@ -507,7 +497,7 @@ class GateEvaluator {
             names.empty()
                 ? fmt::format("every tap can keep its pours for {} min", input_.hold.count() / 60)
                 : "these controllers would run out of space during the hold: " + few(names),
-            names.empty() ? "" : "make room on those controllers, or choose a shorter --hold"};
+            "make room on those controllers, or choose a shorter --hold"};
     }
 
     /// A restore takes the database's place only when nobody is in it.
@@ -575,7 +565,7 @@ class GateEvaluator {
             "contacts",
             there,
             there ? few(settings_.contacts) : "no contacts are configured",
-            there ? "" : "set contacts = [\"name, number\"] under [change] in central.toml"};
+            "set contacts = [\"name, number\"] under [change] in central.toml"};
     }
 
     const GateInput& input_;
@@ -664,7 +654,11 @@ std::vector<Gate> restore_obstacles(pg::Session& session, const pg::ConnectOptio
 }
 
 std::vector<Gate> evaluate_gates(const GateInput& input) {
-    return GateEvaluator(input).all();
+    std::vector<Gate> gates = GateEvaluator(input).all();
+    for (Gate& gate : gates) {
+        gate.how = gate.open ? "" : gate.how;
+    }
+    return gates;
 }
 
 Json gates_json(const std::vector<Gate>& gates) {

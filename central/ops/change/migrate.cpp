@@ -54,7 +54,7 @@ class Migration final : private revision::Company {
                 phases_.emplace(context_, record_);
             }
             if (!apply() || !watch_on()) {
-                notify(context_.settings, record_, "failed", change_now().failure.message);
+                notify(context_.settings, record_, "failed", fold(record_).failure.message);
                 return false;
             }
             record_.add(EventKind::closed, {{"heads", heads_now(set_, run_.connect)}});
@@ -71,8 +71,6 @@ class Migration final : private revision::Company {
     }
 
   private:
-    [[nodiscard]] Change change_now() const { return fold(record_); }
-
     void react_to_monitoring() {
         try {
             if (phases_) {
@@ -258,7 +256,7 @@ class Migration final : private revision::Company {
 
     /// What was there when the taps came back: a rollback compares with it.
     void note_rows(ExternalWriteTracker& others) {
-        const Json columns = change_now().columns;
+        const Json columns = fold(record_).columns;
         if (columns.is_null()) {
             return;
         }

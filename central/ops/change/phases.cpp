@@ -215,11 +215,11 @@ void roll_back_conversion(
 void roll_back_phases(
     const ChangeContext& context, Record& record, const RollbackStarted& rollback
 ) {
-    const PhaseRollback roll_back_phases(context, record, rollback);
-    retreat.begin();
-    retreat.run_or_record_refusal();
-    retreat.check();
-    retreat.end();
+    const PhaseRollback phases(context, record, rollback);
+    phases.begin();
+    phases.run_or_record_refusal();
+    phases.check();
+    phases.end();
 }
 
 void roll_back_phases(

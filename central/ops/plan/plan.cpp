@@ -13,6 +13,33 @@ TAPLINE_JSON_WITH_DEFAULTS(PlannedStep, lineage, id, digest)
 TAPLINE_JSON_WITH_DEFAULTS(PlannedSettings, smoke, freeze_role, app_role, gateway_role, page_role)
 TAPLINE_JSON_WITH_DEFAULTS(ReplayedPours, revision, rows, settled, quarantined, refused, broken)
 
+namespace always_stored {
+TAPLINE_JSON_WITH_DEFAULTS(
+    Plan,
+    title,
+    files,
+    target,
+    both_lineages,
+    own_tables,
+    cluster,
+    database,
+    environment,
+    window,
+    stamp,
+    accept,
+    rows_before,
+    begins_at,
+    steps,
+    findings,
+    blockers,
+    database_bytes,
+    settings,
+    writes,
+    heads_text,
+    digest
+)
+}  // namespace always_stored
+
 namespace {
 
 /// Format 2 adds keeps_alembic. Other plans are still written as format 1, which has no number, so
@@ -78,28 +105,8 @@ bool is_written(const Writes& writes, const std::string& name) {
 }
 
 void to_json(Json& json, const Plan& plan) {
-    json = {
-        {"title", plan.title},
-        {"files", plan.files},
-        {"target", plan.target},
-        {"both_lineages", plan.both_lineages},
-        {"own_tables", plan.own_tables},
-        {"cluster", plan.cluster},
-        {"database", plan.database},
-        {"environment", plan.environment},
-        {"window", plan.window},
-        {"stamp", plan.stamp},
-        {"accept", plan.accept},
-        {"rows_before", plan.rows_before},
-        {"begins_at", plan.begins_at},
-        {"steps", plan.steps},
-        {"findings", plan.findings},
-        {"blockers", plan.blockers},
-        {"database_bytes", plan.database_bytes},
-        {"settings", settings_json(plan.settings)},
-        {"writes", plan.writes},
-        {"heads_text", plan.heads_text},
-        {"digest", plan.digest}};
+    always_stored::to_json(json, plan);
+    json["settings"] = settings_json(plan.settings);
     // Without these members everything runs in the hold, as in the plans of earlier releases.
     if (plan.backup_outside_hold || !plan.outside_hold.empty() || !plan.kept_in_hold.empty()) {
         json["backup_outside_hold"] = plan.backup_outside_hold;
@@ -124,32 +131,12 @@ void from_json(const Json& json, Plan& plan) {
             "use that release to continue or read it"
         );
     }
-    take(json, "title", plan.title);
-    take(json, "files", plan.files);
-    take(json, "target", plan.target);
-    take(json, "both_lineages", plan.both_lineages);
-    take(json, "own_tables", plan.own_tables);
+    always_stored::from_json(json, plan);
     take(json, "keeps_alembic", plan.keeps_alembic);
-    take(json, "cluster", plan.cluster);
-    take(json, "database", plan.database);
-    take(json, "environment", plan.environment);
-    take(json, "window", plan.window);
-    take(json, "stamp", plan.stamp);
-    take(json, "accept", plan.accept);
-    take(json, "rows_before", plan.rows_before);
-    take(json, "begins_at", plan.begins_at);
-    take(json, "steps", plan.steps);
-    take(json, "findings", plan.findings);
-    take(json, "blockers", plan.blockers);
-    take(json, "database_bytes", plan.database_bytes);
-    take(json, "settings", plan.settings);
     take(json, "conversion", plan.conversion);
-    take(json, "writes", plan.writes);
     take(json, "backup_outside_hold", plan.backup_outside_hold);
     take(json, "outside_hold", plan.outside_hold);
     take(json, "kept_in_hold", plan.kept_in_hold);
-    take(json, "heads_text", plan.heads_text);
-    take(json, "digest", plan.digest);
 }
 
 void to_json(Json& json, const Rehearsal& rehearsal) {

@@ -93,10 +93,6 @@ DowngradeTrialResult try_downgrade(
     return {steps.size(), true};
 }
 
-bool has_page_tables(pg::Session& session) {
-    return session.run("SELECT to_regclass('tapline.page_account') IS NOT NULL")[0].boolean(0);
-}
-
 void write_stamp(
     const Plan& plan, const revision::LineageSet& set, const revision::RunOptions& options
 ) {
@@ -168,7 +164,7 @@ void give_grants(const Plan& plan, const pg::ConnectOptions& connect) {
         );
     }
     // The step that brings the page's tables may still be ahead.
-    if (!plan.settings.page_role.empty() && has_page_tables(session)) {
+    if (!plan.settings.page_role.empty() && has_table(session, "tapline.page_account")) {
         access::run_grants(session, access::plan_page_grants(session, plan.settings.page_role));
     }
 }

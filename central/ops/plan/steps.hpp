@@ -8,9 +8,6 @@
 
 namespace tapline::change {
 
-/// Whether t0009_page is applied.
-[[nodiscard]] bool has_page_tables(pg::Session& session);
-
 /// What the plan stamps, if anything: the schema was compared when it was planned, and is again.
 void write_stamp(
     const Plan& plan, const revision::LineageSet& set, const revision::RunOptions& options

@@ -19,12 +19,12 @@ constexpr std::string_view forget_people_sql =
 }  // namespace
 
 bool loses_people(pg::Session& failed, pg::Session& copy) {
-    return has_page_tables(failed) && !has_page_tables(copy) &&
+    return has_table(failed, "tapline.page_account") && !has_table(copy, "tapline.page_account") &&
            failed.run(has_people_sql)[0].boolean(0);
 }
 
 void carry_page(pg::Session& failed, pg::Session& copy) {
-    if (!has_page_tables(failed) || !has_page_tables(copy)) {
+    if (!has_table(failed, "tapline.page_account") || !has_table(copy, "tapline.page_account")) {
         return;
     }
     copy.run(forget_people_sql);

@@ -64,7 +64,7 @@ RollbackStrategy choose(pg::Session& session, const Change& change) {
     if (half.empty() && at_start) {
         return {RollbackMethod::nothing, "no step is done: the schema is as it was"};
     }
-    if (!half.empty() && change.planned().conversion.empty()) {
+    if (!half.empty() && plan.conversion.empty()) {
         return {RollbackMethod::restore, half + " is half done; `change run` could finish it"};
     }
     if (brings_tapline(change.planned())) {
