@@ -12,10 +12,11 @@ FOLDERS = ("agent", "central", "common", "bench")
 # Which folders may include a library's headers.
 FENCES = {
     r"<boost/beast": ("agent/sync/https_transport", "agent/endpoint/server", "central/ingest/gateway/server", "common/net/http_stream", "common/net/net_impl"),
-    r"<libpq-fe.h": ("central/db/pg/", "bench/"),
-    r"<pqxx/": ("central/metrics/",),
+    r"<libpq-": ("central/db/pg/libpq.cpp", "bench/"),
+    r"<pqxx/": ("central/db/pg/",),
+    r'"central/db/pg/(connection|libpq).hpp': ("central/db/pg/",),
     r"<SQLiteCpp": ("agent/journal/", "bench/"),
-    r"<pg_query.h": ("central/schema/revision/parse_tree", "central/schema/lint/node"),
+    r"<pg_query.h": ("central/db/sql/parse_tree.cpp",),
     r"<prometheus/": ("central/metrics/",),
     r"<(sodium|qrencode).h": ("central/web/",),
     r"<spdlog/spdlog.h": ("common/spdlog",),
@@ -23,7 +24,7 @@ FENCES = {
     r"<CLI/": ("common/command_line.cpp", "bench/"),
     r"<nlohmann/json.hpp": ("common/", "agent/cli/", "agent/doctor/", "agent/endpoint/", "agent/service/", "agent/journal/", "agent/salvage/", "central/ops/backup/", "central/schema/catalog/", "central/ops/",
                             "central/cli/", "central/ingest/gateway/", "central/schema/preflight/", "central/ingest/settle/", "central/schema/revision/alone", "central/schema/revision/cluster_wide",
-                            "central/schema/lint/node", "bench/"),
+                            "central/db/sql/parse_tree", "central/schema/migration/", "bench/"),
 }
 
 
