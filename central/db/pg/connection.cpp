@@ -165,7 +165,7 @@ bool Connection::waits_for_standby() const {
     constexpr std::string_view sql =
         "SELECT 1 FROM pg_stat_activity WHERE pid = $1 AND wait_event = 'SyncRep'";
     try {
-        return !Connection(options_).exec(sql, pqxx::params(backend_pid_)).empty();
+        return !Connection(options_).exec(sql, pqxx::params(std::to_string(backend_pid_))).empty();
     } catch (const Error&) {
         return false;  // The caller asks again a second later.
     }
