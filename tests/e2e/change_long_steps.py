@@ -163,7 +163,8 @@ BEGIN RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers'
             "tapline: upgrade", "tapline: upgrade transaction=off")
         prices = "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter / 10 WHERE name <> '';"
         for first, outside in ((prices, {}), (f"DO $$ BEGIN {prices} END $$;", {}),
-                               (FILL.format("pours", "pour_id"), {"aaaa": [1]}),
+                               (FILL.format("pours", "pour_id").replace("tapline_hold()", "true"), {"aaaa": [1]}),
+                               (FILL.format("pours", "pour_id"), {}),  # calls an unknown function
                                ("CREATE TABLE one (id int);", {"bbbb": [0]})):
             self.commit(aaaa=revision("aaaa", "0001_m1_baseline", first, "SELECT 1;"), bbbb=index,
                         cccc=revision("cccc", "bbbb", "ALTER TABLE pours ADD COLUMN x int;", "SELECT 1;"))
