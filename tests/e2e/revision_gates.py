@@ -124,6 +124,18 @@ class RevisionGates(unittest.TestCase):
             self.assertEqual(self.verb("current")[1]["current"], ["bbbb"])
         self.assertEqual(self.verb("downgrade", "base", "--discard-rows")[0], 0)
 
+    def test_a_downgrade_script_guards_the_rows_of_a_table_whatever_its_name(self):
+        names = ("tabs_old", "tabs", '"Tabs"', '"open tabs, old"', '"Till"."order"')
+        self.revision("bbbb", "aaaa", 'CREATE SCHEMA "Till";' + "".join(f"CREATE TABLE {name} (id int);" for name in names),
+                      f"DROP TABLE {', '.join(names)};")
+        self.assertEqual(self.verb("upgrade")[0], 0)
+        down = self.script("downgrade", "bbbb:aaaa")[1]
+        for name in names:
+            self.cluster.rows(f"INSERT INTO {name} VALUES (1) RETURNING 1")
+            self.assertIn(f"the table {name} holds rows", self.psql(down)[1])
+            self.cluster.rows(f"DELETE FROM {name} RETURNING 1")
+        self.assertEqual(self.psql(down)[0], 0)
+
     def revision_off(self, up):
         with open(os.path.join(self.files, "bbbb_x.sql"), "w", encoding="utf-8") as file:
             file.write("-- b\n-- Revision ID: bbbb\n-- Revises: aaaa\n\n-- tapline: upgrade transaction=off\n"

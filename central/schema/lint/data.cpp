@@ -72,7 +72,7 @@ void judge_delete(Statement& s, Node node) {
     if (!s.catalog.existing(table)) {
         return;
     }
-    s.find(Hazard::data_loss, "table " + table, "the deleted rows are lost");
+    s.add_row_loss(table, "the deleted rows are lost");
     if (is_unbounded(s, node, table, node["usingClause"])) {
         whole_table(s, table, "DELETE");
     }
@@ -119,7 +119,7 @@ void judge_merge(Statement& s, Node node) {
     }
     for (const Node each : node["mergeWhenClauses"].items()) {
         if (each["commandType"].text() == "CMD_DELETE") {
-            s.find(Hazard::data_loss, "table " + table, "the deleted rows are lost");
+            s.add_row_loss(table, "the deleted rows are lost");
         }
     }
 }

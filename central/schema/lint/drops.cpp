@@ -83,18 +83,12 @@ void drop_table(Statement& s, const std::string& name, bool cascade) {
         );
     }
     if (s.catalog.existing(name)) {
-        s.find(Hazard::data_loss, object, "its rows are gone");
+        s.add_row_loss(name, "its rows are gone");
         if (!s.made_again("relation " + name)) {
             s.find(Hazard::breaks_clients, object, "SQL that names the table fails from now on");
         }
     } else if (s.undo) {
-        s.find(
-            Hazard::data_loss,
-            object,
-            "data written to it since the upgrade is lost",
-            {},
-            Severity::warn
-        );
+        s.add_row_loss(name, "data written to it since the upgrade is lost", Severity::warn);
     }
     s.catalog.drop_relation(name);
 }
@@ -239,7 +233,11 @@ void judge_truncate(Statement& s, Node node) {
     if (tables.empty()) {
         return;
     }
-    s.find(Hazard::data_loss, tables, "every row is gone");
+    for (const Node relation : node["relations"].items()) {
+        if (const std::string name = relation_name(relation); s.catalog.existing(name)) {
+            s.add_row_loss(name, "every row is gone");
+        }
+    }
     s.find(
         Hazard::blocks_reads_and_writes,
         tables,

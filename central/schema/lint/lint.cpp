@@ -150,6 +150,11 @@ void SectionLint::report(std::size_t index, Statement& statement) {
             continue;
         }
         auto& finding = merged[draft.hazard];
+        const bool empties_another =
+            !draft.emptied_table.empty() && !has_item(finding.emptied_tables, draft.emptied_table);
+        if (empties_another) {
+            finding.emptied_tables.push_back(draft.emptied_table);
+        }
         if (finding.message.empty()) {
             finding.file = context_.file;
             finding.line = section_.statements[index].line;
@@ -160,7 +165,7 @@ void SectionLint::report(std::size_t index, Statement& statement) {
             finding.message = draft.message;
             finding.safe_way = draft.safe_way.empty() ? std::string(policy(draft.hazard).safe_way)
                                                       : draft.safe_way;
-        } else if (finding.object.find(draft.object) == std::string::npos) {
+        } else if (empties_another || finding.object.find(draft.object) == std::string::npos) {
             finding.object += ", " + draft.object;
         }
         finding.severity = std::max(finding.severity, severity_of(draft));

@@ -33,6 +33,8 @@ struct Finding {
     Lock lock = Lock::none;  ///< the statement's strongest on an existing table or index
     std::string message;     ///< what happens, to what
     std::string safe_way;    ///< what to write instead
+    /// Tables that the statement drops or removes rows from; unquoted, without the schema public.
+    std::vector<std::string> emptied_tables{};
 };
 
 /// An allowance that silenced nothing: the statement has changed, or the word is another one's.

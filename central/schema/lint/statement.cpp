@@ -15,6 +15,13 @@ void Statement::find(
     );
 }
 
+void Statement::add_row_loss(
+    const std::string& table, std::string message, std::optional<Severity> severity
+) {
+    drafts.push_back({Hazard::data_loss, "table " + table, std::move(message), {}, severity, table}
+    );
+}
+
 void Statement::refuse_in_transaction(const std::string& object, std::string_view what) {
     if (transaction.open) {
         find(

@@ -22,6 +22,7 @@ struct Draft {
     std::string message;
     std::string safe_way;              ///< empty: the policy's
     std::optional<Severity> severity;  ///< unset: the policy's
+    std::string emptied_table{};       ///< set if it drops this table or removes rows from it
 };
 
 struct TableLock {
@@ -54,6 +55,11 @@ class Statement {
         std::string message,
         std::string safe_way = {},
         std::optional<Severity> severity = std::nullopt
+    );
+
+    /// A data_loss finding for a table that is dropped or loses rows.
+    void add_row_loss(
+        const std::string& table, std::string message, std::optional<Severity> severity = {}
     );
 
     /// A finding if a transaction is open. `what` names the command.

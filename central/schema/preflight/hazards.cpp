@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/db/sql/text.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -124,21 +125,16 @@ std::vector<std::string> dropped_tables(
     catalog.mark_in_use();
     std::vector<std::string> tables;
     for (const lint::Finding& finding : report.findings) {
-        if (finding.hazard != lint::Hazard::data_loss || !is_app) {
-            continue;
-        }
-        // "table a, table b column c": only whole tables.
-        std::string_view left = finding.object;
-        while (!left.empty()) {
-            const std::size_t comma = std::min(left.find(", "), left.size());
-            const std::string_view object = left.substr(0, comma);
-            if (object.starts_with("table ") && object.find(' ', 6) == std::string_view::npos) {
-                tables.emplace_back(object.substr(6));
-            }
-            left.remove_prefix(std::min(comma + 2, left.size()));
+        for (const std::string& table : finding.emptied_tables) {
+            const std::size_t dot = table.find('.');
+            tables.push_back(
+                dot == std::string::npos
+                    ? sql::quote(table)
+                    : sql::quote(sql::Name{table.substr(0, dot), table.substr(dot + 1)})
+            );
         }
     }
-    return tables;
+    return is_app ? tables : std::vector<std::string>{};
 }
 
 void refuse_row_losses(
