@@ -26,15 +26,6 @@ constexpr std::array<std::string_view, 9> definition_nodes{
     "IndexStmt",
     "ViewStmt"};
 
-Name table_name(Node range) {
-    return {range["schemaname"].text(), range["relname"].text()};
-}
-
-Name function_name(Node node) {
-    const auto parts = node["funcname"].strings();
-    return {parts.size() > 1 ? parts[parts.size() - 2] : "", parts.empty() ? "" : parts.back()};
-}
-
 std::vector<std::string> target_columns(Node targets) {
     std::vector<std::string> columns;
     for (const Node target : targets.items()) {
@@ -217,6 +208,21 @@ class Analyzer {
 };
 
 }  // namespace
+
+Name table_name(Node range) {
+    return {range["schemaname"].text(), range["relname"].text()};
+}
+
+Name function_name(Node node) {
+    const auto parts = node["funcname"].strings();
+    return {parts.size() > 1 ? parts[parts.size() - 2] : "", parts.empty() ? "" : parts.back()};
+}
+
+StatementInfo analyze(Node node) {
+    StatementInfo info;
+    Analyzer(info).scan(node);
+    return info;
+}
 
 std::set<Name> StatementInfo::tables() const {
     std::set<Name> all = reads;

@@ -48,6 +48,15 @@ struct StatementInfo {
 /// Accepts any text, also several statements.
 [[nodiscard]] StatementInfo analyze(const std::string& sql);
 
+class Node;
+
+/// Analyses a part of a statement, such as the query of a view.
+[[nodiscard]] StatementInfo analyze(Node node);
+/// Takes a RangeVar.
+[[nodiscard]] Name table_name(Node range);
+/// Takes any node with the member `funcname`.
+[[nodiscard]] Name function_name(Node node);
+
 struct FunctionInfo {
     Name name;
     StatementInfo body;

@@ -1,5 +1,10 @@
 #include "central/db/sql/effects.hpp"
 
+#include <algorithm>
+
+#include "central/db/sql/parse_tree.hpp"
+#include "common/strings.hpp"
+
 namespace tapline::sql {
 
 namespace {
@@ -31,12 +36,92 @@ WHERE v.relkind = 'v' AND $1::name IN ('', n.nspname) AND v.relname = $2::name
     AND n.nspname <> 'information_schema'
 )sql";
 
+// The functions that a write runs without naming them. Our own triggers only keep our histories.
+// $1 schema or '', $2 table, $3 the bits of pg_trigger.tgtype for the event
+// -> schema, function, a column of UPDATE OF
+constexpr std::string_view write_calls_sql = R"sql(
+SELECT s.nspname, p.proname, f.attname
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace, LATERAL (
+    SELECT t.tgfoid, a.attname FROM pg_trigger t
+    LEFT JOIN pg_attribute a ON $3::int = 16 AND a.attrelid = c.oid AND a.attnum = ANY(t.tgattr)
+    WHERE t.tgrelid = c.oid AND t.tgtype & $3::int <> 0
+    UNION ALL
+    SELECT d.refobjid, NULL FROM pg_attrdef a
+    JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = a.oid
+    WHERE $3::int = 4 AND a.adrelid = c.oid AND d.refclassid = 'pg_proc'::regclass) f
+JOIN pg_proc p ON p.oid = f.tgfoid JOIN pg_namespace s ON s.oid = p.pronamespace
+WHERE $1::name IN ('', n.nspname) AND c.relname = $2::name
+    AND s.nspname NOT IN ('pg_catalog', 'tapline')
+)sql";
+
+std::int64_t trigger_event_bits(Write::Kind kind) {
+    switch (kind) {
+        case Write::Kind::insert:
+            return 4;
+        case Write::Kind::update:
+            return 16;
+        case Write::Kind::remove:
+            return 8 + 32;  // DELETE and TRUNCATE
+        case Write::Kind::alter_type:
+            break;
+    }
+    return 0;
+}
+
+/// The functions that revisions usually call right after creating one of these extensions.
+std::vector<std::string> harmless_functions(std::string_view extension) {
+    if (extension == "uuid-ossp") {
+        return {
+            "uuid_generate_v1",
+            "uuid_generate_v1mc",
+            "uuid_generate_v3",
+            "uuid_generate_v4",
+            "uuid_generate_v5"};
+    }
+    if (extension == "pgcrypto") {
+        return {"crypt", "digest", "gen_random_bytes", "gen_random_uuid", "gen_salt", "hmac"};
+    }
+    return {};
+}
+
 }  // namespace
+
+void EffectResolver::define(const std::string& statement) {
+    const Tree tree = Tree::parse(statement);
+    const Node node = tree.statement();
+    const Name table = table_name(node["relation"]);
+    if (node.is("CreateFunctionStmt")) {
+        planned_.push_back(analyze_function(statement));
+    } else if (node.is("CreateExtensionStmt")) {
+        for (const std::string& function : harmless_functions(node["extname"].text())) {
+            planned_.push_back({{"", function}, {}});
+        }
+    } else if (node.is("ViewStmt")) {
+        planned_views_.emplace(table_name(node["view"]), analyze(node["query"]));
+    } else if (node.is("CreateTrigStmt") && function_name(node).schema != "tapline") {
+        planned_write_calls_.emplace(table, function_name(node));
+    } else if (node.is("CreateStmt") || node.is("AlterTableStmt")) {
+        walk(node, [&](std::string_view key, Node inner) {
+            if (key == "FuncCall") {
+                planned_write_calls_.emplace(table, function_name(inner));
+            }
+            return true;
+        });
+    } else if (node.is("RenameStmt") && node["relation"] && !node["subname"]) {
+        former_names_.emplace(Name{table.schema, node["newname"].text()}, table);
+    }
+}
 
 StatementInfo EffectResolver::resolve(StatementInfo info) {
     std::set<Name> seen_calls;
     std::set<Name> seen_tables;
-    for (int depth = 0; seen_calls != info.calls || seen_tables != info.tables(); ++depth) {
+    std::vector<Write> seen_writes;
+    const auto is_seen = [&seen_writes](const Write& write) {
+        return has_item(seen_writes, write);
+    };
+    for (int depth = 0; seen_calls != info.calls || seen_tables != info.tables() ||
+                        !std::ranges::all_of(info.writes, is_seen);
+         ++depth) {
         if (depth == max_call_depth) {
             info.may_write_anything = true;
             break;
@@ -48,16 +133,59 @@ StatementInfo EffectResolver::resolve(StatementInfo info) {
             }
         }
         for (const Name& table : info.tables()) {
-            if (seen_tables.insert(table).second && stored_view(table)) {
-                next_level.add(*stored_view(table));
+            if (seen_tables.insert(table).second) {
+                add_view(table, next_level);
+            }
+        }
+        for (const Write& write : info.writes) {
+            if (!is_seen(write)) {
+                seen_writes.push_back(write);
+                add_write(write, next_level);
             }
         }
         info.add(next_level);
     }
-    for (const Write& write : info.writes) {
-        info.may_write_anything |= stored_view(write.table).has_value();
-    }
     return info;
+}
+
+void EffectResolver::add_view(const Name& name, StatementInfo& info) {
+    if (const auto& stored = stored_view(name)) {
+        info.add(*stored);
+    }
+    for (const auto& [view, query] : planned_views_) {
+        if (view.may_be(name)) {
+            info.add(query);
+        }
+    }
+    for (const auto& [renamed, former] : former_names_) {
+        if (renamed.may_be(name)) {
+            info.reads.insert(former);
+        }
+    }
+}
+
+void EffectResolver::add_write(const Write& write, StatementInfo& info) {
+    const auto is_target = [&write](const auto& entry) { return entry.first.may_be(write.table); };
+    info.may_write_anything |=
+        stored_view(write.table).has_value() || std::ranges::any_of(planned_views_, is_target);
+    for (const auto& entry : former_names_) {
+        if (is_target(entry)) {
+            info.writes.push_back(write);
+            info.writes.back().table = entry.second;
+        }
+    }
+    for (const auto& entry : planned_write_calls_) {
+        if (is_target(entry)) {
+            info.calls.insert(entry.second);
+        }
+    }
+    for (const pg::Row row : session_.query(
+             write_calls_sql, write.table.schema, write.table.name, trigger_event_bits(write.kind)
+         )) {
+        if (row.is_null(2) || has_item(write.columns, row.text(2))) {
+            info.calls.insert(Name{std::string(row.text(0)), std::string(row.text(1))});
+        }
+    }
 }
 
 void EffectResolver::add_function(const Name& name, StatementInfo& info) {

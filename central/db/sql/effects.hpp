@@ -1,5 +1,5 @@
-// Follows a statement into the functions and views that it uses. Triggers, foreign key actions and
-// user-defined operators aren't followed.
+// Follows a statement into the functions, views, triggers and defaults that it uses. Foreign key
+// actions, rules and user-defined operators aren't followed.
 #pragma once
 
 #include <map>
@@ -20,8 +20,9 @@ class EffectResolver {
   public:
     explicit EffectResolver(pg::Session& session) : session_(session) {}
 
-    /// Adds a function that the database doesn't have yet, or has with another body.
-    void define(FunctionInfo function) { planned_.push_back(std::move(function)); }
+    /// Notes the function, view, trigger, default, extension or table name that a statement will
+    /// create, so that later statements are followed into it.
+    void define(const std::string& statement);
 
     /// Returns `info` with all indirect effects. A call of an unknown function and a write to a
     /// view may write anything.
@@ -29,12 +30,17 @@ class EffectResolver {
 
   private:
     void add_function(const Name& name, StatementInfo& info);
+    void add_view(const Name& name, StatementInfo& info);
+    void add_write(const Write& write, StatementInfo& info);
     /// These return nullopt if the database has no such object.
     const std::optional<StatementInfo>& stored_function(const Name& name);
     const std::optional<StatementInfo>& stored_view(const Name& name);
 
     pg::Session& session_;
     std::vector<FunctionInfo> planned_;
+    std::multimap<Name, StatementInfo> planned_views_;
+    std::multimap<Name, Name> planned_write_calls_;  ///< table -> function of a trigger or default
+    std::multimap<Name, Name> former_names_;
     std::map<Name, std::optional<StatementInfo>> functions_;
     std::map<Name, std::optional<StatementInfo>> views_;
 };

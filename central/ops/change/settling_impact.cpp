@@ -91,12 +91,12 @@ SettlingImpact assess_settling_impact(
         bool may_rewrite = statement.may_write_anything;
         if (statement.kind == "CreateFunctionStmt") {
             // A trigger may call the new function without any statement naming it.
-            sql::FunctionInfo function = sql::analyze_function(text);
+            const sql::FunctionInfo function = sql::analyze_function(text);
             rewrites = rewrites_pours(function.body, settling.pours);
             may_rewrite = function.body.may_write_anything &&
                           sql::mentions(text, {"", settling.pours.table.name});
-            resolver.define(std::move(function));
         }
+        resolver.define(text);
         if (rewrites) {
             impact.reason_to_hold_backup = "the change rewrites pours";
         } else if (may_rewrite && impact.reason_to_hold_backup.empty()) {

@@ -17,6 +17,9 @@ CREATE FUNCTION reprice() RETURNS int LANGUAGE sql
 CREATE FUNCTION indirect() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN reprice() + indirect(); END';
 CREATE FUNCTION harmless() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN random(); END';
 CREATE PROCEDURE purge() LANGUAGE sql AS 'DELETE FROM pours';
+CREATE TABLE offers (n int DEFAULT reprice(), note text);
+CREATE FUNCTION on_offer() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM reprice(); RETURN NEW; END';
+CREATE TRIGGER on_offer AFTER UPDATE OF n ON offers FOR EACH ROW EXECUTE FUNCTION on_offer();
 CREATE VIEW repricing AS SELECT reprice()
 )sql";
 
@@ -78,6 +81,31 @@ TEST_CASE("A hold depends on what a statement does, not on how it is written", "
     CHECK(held_part(session, chain) == "nothing");
     chain.push_back(fmt::format("UPDATE guest SET n = f{}()", sql::max_call_depth + 1));
     CHECK(held_part(session, chain) == "backup");
+}
+
+TEST_CASE("A hold covers triggers, defaults and what the change itself creates", "[sql]") {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    session.run(impact_schema_sql);
+    const std::vector<std::pair<std::vector<std::string>, const char*>> cases{
+        {{"UPDATE offers SET n = 1"}, "steps"},
+        {{"UPDATE offers SET note = ''"}, "nothing"},
+        {{"INSERT INTO offers (note) VALUES ('')"}, "steps"},
+        {{"CREATE TABLE t (n int DEFAULT reprice())", "INSERT INTO t DEFAULT VALUES"}, "steps"},
+        {{"CREATE TRIGGER t AFTER DELETE ON guest EXECUTE FUNCTION on_offer()",
+          "DELETE FROM guest"},
+         "steps"},
+        {{"CREATE VIEW v AS SELECT reprice()", "INSERT INTO guest TABLE v"}, "steps"},
+        {{"CREATE VIEW v AS TABLE pours", "UPDATE v SET volume_ml = 1"}, "backup"},
+        {{"ALTER TABLE guests RENAME TO g", "UPDATE g SET balance = 0"}, "steps"},
+        {{"CREATE EXTENSION \"uuid-ossp\"",
+          "ALTER TABLE guest ADD u uuid DEFAULT uuid_generate_v4()"},
+         "nothing"},
+    };
+    for (const auto& [statements, expected] : cases) {
+        INFO(statements.front());
+        CHECK(held_part(session, statements) == expected);
+    }
 }
 
 }  // namespace tapline::test
