@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t max_card_bytes = 200;
 
 /// A column that is converted only when it is used. A bar's rules may give any placeholder in the
-/// columns of a pour, payer or keg that they didn't find. The Row must outlive it.
+/// columns of a pour, payer or keg that they didn't find. The Result must outlive it.
 class LazyColumn {
   public:
     [[nodiscard]] bool is_null() const { return row_->is_null(column_); }
@@ -30,12 +30,12 @@ class LazyColumn {
 
     /// pg::decode calls this.
     friend void read_column(const pg::Row& row, int column, LazyColumn& value) {
-        value.row_ = &row;
+        value.row_ = row;
         value.column_ = column;
     }
 
   private:
-    const pg::Row* row_ = nullptr;
+    std::optional<pg::Row> row_;
     int column_ = 0;
 };
 

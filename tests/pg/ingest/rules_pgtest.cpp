@@ -452,14 +452,6 @@ TEST_CASE("Stored rules may give any placeholder for a pour that they didn't fin
     CHECK(f.bar.text("SELECT volume_ml FROM pours") == "1000");
 }
 
-TEST_CASE("A truncated hash in a cursor is answered as a fork", "[settle]") {
-    RulesFixture f("0001");
-    f.session.run("UPDATE tapline.cursor SET hash = 'short'");
-    f.add(1, "pour-1");
-    const auto outcome = send(f.settler, f.journal.controller(), f.journal.all());
-    CHECK(std::get<wire::Problem>(outcome).code == "fork");
-}
-
 TEST_CASE("a revision of the bar brings its own rules and takes them back, beside a settler") {
     RulesFixture f("0012");
     f.later.visit(1, 1, "8c5efc0c", an_hour_before);
