@@ -29,6 +29,8 @@ class Connection {
             call();
         } catch (const pqxx::failure&) {
             throw statement_error(handle_.last_error(), client_.is_open());
+        } catch (const std::logic_error& misuse) {
+            throw Error(ErrorKind::bug, "client_misuse", misuse.what());
         }
         reject_copy();
     }
