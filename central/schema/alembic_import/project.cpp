@@ -19,13 +19,15 @@ namespace {
 namespace fs = std::filesystem;
 using revision::Direction;
 
+constexpr std::size_t max_project_file_bytes = std::size_t{64} * 1024 * 1024;
+
 std::string read_text(const fs::path& path) {
-    std::string text = try_read_file(path).value_or("");
+    std::string text = try_read_file(path, max_project_file_bytes).value_or("");
     if (text.empty()) {
         throw Error(
             ErrorKind::usage,
             "no_alembic_project",
-            fmt::format("{} can't be read", path.string()),
+            fmt::format("{} can't be read, or is empty or larger than 64 MiB", path.string()),
             "name the directory where `alembic` is run, and the ini file with --config FILE"
         );
     }
