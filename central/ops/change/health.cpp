@@ -253,7 +253,7 @@ Judgement judge(
         {before.failed_requests - start.failed_requests, before.requests - start.requests},
         {now.failed_requests - released.failed_requests, now.requests - released.requests}
     );
-    judging.slower("settling (p99)", p99(start, before), p99(released, now));
+    judging.slower(settling_p99_key, p99(start, before), p99(released, now));
     judging.slower("the mean statement", mean_ms(start, before), mean_ms(released, now));
     return judging.take();
 }

@@ -11,6 +11,9 @@
 
 namespace tapline::change {
 
+/// Change records store the figure under this key.
+inline constexpr const char* settling_p99_key = "settling (p99)";
+
 /// Counters go up from the server's start; two of these make a rate.
 struct Health {
     std::int64_t transactions = 0;

@@ -40,7 +40,7 @@ Figures Meter::read(const Health& now) {
             static_cast<double>(now.failed_requests - requests_.failed_requests) * 100 / all;
     });
     window(settling_, batches_in(now) - batches_in(settling_), fewest_batches, [&](double) {
-        figures.seconds["settling (p99)"] = interpolated_p99(settling_, now);
+        figures.seconds[settling_p99_key] = interpolated_p99(settling_, now);
     });
     window(statements_, now.calls - statements_.calls, fewest_statements, [&](double all) {
         figures.seconds["the mean statement"] = (now.calls_ms - statements_.calls_ms) / 1'000 / all;

@@ -82,7 +82,7 @@ PhaseWatch::PhaseWatch(const ChangeContext& context, Record& record)
     } else {
         stored.get_to(baseline_);
     }
-    if (!baseline_.seconds.contains("settling (p99)")) {
+    if (!baseline_.seconds.contains(settling_p99_key)) {
         std::cerr << "warning: this change won't notice if settling becomes slower. That needs the "
                      "setting `metrics`, and 500 settled batches between the start of `serve` and "
                      "the conversion's first change.\n";
