@@ -115,9 +115,13 @@ def prune_cache() -> None:
 
 def main(build: str, *folders: str) -> int:
     tool_version = run(CLANG_TIDY, "--version").stdout.splitlines()[0]
-    paths = [path for path in new_files(pathlib.Path.cwd()) if kind(pathlib.Path(path)) == "c++" and path != UNCOMPILABLE]
+    paths = [path for path in new_files(pathlib.Path.cwd())
+             if kind(pathlib.Path(path)) == "c++" and path != UNCOMPILABLE]
     groups = group_files(paths, compiled_files(pathlib.Path(build).resolve()))
     groups = {unit: files for unit, files in groups.items() if any(path.startswith(folders or "") for path in files)}
+    if not groups:
+        print(f"there is no new C++ file in {', '.join(folders)}; name folders from the top of the tree")
+        return 2
     CACHE.mkdir(parents=True, exist_ok=True)
     prune_cache()
     findings: set[str] = set()
