@@ -205,7 +205,8 @@ Html keep_time(const View& view, const KeepTimes& keeps, const std::string& devi
 Html code_text(const View& view, const std::string& part, const std::string& code) {
     const std::string family =
         code.ends_with("_out_of_bounds") ? "bounds" : code.substr(0, code.find('_'));
-    for (const std::string& key : {part + "." + code, part + "." + family}) {
+    const std::string prefix = part + ".";
+    for (const std::string& key : {prefix + code, prefix + family}) {
         if (view.translate.has(key)) {
             return view.translate(key);
         }

@@ -22,6 +22,7 @@ struct Name {
         return schema.empty() || schema == "public" ? name : schema + "." + name;
     }
 
+    // NOLINTNEXTLINE(modernize-use-nullptr): the generated comparison is with a literal 0.
     auto operator<=>(const Name&) const = default;
 };
 

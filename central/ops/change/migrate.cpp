@@ -355,6 +355,29 @@ class Migration final : private revision::Company {
         }
     }
 
+    void record_progress(const revision::StatementProgress& progress, std::string& current) {
+        if (progress.revision.id != current) {
+            current = progress.revision.id;
+            const auto lock = phases_ ? std::unique_lock(phases_->record_mutex())
+                                      : std::unique_lock<std::mutex>();
+            record_.add(EventKind::step, {{"id", current}, {"statements", progress.statements}});
+        }
+        if (phases_) {
+            return;
+        }
+        if (!progress.revision.upgrade.batches.empty() && !in_pieces_) {
+            track_piece(progress);
+        }
+        if (hourly_.is_due()) {
+            notify(
+                context_.settings,
+                record_,
+                "progress",
+                fmt::format("{}, statement {}", current, progress.statement + 1)
+            );
+        }
+    }
+
     void run_steps(ExternalWriteTracker& others) {
         revision::RunOptions run = run_;
         run.company = this;
@@ -380,28 +403,7 @@ class Migration final : private revision::Company {
         };
         std::string current;
         run.progress = [&](const revision::StatementProgress& progress) {
-            if (progress.revision.id != current) {
-                current = progress.revision.id;
-                const auto lock = phases_ ? std::unique_lock(phases_->record_mutex())
-                                          : std::unique_lock<std::mutex>();
-                record_.add(
-                    EventKind::step, {{"id", current}, {"statements", progress.statements}}
-                );
-            }
-            if (phases_) {
-                return;
-            }
-            if (!progress.revision.upgrade.batches.empty() && !in_pieces_) {
-                track_piece(progress);
-            }
-            if (hourly_.is_due()) {
-                notify(
-                    context_.settings,
-                    record_,
-                    "progress",
-                    fmt::format("{}, statement {}", current, progress.statement + 1)
-                );
-            }
+            record_progress(progress, current);
         };
         // Under the runner's lock: nobody else's step has come between.
         run.gate = [&](const revision::AppliedHeads& heads, const auto&) {

@@ -51,6 +51,7 @@ enum class EventKind {
 
 [[nodiscard]] std::string to_string(EventKind kind);
 
+// NOLINTNEXTLINE(bugprone-exception-escape): a null Json is constructed without throwing.
 struct Event {
     std::int64_t n = 0;
     std::string at;     ///< ISO 8601, UTC

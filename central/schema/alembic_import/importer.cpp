@@ -140,7 +140,8 @@ std::vector<MissingStep> missing_steps(const std::vector<ImportedFiles>& revisio
 
 bool all_good(const std::vector<StepProof>& proofs) {
     return std::all_of(proofs.begin(), proofs.end(), [](const StepProof& step) {
-        return step.outcome == Outcome::equal || step.outcome == Outcome::no_way_back;
+        return step.outcome == StepProof::Outcome::equal ||
+               step.outcome == StepProof::Outcome::no_way_back;
     });
 }
 

@@ -102,6 +102,7 @@ TEST_CASE_METHOD(ClientFixture, "A script may begin and end transactions itself"
     CHECK(session().run("TABLE t").rows() == 3);
 }
 
+// NOLINTNEXTLINE(readability-function-size): Catch2's macros add the levels.
 TEST_CASE_METHOD(ClientFixture, "A failed BEGIN or RELEASE is rolled back", "[pg]") {
     CHECK_THROWS_AS(pg::Transaction(session(), "SELECT 1 / 0"), Error);
     REQUIRE_FALSE(session().in_transaction());

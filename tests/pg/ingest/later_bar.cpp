@@ -5,6 +5,7 @@
 
 namespace tapline::test {
 
+// NOLINTNEXTLINE(readability-function-size): it is one table of data.
 const std::vector<LaterRevision>& later_revisions() {
     static const std::vector<LaterRevision> revisions{
         {"0002",

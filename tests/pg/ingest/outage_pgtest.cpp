@@ -105,7 +105,8 @@ struct OutageFixture {
         for (const auto& item : settle::list_quarantine(session, {})) {
             const auto result =
                 settle::resolve_quarantined(session, item.id, instead, {"tester", "checked"});
-            CHECK(result.detail == "");
+            INFO(result.detail);
+            CHECK(result.detail.empty());
         }
     }
 
@@ -128,9 +129,11 @@ struct OutageFixture {
     }
 
     /// The first guest has paid for exactly this much, nothing waits, and `reconcile` agrees.
+    // NOLINTNEXTLINE(readability-function-size): Catch2's macros add the levels.
     void check_books(std::int64_t cents) {
         CHECK(paid_cents() == cents);
-        CHECK(quarantined() == "");
+        INFO(quarantined());
+        CHECK(quarantined().empty());
         CHECK(backend.left_open() == 0);
         const reconcile::Books books(session);
         for (const auto subject : {reconcile::Subject::guest, reconcile::Subject::keg}) {
@@ -471,7 +474,7 @@ TEST_CASE("A gateway role settles with the grants of the previous release", "[ou
         bar::forget_rules();
         f.session.run("SET ROLE outage_gateway");
         f.deliver();
-        const auto denied = bar::choose_rules(f.session).rules->denied_sections;
+        auto denied = bar::choose_rules(f.session).rules->denied_sections;
         f.session.run("RESET ROLE");
         return denied;
     };

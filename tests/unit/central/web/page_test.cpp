@@ -4,10 +4,9 @@
 #include "central/web/exports.hpp"
 #include "central/web/views.hpp"
 
-namespace {
+namespace tapline::page {
 
-using namespace tapline;
-using namespace tapline::page;
+namespace {
 
 const When noon = when_of("2026-11-20 12:00:00+00");
 
@@ -133,3 +132,5 @@ TEST_CASE("Passwords.AreCountedInCharactersAndLimitedInBytes") {
 }
 
 }  // namespace
+
+}  // namespace tapline::page

@@ -5,9 +5,10 @@
 
 #include "common/json_text.hpp"
 
+namespace tapline {
+
 namespace {
 
-using namespace tapline;
 using change::Json;
 using change::Plan;
 
@@ -49,3 +50,5 @@ TEST_CASE("a step writes a column of the tables that it names, and none of other
     CHECK(change::is_written(writes, "public.guests.balance"));
     CHECK_FALSE(change::is_written(writes, "public.guests_old"));
 }
+
+}  // namespace tapline
