@@ -147,8 +147,8 @@ TEST_CASE("A parameter is traced to the columns that it is compared with", "[sql
              "SELECT FROM spouts s WHERE s.no = ANY ($3)",
              "SELECT FROM spouts s WHERE s.no IN (SELECT unnest($3))",
              "SELECT FROM (SELECT unnest($3) AS n) i JOIN spouts s ON s.no = n",
-             "WITH i(p, n) AS (SELECT * FROM unnest($1, $3)) SELECT FROM i JOIN spouts s ON "
-             "s.no=n"}) {
+             ("WITH i(p, n) AS (SELECT * FROM unnest($1, $3)) SELECT FROM i JOIN spouts s ON "
+              "s.no = n")}) {
         INFO(sql);
         CHECK(columns_compared_with(sql, 3) == Columns{{"spouts", "no"}});
     }
