@@ -10,6 +10,7 @@ namespace tapline::test {
 namespace {
 
 constexpr std::string_view impact_schema_sql = R"sql(
+SET search_path = public;
 CREATE TABLE guest (n int);
 CREATE VIEW prices AS TABLE beverages;
 CREATE FUNCTION reprice() RETURNS int LANGUAGE sql
