@@ -3,13 +3,13 @@
 #include <sys/timex.h>
 #include <time.h>
 
+#include <fstream>
+
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <fmt/format.h>
-
-#include "common/system/files.hpp"
 
 namespace tapline {
 
@@ -43,8 +43,10 @@ const Clock& system_clock() noexcept {
 }
 
 std::string boot_id() {
-    const auto text = try_read_file("/proc/sys/kernel/random/boot_id").value_or("");
-    return text.substr(0, text.find('\n'));
+    std::ifstream file("/proc/sys/kernel/random/boot_id");
+    std::string id;
+    std::getline(file, id);
+    return id;
 }
 
 bool clock_synchronized() noexcept {
