@@ -21,7 +21,7 @@ using EnrollAnswer =
 
 class FakeBackend : public gateway::Backend {
   public:
-    int calls = 0;
+    std::atomic<int> calls{0};
     bool is_ready = true;
     std::string controller;
     wire::Batch batch;
