@@ -107,7 +107,7 @@ void SectionLint::check_syntax() {
                 ErrorKind::usage,
                 "sql_syntax",
                 problem->message,
-                "correct the statement; lint uses the grammar of PostgreSQL 15"
+                "correct the statement; lint uses the grammar of PostgreSQL 17"
             );
             const int line = each.line + line_of(each.text, problem->offset);
             throw revision::StatementError(context_.file, line, cause, "{}:{}: {}");
