@@ -1,9 +1,9 @@
 #include "common/system/clock.hpp"
 
+#include <fstream>
+
 #include <sys/timex.h>
 #include <time.h>
-
-#include <fstream>
 
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
