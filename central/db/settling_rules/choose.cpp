@@ -74,6 +74,16 @@ WHERE c.relname = $2 AND (n.nspname = $1 OR $1 = '' AND pg_table_is_visible(c.oi
 constexpr std::string_view ours_sql =
     "SELECT to_regclass('tapline.price_history') IS NOT NULL, "
     "to_regclass('tapline.settling_rules') IS NOT NULL";
+// `grants` gives the rights on all these tables at once, so a few stand for the rest. A role that
+// creates cursors is that of `serve`, which needs more than to read.
+constexpr std::string_view charge_records_sql = R"sql(
+SELECT (to_regclass('tapline.period') IS NOT NULL
+    AND has_table_privilege(to_regclass('tapline.correction'), 'SELECT')
+    AND has_table_privilege(to_regclass('tapline.gap'), 'SELECT')
+    AND (NOT has_table_privilege(to_regclass('tapline.cursor'), 'INSERT')
+        OR has_any_column_privilege(to_regclass('tapline.gap'), 'INSERT')
+        AND has_any_column_privilege(to_regclass('tapline.evidence_key'), 'SELECT'))) IS TRUE
+)sql";
 constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT 100";
 
@@ -249,12 +259,19 @@ const Rules* adapt_to_database(pg::Session& session, const Rules& general, const
         }
         rules.price_is_rounded = answer[0].boolean(0);
     }
+    rules.has_charge_records = has_charge_records(session);
     std::string variant = fmt::format(
-        "{};{};{}",
+        "{};{};{};{};{};{}",
         rules.price_is_rounded,
+        rules.has_charge_records,
+        rules.has_price_history,
         joined(rules.unfilled_columns),
-        joined(rules.denied_sections)
+        joined(rules.denied_sections),
+        joined(rules.denied_operator_sections)
     );
+    for (const SqlStatement* section : optional_sections(rules)) {
+        variant += fmt::format(";{}", section->section);
+    }
     for (const Right& right : rules.rights) {
         variant += fmt::format(";{} {}", right.table, right.right);
     }
@@ -282,6 +299,10 @@ void warn_of_limits(const Rules& rules) {
 }
 
 }  // namespace
+
+bool has_charge_records(pg::Session& session) {
+    return session.run(charge_records_sql)[0].boolean(0);
+}
 
 Situation inspect_schema(pg::Session& session) {
     auto rules = candidates(session);

@@ -19,6 +19,10 @@ struct Situation {
 
 [[nodiscard]] Situation inspect_schema(pg::Session& session);
 
+/// Whether the revisions t0011 to t0014 are applied, and this role may use their tables. It asks
+/// the catalog; Rules::has_charge_records caches the answer.
+[[nodiscard]] bool has_charge_records(pg::Session& session);
+
 struct Chosen {
     const Rules* rules = nullptr;
     /// Another text after each ALTER of the bar's tables. `facts` ends with the mark of the schema

@@ -52,7 +52,8 @@ Availability availability(const SqlStatement& section, const Schema& schema) {
     for (const Right& use : section.uses) {
         const ParsedRight parsed = parse_right(use);
         for (const std::string& column : parsed.columns) {
-            const std::string name = use.table + "." + column;
+            std::string name = use.table + "." + column;
+            std::erase(name, '"');
             if (!schema.columns.contains(name)) {
                 return Availability::missing;
             }
@@ -88,14 +89,21 @@ void remove_rights_on_dropped_columns(Rules& rules, const Schema& schema) {
 
 Rules adapted(Rules rules, const Schema& schema) {
     remove_rights_on_dropped_columns(rules, schema);
+    rules.has_price_history = schema.columns.contains("tapline.price_history.changed_at");
     for (SqlStatement* section : optional_sections(rules)) {
         const Availability state = availability(*section, schema);
+        const bool for_operators = is_operator_section(*section);
         if (state == Availability::available) {
-            rules.rights.insert(rules.rights.end(), section->uses.begin(), section->uses.end());
+            auto& rights = for_operators ? rules.operator_rights : rules.rights;
+            // The owner decides who may read the guests' names.
+            if (section != &rules.guests) {
+                rights.insert(rights.end(), section->uses.begin(), section->uses.end());
+            }
             continue;
         }
         if (state == Availability::denied) {
-            rules.denied_sections.emplace_back(section->section);
+            auto& denied = for_operators ? rules.denied_operator_sections : rules.denied_sections;
+            denied.emplace_back(section->section);
         }
         *section = {};
     }

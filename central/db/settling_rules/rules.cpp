@@ -29,9 +29,10 @@ struct Section {
     int parameters = 0;
     int at_most = parameters;
     bool optional = false;
+    bool for_operators = false;
 };
 
-constexpr std::array<Section, 32> sections{{
+constexpr std::array<Section, 41> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -64,6 +65,15 @@ constexpr std::array<Section, 32> sections{{
     {"backdate", &Rules::backdate, 2, 2, true},
     {"rounds price", &Rules::rounds_price, 0, 0, true},
     {"shifts", &Rules::shifts, 0, 0, true},
+    {"payer", &Rules::payer, 3, 3, true},
+    {"visit times", &Rules::visit_times, 2, 2, true},
+    {"search", &Rules::search, 0, 0, true, true},
+    {"guests", &Rules::guests, 0, 0, true, true},
+    {"kegs", &Rules::kegs, 0, 0, true, true},
+    {"amend", &Rules::amend, 5, 8, true, true},
+    {"amend visit", &Rules::amend_visit, 2, 2, true, true},
+    {"tell amendment", &Rules::tell_amendment, 2, 2, true, true},
+    {"undo correct", &Rules::undo_correct, 1, 1, true, true},
 }};
 
 /// Splits "(a, b)" or "a, b". An empty text gives one empty name.
@@ -179,11 +189,14 @@ const SqlStatement* read_section(Rules& rules, std::string_view text, std::strin
     return &section;
 }
 
-/// Rules with their own way to find bookings or to end authorisations may have other keys or
-/// states, so they don't inherit the optional section that goes with the replaced one.
+/// Rules with their own way to find bookings, end authorisations or read pours may have other keys
+/// or states, so they don't inherit the optional section that goes with the replaced one.
 void drop_outdated_sections(Rules& rules, const std::vector<const SqlStatement*>& own) {
     for (const auto& [replaced, dependent] :
-         {std::pair{&rules.open_pours, &rules.bookings}, {&rules.release, &rules.authorisations}}) {
+         {std::pair{&rules.open_pours, &rules.bookings},
+          {&rules.release, &rules.authorisations},
+          {&rules.pours, &rules.search},
+          {&rules.pours, &rules.amend}}) {
         if (has_item(own, replaced) && !has_item(own, dependent)) {
             *dependent = {};
         }
@@ -330,6 +343,11 @@ std::vector<SqlStatement*> optional_sections(Rules& rules) {
         }
     }
     return texts;
+}
+
+bool is_operator_section(const SqlStatement& text) {
+    const auto section = std::ranges::find(sections, text.section, &Section::name);
+    return section != sections.end() && section->for_operators;
 }
 
 ParsedRight parse_right(const Right& right) {

@@ -81,12 +81,27 @@ struct Rules {
     SqlStatement backdate;         ///< moves late pours into their own shift
     SqlStatement rounds_price;  ///< asks whether the price per ml is rounded before it is charged
     SqlStatement shifts;        ///< for `reconcile`: closed shifts and their Z reports
+    SqlStatement payer;         ///< a guest by key, instead of by card
+    SqlStatement visit_times;   ///< when the visits of some cards opened and closed
+
+    // Optional sections that only people's commands use. The role of `serve` doesn't get them.
+    SqlStatement search;          ///< the ids, card, tap and payer of each row of pours
+    SqlStatement guests;          ///< their names, which `grants` gives to no role
+    SqlStatement kegs;            ///< the names of their beers
+    SqlStatement amend;           ///< rewrites the row of a corrected pour
+    SqlStatement amend_visit;     ///< moves that row to a visit of its new payer
+    SqlStatement tell_amendment;  ///< tells the till of a corrected pour
+    SqlStatement undo_correct;    ///< reverses what `correct` booked for a pour
 
     // These describe one database and role, and are set by `inspect_schema` (choose.hpp).
     bool price_is_rounded = false;
     /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
     std::vector<std::string> unfilled_columns;
     std::vector<std::string> denied_sections;  ///< switched off only for lack of a privilege
+    std::vector<std::string> denied_operator_sections;  ///< the same, of those that people use
+    std::vector<Right> operator_rights;  ///< what the page's role needs in addition to `rights`
+    bool has_price_history = true;       ///< false before t0008
+    bool has_charge_records = false;     ///< see has_charge_records() in choose.hpp
 };
 
 /// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.
@@ -99,6 +114,9 @@ struct ParsedRight {
 
 /// The optional sections that `rules` have.
 [[nodiscard]] std::vector<SqlStatement*> optional_sections(Rules& rules);
+
+/// Whether only people's commands use this section, and settling never does.
+[[nodiscard]] bool is_operator_section(const SqlStatement& text);
 
 /// The mark of rules for the bar's own revisions, and of those based on them.
 [[nodiscard]] const SqlStatement& bar_mark();

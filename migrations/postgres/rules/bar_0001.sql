@@ -142,3 +142,52 @@ FROM (SELECT guest_id, sum(difference) AS difference FROM wrong GROUP BY guest_i
 -- for the page -> tap, its name, the keg on it, the beer's name, ml left
 SELECT t.tap_id, t.display_name, k.keg_id, b.name, k.current_volume_ml
 FROM taps t JOIN kegs k ON k.keg_id = t.keg_id JOIN beverages b ON b.beverage_id = k.beverage_id
+
+-- tapline: payer
+-- $1 guest_id, $2 the preferred visit or '', $3 the pour's time or NULL, an array of one -> key, whether active, balance in
+-- cents, visit
+-- Uses: guests SELECT (guest_id, is_active, balance)
+SELECT g.guest_id, g.is_active, (g.balance * 100)::bigint, NULL::text
+FROM guests g, (SELECT $2::text, $3::timestamptz[]) AS unused WHERE g.guest_id = $1
+
+-- tapline: search
+-- for `pours list` -> key, client_tx_id, short id, card, tap, who paid. Leave the columns uncast, so that their indexes apply.
+-- Uses: pours SELECT (pour_id, client_tx_id, card_uid, tap_id, guest_id)
+SELECT p.pour_id, p.client_tx_id, NULL::text, p.card_uid, p.tap_id, p.guest_id FROM pours p
+
+-- tapline: guests
+-- -> key, name. `grants` gives these columns to no role.
+-- Uses: guests SELECT (guest_id, last_name, first_name)
+SELECT g.guest_id, g.last_name || ' ' || g.first_name FROM guests g
+
+-- tapline: kegs
+-- -> key, the name of its beer
+-- Uses: kegs SELECT (keg_id, beverage_id)
+-- Uses: beverages SELECT (beverage_id, name)
+SELECT k.keg_id, b.name FROM kegs k JOIN beverages b ON b.beverage_id = k.beverage_id
+
+-- tapline: amend
+-- $1 pour_id, and its new $2 guest_id, $3 keg_id, $4 ml and $5 amount; optionally $6 price per ml, $7 who and $8 reason.
+-- The bar's reports add up pours, so the row itself changes. `charge` and `draw` move the money and the beer.
+-- Uses: pours SELECT (pour_id, guest_id, keg_id, volume_ml, amount_charged)
+-- Uses: pours UPDATE (guest_id, keg_id, volume_ml, amount_charged, price_per_ml_at_pour)
+-- Uses: audit_logs INSERT (log_id, actor_id, action, target_entity, target_id, details, timestamp)
+WITH amended AS (
+    UPDATE pours SET guest_id = $2, keg_id = $3, volume_ml = $4::int, amount_charged = $5::numeric,
+        price_per_ml_at_pour = $6::numeric
+    WHERE pour_id = $1 RETURNING pour_id, guest_id, keg_id, volume_ml, amount_charged)
+INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, details, "timestamp")
+SELECT gen_random_uuid(), $7::text, 'pour_corrected', 'Pour', a.pour_id::text, json_build_object('reason', $8::text,
+    'old_guest_id', o.guest_id, 'old_keg_id', o.keg_id, 'old_volume_ml', o.volume_ml, 'old_amount', o.amount_charged::text,
+    'guest_id', a.guest_id, 'keg_id', a.keg_id, 'volume_ml', a.volume_ml, 'amount', a.amount_charged::text)::text, now()
+FROM amended a JOIN pours o ON o.pour_id = a.pour_id
+
+-- tapline: undo correct
+-- $1 pour_id -> the cents that `correct` refunded for it, if any. `correct` leaves the pour's row alone, so a void would
+-- refund them a second time. This reverses the transaction, and `charge` takes the money.
+-- Uses: transactions SELECT (transaction_id, guest_id, amount)
+-- Uses: transactions INSERT (transaction_id, guest_id, amount, type, payment_method, created_at)
+INSERT INTO transactions (transaction_id, guest_id, amount, type, payment_method, created_at)
+SELECT md5('tapline reversal of ' || $1::text)::uuid, t.guest_id, -t.amount, 'correction', 'tapline', now()
+FROM transactions t WHERE t.transaction_id = md5('tapline correction of ' || $1::text)::uuid
+RETURNING (-amount * 100)::bigint

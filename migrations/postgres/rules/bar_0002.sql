@@ -94,3 +94,36 @@ WHERE r.journal_id = $1::uuid AND p.visit_id IS NULL AND EXISTS (
     SELECT FROM visits v WHERE v.card_uid = p.card_uid AND (r.corrected_at IS NULL
         OR v.opened_at <= r.corrected_at AND (v.closed_at IS NULL OR v.closed_at >= r.corrected_at)))
 HAVING count(*) > 0
+
+-- tapline: payer
+-- If the preferred visit was lost in a restore, staff have opened it again, so the guest's next visit is taken.
+-- Uses: guests SELECT (guest_id, is_active, balance)
+-- Uses: visits SELECT (visit_id, guest_id, opened_at, closed_at)
+SELECT g.guest_id, g.is_active, (g.balance * 100)::bigint, (
+    SELECT v.visit_id FROM visits v
+    WHERE v.guest_id = g.guest_id AND (v.visit_id::text = i.visit OR i.at IS NULL AND i.visit <> ''
+        OR coalesce(v.closed_at, 'infinity') >= i.at AND (v.opened_at <= i.at OR i.visit <> ''))
+    ORDER BY v.visit_id::text = i.visit DESC, CASE WHEN v.opened_at > i.at THEN v.opened_at END NULLS FIRST, v.opened_at DESC
+    LIMIT 1)
+FROM guests g, (SELECT $2::text AS visit, ($3::timestamptz[])[1] AS at) AS i WHERE g.guest_id = $1
+
+-- tapline: visit times
+-- $1 card_uid, $2 since when -> each visit of the card that opened or closed since then: card, when it opened, when it
+-- closed or NULL (microseconds)
+-- Uses: visits SELECT (card_uid, opened_at, closed_at)
+SELECT i.card_uid, (extract(epoch FROM v.opened_at) * 1000000)::bigint, (extract(epoch FROM v.closed_at) * 1000000)::bigint
+FROM unnest($1::text[], $2::timestamptz[]) AS i(card_uid, since) JOIN visits v ON v.card_uid = i.card_uid
+WHERE greatest(v.opened_at, v.closed_at) >= i.since
+
+-- tapline: amend visit
+-- $1 pour_id whose payer `amend` has changed, $2 the pour's time, an array of one. The row joins that payer's nearest visit
+-- within an hour, or none. It gets the visit's card, because the cards in a visit's rows count as cards of that visit.
+-- Uses: pours SELECT (pour_id, guest_id, card_uid)
+-- Uses: pours UPDATE (visit_id, card_uid)
+-- Uses: visits SELECT (visit_id, guest_id, card_uid, opened_at, closed_at)
+UPDATE pours p SET visit_id = v.visit_id, card_uid = coalesce(v.card_uid, p.card_uid)
+FROM pours o LEFT JOIN LATERAL (
+    SELECT w.visit_id, w.card_uid FROM visits w, unnest($2::timestamptz[]) AS i(at)
+    WHERE w.guest_id = o.guest_id AND greatest(w.opened_at - i.at, i.at - w.closed_at) <= interval '1 hour'
+    ORDER BY greatest(w.opened_at - i.at, i.at - w.closed_at) LIMIT 1) v ON true
+WHERE o.pour_id = $1 AND p.pour_id = o.pour_id

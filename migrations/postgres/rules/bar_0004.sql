@@ -152,3 +152,21 @@ SELECT b.guest_id, b.keg_id, b.volume_ml, (b.amount_charged * 100)::bigint FROM 
 SELECT s.id, s.opened_at, s.closed_at,
     (SELECT min(z.generated_at) FROM shift_reports z WHERE z.shift_id = s.id AND z.report_type = 'Z')
 FROM shifts s WHERE s.closed_at IS NOT NULL
+
+-- tapline: search
+-- Uses: pours SELECT (pour_id, client_tx_id, short_id, card_uid, tap_id, guest_id)
+SELECT p.pour_id, p.client_tx_id, p.short_id, p.card_uid, p.tap_id, p.guest_id FROM pours p
+
+-- tapline: amend visit
+-- As in bar_0002. A short_id that the new visit has already is left out.
+-- Uses: pours SELECT (pour_id, guest_id, card_uid, visit_id, short_id)
+-- Uses: pours UPDATE (visit_id, card_uid, short_id)
+-- Uses: visits SELECT (visit_id, guest_id, card_uid, opened_at, closed_at)
+UPDATE pours p SET visit_id = v.visit_id, card_uid = coalesce(v.card_uid, p.card_uid),
+    short_id = CASE WHEN NOT EXISTS (
+        SELECT FROM pours t WHERE t.visit_id = v.visit_id AND t.short_id = p.short_id AND t.pour_id <> p.pour_id) THEN p.short_id END
+FROM pours o LEFT JOIN LATERAL (
+    SELECT w.visit_id, w.card_uid FROM visits w, unnest($2::timestamptz[]) AS i(at)
+    WHERE w.guest_id = o.guest_id AND greatest(w.opened_at - i.at, i.at - w.closed_at) <= interval '1 hour'
+    ORDER BY greatest(w.opened_at - i.at, i.at - w.closed_at) LIMIT 1) v ON true
+WHERE o.pour_id = $1 AND p.pour_id = o.pour_id

@@ -60,3 +60,25 @@ WHERE f.card_uid IS NOT NULL AND f.volume_ml > 0 AND NOT EXISTS (SELECT FROM pou
         WHERE u.action = 'visit_force_unlock' AND u."timestamp" > f.at
             AND substring(u.details::text FROM '"previous_tap_id" *: *([0-9]+)') = f.tap_id
             AND lower(substring(u.details::text FROM '"card_uid" *: *"([^"]*)"')) = lower(f.card_uid))
+
+-- tapline: tell amendment
+-- $1 pour_id; $2 is -1 before `amend` and 1 after it. The till gets a negative sale and then the corrected one, each with an
+-- id of its own, so its sums stay those of pours. Its refund event won't do: that one means money paid out.
+-- A session that was rejected as empty becomes a sale once it has a volume or an amount.
+-- Uses: pours SELECT (pour_id, client_tx_id, guest_id, visit_id, volume_ml, amount_charged, sync_status, poured_at)
+-- Uses: pours UPDATE (sync_status, synced_at)
+-- Uses: audit_logs INSERT (log_id, actor_id, action, target_entity, target_id, details, timestamp)
+WITH sale AS (
+    SELECT gen_random_uuid() AS event_id, p.pour_id, p.client_tx_id, p.guest_id, p.visit_id, p.volume_ml, p.amount_charged,
+        CASE p.sync_status WHEN 'rejected' THEN 'synced' ELSE p.sync_status END AS sync_status
+    FROM pours p WHERE p.pour_id = $1 AND (p.volume_ml <> 0 OR p.amount_charged <> 0)),
+accepted AS (
+    UPDATE pours p SET sync_status = 'synced', synced_at = p.poured_at FROM sale s
+    WHERE p.pour_id = s.pour_id AND p.sync_status = 'rejected')
+INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, details, "timestamp")
+SELECT gen_random_uuid(), 'stub', 'pos_stub_pour_notified', 'Pour', s.event_id::text, json_build_object(
+    'event_type', 'pour', 'event_id', s.event_id, 'corrects', s.pour_id, 'guest_id', s.guest_id, 'visit_id', s.visit_id,
+    'amount_cents', $2::int * (s.amount_charged * 100)::bigint, 'volume_ml', $2::int * s.volume_ml,
+    'timestamp_db', to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"+00:00"'),
+    'sync_status', s.sync_status, 'client_tx_id', s.client_tx_id, 'source', 'stub')::text, clock_timestamp()
+FROM sale s

@@ -46,3 +46,20 @@ LEFT JOIN LATERAL (
     SELECT h.change_id, h.old_price_per_liter FROM tapline.price_history h
     WHERE i.at < (SELECT max(l.changed_at) FROM tapline.price_history l) AND h.beverage_id = b.beverage_id AND h.changed_at > i.at
     ORDER BY h.changed_at, h.change_id LIMIT 1) ph ON true
+
+-- tapline: visit times
+-- As in bar_0002, and also the visits that have lost the card.
+-- Uses: visits SELECT (visit_id, card_uid, opened_at, closed_at)
+-- Uses: cards SELECT (card_uid, status)
+-- Uses: pours SELECT (card_uid, visit_id)
+SELECT i.card_uid, (extract(epoch FROM v.opened_at) * 1000000)::bigint, (extract(epoch FROM v.closed_at) * 1000000)::bigint
+FROM unnest($1::text[], $2::timestamptz[]) AS i(card_uid, since)
+JOIN cards c ON c.card_uid = i.card_uid
+CROSS JOIN LATERAL (
+    SELECT w.opened_at, w.closed_at FROM visits w WHERE w.card_uid = c.card_uid
+    UNION ALL
+    SELECT w.opened_at, w.closed_at FROM visits w
+    WHERE c.status = 'lost' AND w.card_uid <> c.card_uid
+        AND w.visit_id = ANY (ARRAY(SELECT l.visit_id FROM pours l WHERE l.card_uid = c.card_uid))
+    OFFSET 0) v
+WHERE greatest(v.opened_at, v.closed_at) >= i.since
