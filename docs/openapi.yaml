@@ -505,6 +505,19 @@ components:
         outcome:
           type: string
           enum: [settled, dismissed]
+        evidence: {type: string, maxLength: 512, description: base64}
+    Evidence:
+      description: pairs of a seq and base64 text; docs/wire.md, Resent pours
+      type: array
+      maxItems: 500
+      items:
+        type: array
+        minItems: 2
+        maxItems: 2
+        items:
+          oneOf:
+          - {type: integer, minimum: 1}
+          - {type: string, maxLength: 512}
     Quarantined:
       type: object
       required: [seq, code, detail]
@@ -553,6 +566,28 @@ components:
             properties:
               after_seq: {type: integer, minimum: 0}
               delta_ms: {type: integer}
+        exchange:
+          type: object
+          required: [offset_ms, error_ms, at_ms]
+          properties:
+            offset_ms: {type: integer}
+            error_ms: {type: integer, minimum: 0}
+            at_ms: {type: integer}
+        observed:
+          type: object
+          required: [through_seq, from_ms, until_ms]
+          properties:
+            through_seq: {type: integer, minimum: 0}
+            unseen:
+              type: array
+              maxItems: 32
+              items:
+                type: array
+                minItems: 2
+                maxItems: 2
+                items: {type: integer, minimum: 1}
+            from_ms: {type: integer}
+            until_ms: {type: integer}
     Hello:
       type: object
       required: [protocol, journal]
@@ -574,6 +609,7 @@ components:
             revision: {type: string}
             oldest_unacked_revision: {type: string}
             acked: {type: integer, minimum: 0}
+            acked_before: {type: integer, minimum: 0}
             acked_hash: {type: string, pattern: '^[0-9a-f]{64}$'}
             max_seq: {type: integer, minimum: 0}
             released_through: {type: integer, minimum: 0}
@@ -641,6 +677,8 @@ components:
           items: {$ref: '#/components/schemas/Boot'}
         clock: {$ref: '#/components/schemas/Clock'}
         released_through: {type: integer, minimum: 0}
+        acked_before: {type: integer, minimum: 0}
+        evidence: {$ref: '#/components/schemas/Evidence'}
     Ack:
       type: object
       required: [acked_through, quarantined, released, prunable_through, directives]
@@ -656,6 +694,7 @@ components:
           items: {$ref: '#/components/schemas/Released'}
         prunable_through: {type: integer, minimum: 0}
         directives: {$ref: '#/components/schemas/Directives'}
+        evidence: {$ref: '#/components/schemas/Evidence'}
     ChainPoint:
       type: object
       required: [seq, hash]
@@ -680,6 +719,7 @@ components:
           type: string
           enum: [fork, restored, salvage]
         clock: {$ref: '#/components/schemas/Clock'}
+        acked_before: {type: integer, minimum: 0}
     EpochGrant:
       type: object
       required: [epoch, cursor, hash, prunable_through]

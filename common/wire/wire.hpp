@@ -25,21 +25,76 @@ inline constexpr std::size_t max_name_bytes = 64;  ///< of a column's name
 inline constexpr std::size_t max_answer_items = 500;  ///< quarantined and released, each
 inline constexpr std::size_t max_absent_ranges = 1000;
 inline constexpr std::size_t max_chain_points = 256;
+inline constexpr std::size_t max_unseen_ranges = 32;    ///< of one boot
+inline constexpr std::size_t max_evidence_bytes = 384;  ///< of one pour, before base64
 
-/// Which device wrote when, as far as its clock tells: a Pi has no RTC. Rows with
-/// seq >= first_seq (up to the next boot's first_seq) were written in this boot.
+/// How fast a device's clock is assumed to drift from central's at most: 0.36 s in an hour.
+inline constexpr std::int64_t max_clock_drift_ppm = 100;
+/// Agents that send Boot::observed report every larger step. Older ones report those over 1 s.
+inline constexpr std::int64_t max_unreported_step_ms = 100;
+/// Decoders drop a ClockExchange with a number beyond this (300 years), so sums can't overflow.
+inline constexpr std::int64_t max_clock_ms = std::int64_t{300} * 366 * 86'400'000;
+
+/// Both ends are included.
+struct SeqRange {
+    Seq first = 0;
+    Seq last = 0;
+    bool operator==(const SeqRange&) const = default;
+};
+
 struct ClockStep {
     Seq after_seq = 0;          ///< rows up to this one were written before the step
     std::int64_t delta_ms = 0;  ///< what was added to the clock
     bool operator==(const ClockStep&) const = default;
 };
 
+/// A measurement of a boot's final clock (see Boot) against central's, from one hello and its
+/// reply. When the final clock read T, central's read T + offset_ms, give or take
+/// error_ms + |T - at_ms| * max_clock_drift_ppm / 1'000'000.
+struct ClockExchange {
+    std::int64_t offset_ms = 0;  ///< central's clock minus the final clock
+    std::int64_t error_ms = 0;   ///< half the round trip; more if two measurements disagreed
+    std::int64_t at_ms = 0;      ///< when it was measured, by the final clock
+    bool operator==(const ClockExchange&) const = default;
+};
+
+/// The rows whose clock the agent can vouch for: Boot::first_seq..through_seq, except `unseen`.
+/// The boot's steps, exchange and `synchronized` say nothing about the time in any other row.
+struct ObservedRows {
+    /// Later rows, up to the next boot's first_seq, were written after the agent's last note: in
+    /// this boot, in the next one before the agent started, or in a boot without an agent.
+    /// It is first_seq - 1 if the agent saw no row.
+    Seq through_seq = 0;
+    /// Rows of this boot that may be on either side of a step. Ascending and disjoint.
+    std::vector<SeqRange> unseen{};
+    /// By the final clock: all rows before first_seq had been committed by this time.
+    std::int64_t from_ms = 0;
+    /// By the final clock: no row after through_seq had been committed at this time.
+    std::int64_t until_ms = 0;
+    bool operator==(const ObservedRows&) const = default;
+};
+
+/// What is known about the device's clock during one boot; a Pi has no RTC. A row belongs to the
+/// last boot with first_seq <= seq. The *final clock* is the device's clock after all `steps`: add
+/// the delta of every step with after_seq >= seq to a row's time to get its time by that clock.
 struct Boot {
     std::string boot_id;
-    Seq first_seq = 0;
+    Seq first_seq = 0;             ///< the first row written after the agent started in this boot
     bool synchronized = false;     ///< the kernel said so (adjtimex) at the end of what we know
     std::vector<ClockStep> steps;  ///< at most 32; older ones are added up into the first
+    /// The most precise one; nullopt if central wasn't reached in this boot.
+    std::optional<ClockExchange> exchange{};
+    /// nullopt if only an older agent ran in this boot. Its last rows may then be the next boot's.
+    std::optional<ObservedRows> observed{};
     bool operator==(const Boot&) const = default;
+};
+
+/// Central's authenticated record of how it settled one row. The agent stores the newest one for
+/// each row without interpreting it, and returns it whenever it sends that row again.
+struct ChargeEvidence {
+    Seq seq = 0;
+    std::string bytes;  ///< 1..max_evidence_bytes of any value; base64 on the wire
+    bool operator==(const ChargeEvidence&) const = default;
 };
 
 struct ClockSample {
@@ -66,6 +121,7 @@ struct Hello {
     std::int64_t released_through = 0;  ///< id of the last release the agent has written down
     ClockSample clock;
     std::vector<std::string> capabilities;
+    Seq acked_before = 0;  ///< as in Batch
 };
 
 struct Directives {
@@ -82,7 +138,8 @@ struct Directives {
 struct Released {
     std::int64_t id = 0;  ///< ascending per journal
     Seq seq = 0;
-    std::string outcome;  ///< "settled" or "dismissed"
+    std::string outcome;     ///< "settled" or "dismissed"
+    std::string evidence{};  ///< as ChargeEvidence::bytes; if empty, the stored one is kept
     bool operator==(const Released&) const = default;
 };
 
@@ -102,11 +159,7 @@ struct HelloReply {
     Directives directives;
 };
 
-struct AbsentRange {
-    Seq first = 0;
-    Seq last = 0;
-    bool operator==(const AbsentRange&) const = default;
-};
+using AbsentRange = SeqRange;
 
 /// One request, one answer, one transaction; never across a revision of the journal.
 struct Batch {
@@ -122,9 +175,14 @@ struct Batch {
     /// A row over the byte limit goes alone with its long values cut; `hash` covers the whole row,
     /// so central takes it on trust and keeps the row in quarantine as row_too_large.
     bool truncated = false;
+    /// The boots of the rows, oldest first, and the next boot if the last row wasn't observed.
     std::vector<Boot> boots;
     ClockSample clock;
     std::int64_t released_through = 0;
+    /// The highest seq of this file that central has ever acknowledged, in any epoch. Rows up to it
+    /// are being sent again. It isn't authenticated, and older agents send 0.
+    Seq acked_before = 0;
+    std::vector<ChargeEvidence> evidence{};  ///< ascending, for those rows that have any
 };
 
 struct Quarantined {
@@ -140,6 +198,8 @@ struct Ack {
     std::vector<Released> released;
     Seq prunable_through = 0;
     Directives directives;
+    /// For rows of this batch, ascending. A row that isn't listed keeps its stored evidence.
+    std::vector<ChargeEvidence> evidence{};
 };
 
 /// RFC 9457. `action` tells the agent what to do: retry, hold, resync, fork, split, upgrade, renew,
@@ -176,6 +236,7 @@ struct EpochRequest {
     std::string fingerprint;
     std::string reason;  ///< fork, restored or salvage
     ClockSample clock;
+    Seq acked_before = 0;  ///< as in Batch
 };
 
 struct EpochGrant {

@@ -17,13 +17,17 @@ std::string encode(const Ack& ack) {
     for (const auto& item : ack.quarantined) {
         quarantined.push_back({{"seq", item.seq}, {"code", item.code}, {"detail", item.detail}});
     }
-    return dump({
+    Json json{
         {"acked_through", ack.acked_through},
         {"quarantined", std::move(quarantined)},
         {"released", write(ack.released)},
         {"prunable_through", ack.prunable_through},
         {"directives", write(ack.directives)},
-    });
+    };
+    if (!ack.evidence.empty()) {
+        json["evidence"] = write(ack.evidence);
+    }
+    return dump(json);
 }
 
 Ack decode_ack(std::string_view text) {
@@ -35,6 +39,7 @@ Ack decode_ack(std::string_view text) {
     ack.released = reader.list<Released>("released", max_answer_items, read_released);
     ack.prunable_through = reader.number_or("prunable_through", 0);
     ack.directives = read_directives(reader.child("directives"));
+    ack.evidence = read_evidence(reader.child("evidence"));
     return ack;
 }
 

@@ -1,3 +1,4 @@
+#include "common/error.hpp"
 #include "common/format.hpp"
 #include "common/json_text.hpp"
 #include "common/wire/wire_parts.hpp"
@@ -9,6 +10,25 @@ namespace {
 
 constexpr std::size_t max_boots = 64;
 constexpr std::size_t max_steps = 32;
+
+Json write_exchange(const ClockExchange& exchange) {
+    return {
+        {"offset_ms", exchange.offset_ms},
+        {"error_ms", exchange.error_ms},
+        {"at_ms", exchange.at_ms}};
+}
+
+Json write_observed(const ObservedRows& observed) {
+    Json unseen = Json::array();
+    for (const auto& range : observed.unseen) {
+        unseen.push_back(Json::array({range.first, range.last}));
+    }
+    return {
+        {"through_seq", observed.through_seq},
+        {"unseen", std::move(unseen)},
+        {"from_ms", observed.from_ms},
+        {"until_ms", observed.until_ms}};
+}
 
 Json write_boots(const std::vector<Boot>& boots) {
     Json list = Json::array();
@@ -23,6 +43,12 @@ Json write_boots(const std::vector<Boot>& boots) {
              {"synchronized", boot.synchronized},
              {"steps", std::move(steps)}}
         );
+        if (boot.exchange) {
+            list.back()["exchange"] = write_exchange(*boot.exchange);
+        }
+        if (boot.observed) {
+            list.back()["observed"] = write_observed(*boot.observed);
+        }
     }
     return list;
 }
@@ -34,6 +60,48 @@ ClockStep read_step(const Json& json) {
         reader.number("delta_ms", std::numeric_limits<std::int64_t>::min())};
 }
 
+SeqRange read_seq_range(const Json& json) {
+    if (!json.is_array() || json.size() != 2 || !json[0].is_number_integer() ||
+        !json[1].is_number_integer()) {
+        malformed("a range of seqs isn't [first, last]");
+    }
+    return SeqRange{json[0].get<std::int64_t>(), json[1].get<std::int64_t>()};
+}
+
+ClockExchange read_exchange(const Json& json) {
+    const Reader reader(json);
+    return {
+        reader.number("offset_ms", -max_clock_ms, max_clock_ms),
+        reader.number("error_ms", 0, max_clock_ms),
+        reader.number("at_ms", -max_clock_ms, max_clock_ms)};
+}
+
+ObservedRows read_observed(const Json& json) {
+    const Reader reader(json);
+    ObservedRows observed;
+    observed.through_seq = reader.number("through_seq", 0);
+    observed.unseen = reader.list<SeqRange>("unseen", max_unseen_ranges, read_seq_range);
+    observed.from_ms = reader.number("from_ms", -max_clock_ms, max_clock_ms);
+    observed.until_ms = reader.number("until_ms", -max_clock_ms, max_clock_ms);
+    return observed;
+}
+
+void read_clock_evidence(const Reader& reader, Boot& boot) {
+    try {
+        if (const auto* exchange = reader.child("exchange")) {
+            boot.exchange = read_exchange(*exchange);
+        }
+        if (const auto* observed = reader.child("observed")) {
+            boot.observed = read_observed(*observed);
+        }
+    } catch (const Error&) {
+        // A damaged note must not keep pours from central. Nothing is known about this clock then.
+        boot.synchronized = false;
+        boot.exchange.reset();
+        boot.observed = ObservedRows{0, {}, max_clock_ms, -max_clock_ms};
+    }
+}
+
 Boot read_boot(const Json& json) {
     const Reader reader(json);
     Boot boot;
@@ -41,15 +109,8 @@ Boot read_boot(const Json& json) {
     boot.first_seq = reader.number("first_seq", 0);
     boot.synchronized = reader.flag_or("synchronized", false);
     boot.steps = reader.list<ClockStep>("steps", max_steps, read_step);
+    read_clock_evidence(reader, boot);
     return boot;
-}
-
-AbsentRange read_absent(const Json& json) {
-    if (!json.is_array() || json.size() != 2 || !json[0].is_number_integer() ||
-        !json[1].is_number_integer()) {
-        malformed("an absent range isn't [first, last]");
-    }
-    return AbsentRange{json[0].get<std::int64_t>(), json[1].get<std::int64_t>()};
 }
 
 }  // namespace
@@ -84,12 +145,17 @@ std::string encode(const Batch& batch) {
     }
     fmt::format_to(
         std::back_inserter(out),
-        R"(],"truncated":{},"boots":{},"clock":{},"released_through":{}}})",
+        R"(],"truncated":{},"boots":{},"clock":{},"released_through":{},"acked_before":{})",
         batch.truncated,
         dump(write_boots(batch.boots)),
         dump(write(batch.clock)),
-        batch.released_through
+        batch.released_through,
+        batch.acked_before
     );
+    if (!batch.evidence.empty()) {
+        out += R"(,"evidence":)" + dump(write(batch.evidence));
+    }
+    out.push_back('}');
     return out;
 }
 
@@ -106,11 +172,13 @@ Batch decode_batch(std::string_view text) {
         malformed("rows is missing");
     }
     batch.rows = reader.list<RawPour>("rows", max_batch_rows, read_row);
-    batch.absent = reader.list<AbsentRange>("absent", max_absent_ranges, read_absent);
+    batch.absent = reader.list<AbsentRange>("absent", max_absent_ranges, read_seq_range);
     batch.truncated = reader.flag_or("truncated", false);
     batch.boots = reader.list<Boot>("boots", max_boots, read_boot);
     batch.clock = read_clock(reader.child("clock"));
     batch.released_through = reader.number_or("released_through", 0);
+    batch.acked_before = reader.number_or("acked_before", 0);
+    batch.evidence = read_evidence(reader.child("evidence"));
     return batch;
 }
 

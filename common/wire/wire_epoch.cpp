@@ -21,6 +21,7 @@ std::string encode(const EpochRequest& request) {
         {"last_common_seq", request.last_common_seq},
         {"hash", to_hex(request.hash)},
         {"points", std::move(points)},
+        {"acked_before", request.acked_before},
         {"max_seq", request.max_seq},
         {"depth", request.depth},
         {"fingerprint", request.fingerprint},
@@ -37,6 +38,7 @@ EpochRequest decode_epoch_request(std::string_view text) {
     request.last_common_seq = reader.number("last_common_seq", 0);
     request.hash = reader.hash("hash");
     request.points = reader.list<ChainPoint>("points", max_chain_points, read_point);
+    request.acked_before = reader.number_or("acked_before", 0);
     request.max_seq = reader.number_or("max_seq", 0);
     request.depth = reader.number_or("depth", 0);
     request.fingerprint = reader.text_or("fingerprint");

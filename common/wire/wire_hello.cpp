@@ -16,6 +16,7 @@ std::string encode(const Hello& hello) {
           {"oldest_unacked_revision", hello.oldest_unacked_revision},
           {"acked", hello.acked_through},
           {"acked_hash", to_hex(hello.acked_hash)},
+          {"acked_before", hello.acked_before},
           {"max_seq", hello.max_seq},
           {"released_through", hello.released_through}}},
         {"fingerprint", hello.fingerprint},
@@ -45,6 +46,7 @@ Hello decode_hello(std::string_view text) {
     hello.oldest_unacked_revision = stream.text_or("oldest_unacked_revision");
     hello.acked_through = stream.number("acked", 0);
     hello.acked_hash = stream.hash("acked_hash");
+    hello.acked_before = stream.number_or("acked_before", 0);
     hello.max_seq = stream.number("max_seq", 0);
     hello.released_through = stream.number_or("released_through", 0);
     hello.agent_version = reader.text_or("agent_version");

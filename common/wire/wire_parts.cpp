@@ -1,8 +1,56 @@
 #include "common/wire/wire_parts.hpp"
 
 #include <algorithm>
+#include <string>
+#include <utility>
+
+#include "common/error.hpp"
+#include "common/wire/wire_value.hpp"
 
 namespace tapline::wire {
+
+namespace {
+
+/// Returns an empty string for anything but base64 of an allowed size.
+std::string read_evidence_bytes(const Json* json) {
+    if (json == nullptr || !json->is_string()) {
+        return {};
+    }
+    try {
+        auto bytes = base64_decode(json->get_ref<const std::string&>());
+        return bytes.size() <= max_evidence_bytes ? std::move(bytes) : std::string();
+    } catch (const Error&) {
+        return {};
+    }
+}
+
+}  // namespace
+
+Json write(const std::vector<ChargeEvidence>& evidence) {
+    Json list = Json::array();
+    for (const auto& charge : evidence) {
+        list.push_back(Json::array({charge.seq, base64_encode(charge.bytes)}));
+    }
+    return list;
+}
+
+std::vector<ChargeEvidence> read_evidence(const Json* json) {
+    std::vector<ChargeEvidence> evidence;
+    if (json == nullptr || !json->is_array()) {
+        return evidence;
+    }
+    for (std::size_t i = 0; i < std::min(json->size(), max_batch_rows); ++i) {
+        const Json& entry = (*json)[i];
+        if (!entry.is_array() || entry.size() != 2 || !entry[0].is_number_integer()) {
+            continue;
+        }
+        ChargeEvidence charge{entry[0].get<Seq>(), read_evidence_bytes(&entry[1])};
+        if (!charge.bytes.empty() && charge.seq > (evidence.empty() ? 0 : evidence.back().seq)) {
+            evidence.push_back(std::move(charge));
+        }
+    }
+    return evidence;
+}
 
 Json write(const Directives& directives) {
     Json json{
@@ -48,13 +96,20 @@ Json write(const std::vector<Released>& released) {
     Json list = Json::array();
     for (const auto& item : released) {
         list.push_back({{"id", item.id}, {"seq", item.seq}, {"outcome", item.outcome}});
+        if (!item.evidence.empty()) {
+            list.back()["evidence"] = base64_encode(item.evidence);
+        }
     }
     return list;
 }
 
 Released read_released(const Json& json) {
     const Reader reader(json);
-    return Released{reader.number("id", 1), reader.number("seq", 1), reader.text("outcome")};
+    return Released{
+        reader.number("id", 1),
+        reader.number("seq", 1),
+        reader.text("outcome"),
+        read_evidence_bytes(reader.child("evidence"))};
 }
 
 std::int64_t read_tap(const Json& json) {

@@ -17,6 +17,11 @@ namespace tapline::wire {
 [[nodiscard]] ClockSample read_clock(const Json* json);
 [[nodiscard]] Released read_released(const Json& json);
 
+/// `[[seq, "base64"], …]`
+[[nodiscard]] Json write(const std::vector<ChargeEvidence>& evidence);
+/// Skips entries that are unusable or out of order: evidence never keeps a pour from central.
+[[nodiscard]] std::vector<ChargeEvidence> read_evidence(const Json* json);
+
 /// Of one controller.
 inline constexpr std::size_t max_taps = 500;
 [[nodiscard]] std::int64_t read_tap(const Json& json);

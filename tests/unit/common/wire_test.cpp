@@ -272,3 +272,47 @@ TEST_CASE("Nesting is limited for objects as for lists, and not fooled by string
         wire::decode_ack(R"({"acked_through":1,"x":"[[[[[[[[[[\"{{{{{{{{{{"})").acked_through == 1
     );
 }
+
+TEST_CASE("Wire: evidence about clocks and charges survives a round trip") {
+    std::mt19937_64 random(1);
+    auto batch = sample_batch(random);
+    batch.boots[0].exchange = {-3'600'000, 4, 1'770'000'000'000};
+    batch.boots[0].observed = {7, {{2, 3}, {5, 5}}, -5, 1'770'000'000'000};
+    batch.acked_before = 8;
+    batch.evidence = {{6, std::string(wire::max_evidence_bytes, '\0')}, {8, "\xff"}};
+    const auto decoded = wire::decode_batch(wire::encode(batch));
+    CHECK(decoded.boots == batch.boots);
+    CHECK(decoded.acked_before == 8);
+    CHECK(decoded.evidence == batch.evidence);
+
+    wire::Ack ack;
+    ack.evidence = batch.evidence;
+    ack.released = {{1, 2, "settled", "\x80"}, {2, 3, "dismissed"}};
+    CHECK(wire::decode_ack(wire::encode(ack)).evidence == ack.evidence);
+    CHECK(wire::decode_ack(wire::encode(ack)).released == ack.released);
+    wire::Hello hello;
+    hello.acked_before = 9;
+    CHECK(wire::decode_hello(wire::encode(hello)).acked_before == 9);
+    wire::EpochRequest request;
+    request.acked_before = 9;
+    CHECK(wire::decode_epoch_request(wire::encode(request)).acked_before == 9);
+}
+
+TEST_CASE("Wire: unusable evidence is dropped and the message is still read") {
+    std::mt19937_64 random(1);
+    auto batch = sample_batch(random);
+    batch.boots[0].exchange = {wire::max_clock_ms + 1, 4, 0};
+    batch.evidence = {{6, std::string(wire::max_evidence_bytes + 1, 'x')}};
+    const auto decoded = wire::decode_batch(wire::encode(batch));
+    CHECK(decoded.evidence.empty());
+    CHECK_FALSE(decoded.boots[0].exchange);
+    CHECK(decoded.boots[0].observed.value().through_seq == 0);
+    auto ack = wire::decode_ack(
+        R"({"acked_through":9,"evidence":[7,[1,"?"],[2,5],[4,"YQ=="],[3,"YQ=="],[5,""]]})"
+    );
+    CHECK(ack.evidence == std::vector<wire::ChargeEvidence>{{4, "a"}});
+    for (Seq seq = 5; seq < 600; ++seq) {
+        ack.evidence.push_back({seq, "a"});
+    }
+    CHECK(wire::decode_ack(wire::encode(ack)).evidence.size() == wire::max_batch_rows);
+}
