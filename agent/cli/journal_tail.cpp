@@ -141,9 +141,11 @@ json facts_of(const journal::SeenPour& seen, journal::JournalReader& journal) {
     const auto batch = journal.next_batch(pour.seq - 1, hash.value_or(RowHash{}), {1});
     if (batch && batch->last_seq == pour.seq) {
         facts["revision"] = batch->revision;
-        facts["boot"] = batch->boots.empty() ? json(nullptr) : json(batch->boots.back().boot_id);
+        auto boots = batch->boots;
+        std::erase_if(boots, [&](const auto& boot) { return boot.first_seq > pour.seq; });
+        facts["boot"] = boots.empty() ? json(nullptr) : json(boots.back().boot_id);
         facts["clock_synchronized"] =
-            batch->boots.empty() ? json(nullptr) : json(batch->boots.back().synchronized);
+            boots.empty() ? json(nullptr) : json(boots.back().synchronized);
         facts["goes_cut"] = batch->truncated;
     }
     const auto verdict = check_pour(pour);

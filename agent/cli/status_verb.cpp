@@ -69,6 +69,7 @@ json line_json(const JournalStatus& line) {
         out["last_error_at"] = time_or_null(line.running->last_error_at);
         out["next_try"] = time_or_null(line.running->next_try);
         out["hold_reason"] = line.running->hold_reason;
+        out["clock_ahead_ms"] = line.running->clock_ahead_ms;
         out["acked_pours"] = line.running->acked_pours;
         out["quarantined_pours"] = line.running->quarantined_pours;
     }
@@ -127,6 +128,10 @@ void print_line(const JournalStatus& line) {
         }
         print_field("next try", time_or(running.next_try, ""));
         print_field("hold", running.hold_reason);
+        if (running.clock_ahead_ms) {
+            const auto text = sync::wrong_clock_text(*running.clock_ahead_ms);
+            print_field("clock", fmt::format("{}. {}", text, sync::wrong_clock_advice));
+        }
     }
     print_field("trouble", line.trouble);
     print_field("what to do", line.what_to_do.empty() ? "nothing" : line.what_to_do);

@@ -24,8 +24,9 @@
 #include "agent/journal/file/wal_file.hpp"
 #include "agent/journal/pours/backlog.hpp"
 #include "agent/journal/pours/batch_builder.hpp"
-#include "agent/journal/pours/clock_notes.hpp"
+#include "agent/journal/pours/clock_tracker.hpp"
 #include "agent/journal/pours/cursor.hpp"
+#include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/journal/pours/retention.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/pours/salvage_notes.hpp"
@@ -66,9 +67,6 @@ constexpr std::string_view sql_use_wal = "PRAGMA journal_mode=WAL";
 
 /// What finds somebody writing is done a moment later; other journals wait for this thread, too.
 constexpr std::chrono::milliseconds patience_with_writers{500};
-
-/// Pours while a step of the clock goes unnoticed.
-constexpr std::int64_t most_in_a_moment = 200;
 
 /// Half of what the -wal holds then (least_wal_bytes).
 constexpr std::int64_t longest_wal_in_little_room = 64;
@@ -123,12 +121,13 @@ class SqliteJournal final : public Journal {
           rows_(database_),
           cursor_(database_),
           witness_(file, rows_, cursor_),
-          clock_(database_),
+          clock_(database_, rows_),
           retention_(file, cursor_.read().journal_id),
           reserve_(file),
           data_version_(database_.prepare(sql_data_version)),
-          backlog_(database_, rows_),
+          backlog_(database_, rows_, clock_),
           acked_at_start_(cursor_.read().acked_through),
+          acked_before_(last_remembered_ack(database_)),
           salvaged_(salvage_epoch_due(database_)),
           files_(database_, main_),
           unsent_(database_, rows_, files_) {
@@ -137,6 +136,8 @@ class SqliteJournal final : public Journal {
             reserve_.keep();
             unless_busy([this] { static_cast<void>(heal_settled()); });
             database_.set_busy_timeout(patience_with_writers);
+        } else {
+            clock_.watch_if_current(system_clock_source());
         }
     }
 
@@ -145,6 +146,7 @@ class SqliteJournal final : public Journal {
             database_.split() == FileSplit::blocks_reads ? witness_.known() : cursor_.read();
         identity.revision = revisions_.back().second;
         identity.salvaged = salvaged_;
+        identity.acked_before = std::max(acked_before_, identity.acked_through);
         return identity;
     }
 
@@ -234,6 +236,7 @@ class SqliteJournal final : public Journal {
     std::vector<std::int64_t> newest_taps() override;
 
     Marked mark_held(Seq through, std::int64_t limit) override {
+        drop_notes_if_overwritten();
         return backlog_.hold(cursor_.read().acked_through, through, limit);
     }
 
@@ -255,12 +258,16 @@ class SqliteJournal final : public Journal {
 
     std::int64_t checkpoint() override;
 
-    Seq last_before_step(UtcTime now, std::chrono::milliseconds delta) override {
-        return last_before(newest_times(database_, most_in_a_moment), now, delta)
-            .value_or(max_seq());
+    void watch_clock(const ClockSource& source) override { clock_.watch(source); }
+
+    bool add_clock_measurement(const ClockMeasurement& measured) override {
+        return clock_.add_measurement(measured, rows_.max_seq() > cursor_.read().acked_through);
     }
 
-    void note_clock(const wire::Boot& boot) override { clock_.note(boot); }
+    bool note_clock() override {
+        drop_notes_if_overwritten();
+        return clock_.save();
+    }
 
     Pruned prune(const PruneOrder& order) override {
         return retention_.prune(database_, rows_, cursor_, order);
@@ -269,6 +276,13 @@ class SqliteJournal final : public Journal {
     void note_running(std::chrono::seconds running) override { retention_.note_running(running); }
 
   private:
+    /// Our notes don't describe the rows of another copy. The syncer reopens the file soon.
+    void drop_notes_if_overwritten() {
+        if (!witness_.is_ours()) {
+            clock_.stop_watching();
+        }
+    }
+
     void save_removed(Seq acked) {
         const std::string copy = unsent_.renew(acked);
         if (!std::exchange(removed_told_, true)) {
@@ -373,6 +387,7 @@ class SqliteJournal final : public Journal {
         Database& database, Access access
     );
     std::int64_t copy_back();
+    void save_unmarked_rows();
     void confirm_in_steps(const AckRecord& ack, Seq acked);
     void confirm_in_steps(Seq after, Seq through, Manners manners);
     [[nodiscard]] std::pair<std::string, Seq> revision_of(Seq seq) const;
@@ -387,13 +402,14 @@ class SqliteJournal final : public Journal {
     Rows rows_;
     Cursor cursor_;
     Witness witness_;
-    ClockNotes clock_;
+    ClockTracker clock_;
     std::optional<Checkpointer> checkpointer_;  ///< nullopt: for looking only
     Retention retention_;
     Reserve reserve_;
     Statement data_version_;
     Backlog backlog_;
     Seq acked_at_start_ = 0;
+    Seq acked_before_ = 0;  ///< counts only while the cursor is below it
     bool salvaged_;
     bool removed_told_ = false;
     std::optional<std::chrono::steady_clock::time_point> closed_by_tap_at_;
@@ -476,7 +492,9 @@ std::optional<wire::Batch> SqliteJournal::next_batch(
         rows_.set_added(columns_to_send(database_, revisions_.back().second));
         schema_ = schema;
     }
-    BatchBuilder builder(after, previous, limits);
+    BatchBuilder builder(
+        after, previous, limits, read_charge_evidence(database_, after, limits.rows)
+    );
     std::optional<wire::Batch> batch;
     std::string revision;
     // A hole may reach to the line between two revisions: the batch then begins with that hole and
@@ -503,9 +521,10 @@ std::optional<wire::Batch> SqliteJournal::next_batch(
     batch->journal_id = identity.journal_id;
     batch->epoch = identity.epoch;
     batch->revision = revision;
-    batch->boots = clock_.between(batch->rows.front().seq, batch->last_seq);
+    batch->boots = clock_.boots_of(batch->rows.front().seq, batch->last_seq);
     batch->clock = {SystemClock().now_utc().time_since_epoch().count(), boot_id()};
     batch->released_through = identity.released_through;
+    batch->acked_before = std::max(acked_before_, identity.acked_through);
     return batch;
 }
 
@@ -537,6 +556,7 @@ std::int64_t SqliteJournal::checkpoint() {
     }
     // Who begins the -wal anew syncs its header under the write lock, so it had better not be us.
     if (checkpointer_->pages_left() > 0) {
+        save_unmarked_rows();
         reserve_.hold_pages(database_);
     }
     auto pages_left = copy_back();
@@ -553,6 +573,22 @@ std::int64_t SqliteJournal::checkpoint() {
     }
     database_.exec(sql_shrink);
     return pages_left;
+}
+
+/// Notes the rows that got neither an ack nor a mark, as with tap_gate = "ack" during an outage.
+void SqliteJournal::save_unmarked_rows() {
+    // The checkpoint matters more, and must not wait for a writer or for free space.
+    if (reserve_.needed() || writer_of(database_.file())) {
+        return;
+    }
+    try {
+        note_clock();
+    } catch (const Error& failure) {
+        if (failure.kind() != ErrorKind::storage_busy &&
+            failure.kind() != ErrorKind::storage_full && failure.code() != "replaced") {
+            throw;
+        }
+    }
 }
 
 std::int64_t SqliteJournal::copy_back() {
@@ -587,8 +623,12 @@ void SqliteJournal::record_ack(const AckRecord& ack) {
     cursor_.set_prunable(
         std::min(ack.prunable_through, std::max(ack.acked_through, identity.acked_through))
     );
+    // On a nearly full SD card an ack must not need space: only acked pours can be pruned.
+    if (!reserve_.needed()) {
+        store_charge_evidence(database_, ack.evidence);
+    }
     const auto written = cursor_.read();
-    transaction.commit();
+    clock_.commit_with_notes(transaction);
     witness_.wrote(written);
 }
 
@@ -622,6 +662,8 @@ void SqliteJournal::move_cursor(Seq cursor, const RowHash& hash) {
     if (cursor > identity.acked_through) {
         cursor_.advance(identity.epoch, identity.acked_through + 1, {cursor, hash});
     } else {
+        remember_acked(database_, identity.acked_through, rows_.max_seq());
+        acked_before_ = last_remembered_ack(database_);
         cursor_.step_back({cursor, hash});
     }
     const auto written = cursor_.read();
@@ -655,6 +697,8 @@ void SqliteJournal::start_epoch(const wire::EpochGrant& grant) {
         identity.acked_through, std::min(grant.cursor, rows_.max_seq()), Manners::none
     );
     Transaction transaction(database_);
+    remember_acked(database_, identity.acked_through, rows_.max_seq());
+    acked_before_ = last_remembered_ack(database_);
     cursor_.begin_epoch(grant.epoch, {grant.cursor, grant.hash});
     cursor_.set_prunable(std::min(grant.prunable_through, grant.cursor));
     note_salvage_epoch(database_, grant.epoch);

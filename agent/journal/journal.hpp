@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/journal/pours/clock_reading.hpp"
 #include "agent/journal/pours/values.hpp"
 #include "common/pour.hpp"
 #include "common/row_hash.hpp"
@@ -38,7 +39,7 @@ class JournalReader {
 
     /// Rows with seq > after, ascending, within the limits and with hashes chained from `previous`
     /// (the chain at `after`); nullopt when there are none. A row over limits.bytes comes alone,
-    /// cut, with truncated set. boots, clock and released_through are filled too.
+    /// cut, with truncated set. All other members of the batch are filled too.
     [[nodiscard]] virtual std::optional<wire::Batch> next_batch(
         Seq after, const RowHash& previous, BatchLimits limits
     ) = 0;
@@ -109,8 +110,8 @@ class Journal : public JournalReader {
     /// heal_settled begins anew with the next call: somebody has changed rows.
     virtual void look_again() {}
 
-    /// The cursor, the batch's hash and the statuses (`confirmed`, `quarantined`), in one
-    /// transaction.
+    /// The cursor, the batch's hash, the statuses (`confirmed`, `quarantined`) and the evidence,
+    /// in one transaction.
     virtual void record_ack(const AckRecord& ack) = 0;
 
     /// Central's cursor moved back (a restored centre) or forward (a restored card), same hash.
@@ -138,17 +139,15 @@ class Journal : public JournalReader {
     /// up at once when somebody writes. Returns WAL pages left.
     virtual std::int64_t checkpoint() = 0;
 
-    /// The newest pour that was written before the clock was set, a moment ago: `now` is the clock
-    /// of today, which was `delta` less.
-    [[nodiscard]] virtual Seq last_before_step(UtcTime now, std::chrono::milliseconds delta) {
-        static_cast<void>(now);
-        static_cast<void>(delta);
-        return max_seq();
-    }
+    /// From now on the journal compares new rows with this clock. Acks, marks and checkpoints store
+    /// the result. It doesn't write, and repeating it has no effect.
+    virtual void watch_clock(const ClockSource& source) = 0;
 
-    /// Notes a boot or a step of the clock; writes only when something is new. Of a boot that is
-    /// known already only new steps count.
-    virtual void note_clock(const wire::Boot& boot) = 0;
+    /// Doesn't write. Returns whether the measurement is worth a call of note_clock().
+    virtual bool add_clock_measurement(const ClockMeasurement& measured) = 0;
+
+    /// Stores a new boot, step or measurement at once. Returns false if there was nothing to write.
+    virtual bool note_clock() = 0;
 };
 
 }  // namespace tapline::journal

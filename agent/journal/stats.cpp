@@ -84,8 +84,8 @@ Stats read_stats(Reading& reading, std::int64_t days) {
     }
     read_sizes(database.file(), stats);
     stats.history = read_ledger(database);
-    stats.boots = ClockNotes(database).between(
-        std::numeric_limits<Seq>::min(), std::numeric_limits<Seq>::max()
+    stats.boots = boots_between(
+        read_boots(database), std::numeric_limits<Seq>::min(), std::numeric_limits<Seq>::max()
     );
     return stats;
 }

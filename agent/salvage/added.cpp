@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/journal/schema/extras.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -95,6 +96,22 @@ bool create_added(journal::Database& into, const AddedObject& object) {
     return true;
 }
 
+/// Copies each table up to its first damaged page. A journal works without the rest.
+void copy_evidence(journal::Database& into, journal::Database& from) {
+    if (!journal::has_evidence_tables(from)) {
+        return;
+    }
+    journal::create_evidence_tables(into);
+    for (const auto table : {journal::boot_evidence_table, journal::pour_evidence_table}) {
+        succeeds([&] { copy_table_rows(into, from, std::string(table)); });
+    }
+    // From the report's row on, the numbers belong to other pours than in the damaged file.
+    into.exec(R"sql(
+DELETE FROM _tapline_pour WHERE seq >= (SELECT max(seq) FROM tapline_salvage);
+UPDATE _tapline_boot
+SET seen_through = min(seen_through, (SELECT max(seq) - 1 FROM tapline_salvage)))sql");
+}
+
 }  // namespace
 
 std::vector<std::string> copy_added(
@@ -113,6 +130,9 @@ std::vector<std::string> copy_added(
     });
     std::vector<std::string> left;
     journal::Transaction transaction(target);
+    if (source) {
+        succeeds([&] { copy_evidence(target, *source); });
+    }
     // Triggers come last, so that the copied rows don't fire them.
     for (const std::string_view type : {"table", "index", "view", "trigger"}) {
         for (const auto& object : objects) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/salvage/btree.hpp"
 #include "agent/salvage/record.hpp"
 
@@ -38,7 +39,8 @@ std::optional<Root> to_root(const std::vector<Value>& values) {
 }
 
 bool is_own(const std::string& name) {
-    return name.starts_with("tapline_") || name.starts_with("sqlite_");
+    return name.starts_with("tapline_") || name.starts_with("sqlite_") ||
+           journal::is_evidence_table(name);
 }
 
 Role role_of(const Root& root) {

@@ -27,7 +27,8 @@ TAPLINE_JSON_WITH_DEFAULTS(
     newest_quarantined,
     locked_by,
     left_wal_mode,
-    hold_reason
+    hold_reason,
+    clock_ahead_ms
 )
 
 }  // namespace tapline::sync

@@ -1,5 +1,7 @@
 #include "agent/sync/hello_of.hpp"
 
+#include <algorithm>
+
 namespace tapline::sync {
 
 wire::Hello hello_of(journal::JournalReader& journal, Seq acked, const RowHash& hash) {
@@ -11,6 +13,7 @@ wire::Hello hello_of(journal::JournalReader& journal, Seq acked, const RowHash& 
     hello.revision = identity.revision;
     hello.released_through = identity.released_through;
     hello.acked_through = acked;
+    hello.acked_before = std::max(identity.acked_before, acked);
     hello.acked_hash = hash;
     hello.max_seq = counts.max_seq;
     hello.depth = counts.depth;

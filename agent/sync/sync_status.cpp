@@ -1,6 +1,9 @@
 #include "agent/sync/sync_status.hpp"
 
 #include <array>
+#include <cstdlib>
+
+#include "common/counted.hpp"
 
 namespace tapline::sync {
 
@@ -76,6 +79,16 @@ std::optional<SyncState> state_named(std::string_view name) noexcept {
         }
     }
     return std::nullopt;
+}
+
+std::string wrong_clock_text(std::int64_t ahead_ms) {
+    const std::int64_t minutes = (std::abs(ahead_ms) + 30'000) / 60'000;
+    const std::int64_t hours = (minutes + 30) / 60;
+    const char* direction = ahead_ms > 0 ? " ahead of central's" : " behind central's";
+    if (hours >= 48) {
+        return counted((hours + 12) / 24, "day") + direction;
+    }
+    return (minutes >= 120 ? counted(hours, "hour") : counted(minutes, "minute")) + direction;
 }
 
 }  // namespace tapline::sync

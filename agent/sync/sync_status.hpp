@@ -51,6 +51,11 @@ inline constexpr std::string_view left_wal_advice =
     "take PRAGMA journal_mode out of the tap's program and restart it; ignore this if the journal "
     "was just restored from a backup";
 
+/// For example "3 days ahead of central's".
+[[nodiscard]] std::string wrong_clock_text(std::int64_t ahead_ms);
+inline constexpr std::string_view wrong_clock_advice =
+    "Check the time and the time server with timedatectl, on this device and at central.";
+
 struct SyncStatus {
     std::string file;
     SyncState state = SyncState::starting;
@@ -78,6 +83,8 @@ struct SyncStatus {
     std::string hold_reason;         ///< central's words
     std::optional<UtcTime> next_try;
     std::optional<UtcTime> asked_at;  ///< central; until it answers
+    /// Compared with central's clock; nullopt unless it is known to be more than a minute off.
+    std::optional<std::int64_t> clock_ahead_ms;
 };
 
 }  // namespace tapline::sync

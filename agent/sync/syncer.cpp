@@ -344,7 +344,8 @@ asio::awaitable<void> Syncer::open() {
         was_missing_ = was_missing_ || awaits_copy_;
     }
     co_await store_.open();
-    auto work = [](journal::Journal& journal) {
+    auto work = [clock = upkeep_.clock_source()](journal::Journal& journal) {
+        journal.watch_clock(clock);
         return Opened{journal.identity(), journal.needs_check(), journal.left_wal_mode()};
     };
     const Opened opened = co_await store_.with(work);

@@ -23,6 +23,14 @@ constexpr int patient_repairs = 2;
 constexpr std::chrono::milliseconds shortest_wait = 1s;
 /// Statuses are for the writer only; a list longer than this is not worth the memory.
 constexpr std::size_t max_quarantined_marks = 5'000;
+/// Of acks that wait for space on the disk.
+constexpr std::size_t max_unwritten_evidence = 2'000;
+
+void add_evidence(journal::AckRecord& record, Seq seq, const std::string& bytes) {
+    if (!bytes.empty() && record.evidence.size() < max_unwritten_evidence) {
+        record.evidence.push_back({seq, bytes});
+    }
+}
 
 Error error_of(const wire::Problem& problem) {
     if (advise(problem) == Step::upgrade && !problem.title.empty() && !problem.detail.empty()) {
@@ -68,7 +76,7 @@ void Syncer::take_directives(const wire::Directives& directives) {
 asio::awaitable<void> Syncer::drain() {
     using asio::experimental::awaitable_operators::operator&&;
     while (states_.may_send() && damage_.empty()) {
-        // Central corrects the times of a clock that nobody sets by the sample in the batch. One
+        // An older central corrects an unsynchronised clock by the sample in the batch. One
         // from before an outage would move its pours by the outage's length.
         if (ready_ && clock_.now_mono() - ready_->read_at > longest_sample_age) {
             ready_.reset();
@@ -231,6 +239,11 @@ void Syncer::accept(const Parcel& sent, const wire::Ack& ack) {
             );
         }
     }
+    for (const auto& charge : ack.evidence) {
+        if (charge.seq >= sent.first_seq && charge.seq <= sent.last_seq) {
+            add_evidence(record, charge.seq, charge.bytes);
+        }
+    }
     add_released(record, ack.released);
     unwritten_ = std::move(record);
     position_ = Position{sent.last_seq, sent.hash};
@@ -253,6 +266,10 @@ void Syncer::add_released(journal::AckRecord& record, const std::vector<wire::Re
         }
         if (record.released.empty() || record.released.back().id < item.id) {
             record.released.push_back(item);
+            // Beyond the cursor, the seq may be that of another copy's pour.
+            if (item.seq <= record.acked_through) {
+                add_evidence(record, item.seq, item.evidence);
+            }
         }
     }
 }

@@ -48,6 +48,7 @@ asio::awaitable<void> Syncer::greet() {
     status_.free_bytes = hello.free_bytes;
     status_.asked_at = clock_.now_utc();
     on_change_();
+    const MonoTime sent_at = clock_.now_mono();
     HelloAnswer answer = co_await client_.hello(std::move(hello), options_.request_deadline);
     status_.asked_at.reset();
     if (auto* problem = std::get_if<wire::Problem>(&answer)) {
@@ -59,6 +60,10 @@ asio::awaitable<void> Syncer::greet() {
         }
         co_await obey(std::move(*problem));
         co_return;
+    }
+    const std::int64_t central_ms = std::get<wire::HelloReply>(answer).server_utc_ms;
+    if (const auto measured = journal::measure_clock(sent_at, clock_.now_mono(), central_ms)) {
+        co_await upkeep_.clock_measured(*measured);
     }
     if (states_.is(LinkState::epoch_due)) {
         // Its rows may differ from what central got, and numbers may be missing: docs/salvage.md.
@@ -180,6 +185,7 @@ asio::awaitable<wire::EpochRequest> Syncer::compose_epoch_request() {
         const journal::Counts counts = journal.counts();
         wire::EpochRequest request;
         request.epoch = identity.epoch;
+        request.acked_before = std::min(identity.acked_before, counts.max_seq);
         request.points = journal.chain_points(points_to_send);
         request.max_seq = counts.max_seq;
         // A file that lost its newest rows can't go on from a pour that it hasn't got.

@@ -92,7 +92,6 @@ void Upkeep::opened() {
     prune_begun_ = false;
     counted_seq_ = -1;
     clock_due_ = true;
-    clock_offset_ = clock_.now_utc().time_since_epoch() - clock_.now_mono().time_since_epoch();
     wal_dirty_ = true;
     checkpoint_pause_ = {};
     heal_at_ = clock_.now_mono() + heal_pause;
@@ -383,38 +382,48 @@ void Upkeep::look_at_room(const journal::Counts& counts) {
 }
 
 bool Upkeep::clock_stepped() const {
-    const auto offset = clock_.now_utc().time_since_epoch() - clock_.now_mono().time_since_epoch();
-    return std::chrono::abs(offset - clock_offset_) > clock_step_that_counts;
+    return journal::is_clock_step(journal::read_clocks(clock_).origin_ms(), clock_origin_ms_);
+}
+
+journal::ClockSource Upkeep::clock_source() const {
+    const auto read = [&clock = clock_] { return journal::read_clocks(clock); };
+    return {rules_.boot.id(), read, rules_.boot.synchronized};
+}
+
+asio::awaitable<void> Upkeep::clock_measured(journal::ClockMeasurement measured) {
+    central_clock_ = measured;
+    report_wrong_clock();
+    auto work = [measured](journal::Journal& journal) {
+        return journal.add_clock_measurement(measured);
+    };
+    const bool worth_writing = co_await store_.with(work);
+    if (worth_writing) {
+        clock_due_ = true;
+        signal_.notify();
+    }
+}
+
+void Upkeep::report_wrong_clock() {
+    if (!central_clock_) {
+        return;
+    }
+    const auto ahead_ms = journal::wrong_clock_ms(*central_clock_, journal::read_clocks(clock_));
+    if (ahead_ms && !status_.clock_ahead_ms) {
+        spdlog::warn("{}: this device's clock is {}", status_.file, wrong_clock_text(*ahead_ms));
+    }
+    status_.clock_ahead_ms = ahead_ms;
 }
 
 asio::awaitable<void> Upkeep::note_clock() {
-    const auto offset = clock_.now_utc().time_since_epoch() - clock_.now_mono().time_since_epoch();
-    const auto delta =
-        std::chrono::duration_cast<std::chrono::milliseconds>(offset - clock_offset_);
-    if (std::chrono::abs(delta) > clock_step_that_counts) {
-        // Looked for now: the write may have to wait for the tap, and what is new then is old.
-        const auto now = clock_.now_utc();
-        auto work = [now, delta](journal::Journal& journal) {
-            return wire::ClockStep{journal.last_before_step(now, delta), delta.count()};
-        };
-        const wire::ClockStep step = co_await store_.with(work);
-        steps_.push_back(step);
-        clock_offset_ = offset;
+    clock_origin_ms_ = journal::read_clocks(clock_).origin_ms();
+    synchronized_ = rules_.boot.synchronized();
+    report_wrong_clock();
+    auto work = [](journal::Journal& journal) { return journal.note_clock(); };
+    const bool written = co_await store_.with(work);
+    clock_due_ = clock_stepped();
+    if (written) {
+        wrote();
     }
-    wire::Boot boot;
-    boot.boot_id = rules_.boot.id();
-    boot.synchronized = rules_.boot.synchronized();
-    boot.steps = steps_;
-    auto work = [boot](journal::Journal& journal) {
-        wire::Boot noted = boot;
-        // Counts for a boot that the journal doesn't know yet.
-        noted.first_seq = journal.max_seq() + 1;
-        journal.note_clock(noted);
-    };
-    co_await store_.with(work);
-    steps_.clear();
-    synchronized_ = boot.synchronized;
-    clock_due_ = false;
 }
 
 }  // namespace tapline::sync

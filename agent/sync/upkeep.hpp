@@ -64,6 +64,11 @@ class Upkeep {
     /// A write of the sender found no room.
     void found_full();
     void expect_ack(bool expected);
+    /// A hello has measured central's clock. Later batches carry the result.
+    [[nodiscard]] boost::asio::awaitable<void> clock_measured(journal::ClockMeasurement measured);
+
+    /// For Journal::watch_clock.
+    [[nodiscard]] journal::ClockSource clock_source() const;
 
     [[nodiscard]] Custody& custody() noexcept { return custody_; }
 
@@ -99,6 +104,7 @@ class Upkeep {
     [[nodiscard]] bool wal_is_large() const;
     void look_at_room(const journal::Counts& counts);
     [[nodiscard]] bool clock_stepped() const;
+    void report_wrong_clock();
 
     UpkeepRules rules_;
     Clock& clock_;
@@ -114,9 +120,9 @@ class Upkeep {
     bool open_ = false;
 
     bool clock_due_ = false;
-    bool synchronized_ = false;  ///< as it was noted last
-    std::chrono::milliseconds clock_offset_{};
-    std::vector<wire::ClockStep> steps_;  ///< of the clock; until they are written down
+    bool synchronized_ = false;                               ///< as it was noted last
+    std::int64_t clock_origin_ms_ = 0;                        ///< as it was noted last
+    std::optional<journal::ClockMeasurement> central_clock_;  ///< from the last hello
 
     std::optional<MonoTime> count_at_;
     bool others_wrote_ = false;        ///< since the last count

@@ -9,7 +9,5 @@ namespace tapline::sync {
 inline constexpr std::chrono::milliseconds forever = std::chrono::hours(24);
 /// Before a journal that somebody else writes is tried again.
 inline constexpr std::chrono::milliseconds busy_pause{50};
-/// Less is what NTP corrects all the time.
-inline constexpr std::chrono::milliseconds clock_step_that_counts{1'000};
 
 }  // namespace tapline::sync

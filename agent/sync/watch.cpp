@@ -10,7 +10,7 @@
 #include <boost/asio/post.hpp>
 
 #include "agent/journal/file/lock_holder.hpp"
-#include "agent/sync/waits.hpp"
+#include "agent/journal/pours/clock_reading.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/clock.hpp"
@@ -43,8 +43,7 @@ int open_inotify() {
 }
 
 std::chrono::milliseconds clock_offset() {
-    const SystemClock clock;
-    return clock.now_utc().time_since_epoch() - clock.now_mono().time_since_epoch();
+    return std::chrono::milliseconds(journal::read_clocks(system_clock()).origin_ms());
 }
 
 }  // namespace
@@ -113,7 +112,7 @@ void Watch::arm_tick() {
 void Watch::tick() {
     ++ticks_;
     const auto offset = clock_offset();
-    const bool stepped = std::chrono::abs(offset - clock_offset_) > clock_step_that_counts;
+    const bool stepped = journal::is_clock_step(offset.count(), clock_offset_.count());
     clock_offset_ = stepped ? offset : clock_offset_;
     for (auto& entry : entries_) {
         watch_wal(*entry);

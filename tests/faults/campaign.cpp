@@ -99,6 +99,9 @@ void drain(journal::Journal& journal, Centre& centre) {
         ack.hash = batch->hash;
         ack.quarantined = {batch->rows.front().seq};
         ack.prunable_through = batch->first_seq;
+        for (const auto& row : batch->rows) {
+            ack.evidence.push_back({row.seq, "charged"});
+        }
         journal.record_ack(ack);
     }
     FAIL("the journal never gets empty");

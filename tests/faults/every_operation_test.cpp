@@ -11,6 +11,7 @@
 #include "agent/salvage/salvage.hpp"
 #include "tests/faults/campaign.hpp"
 #include "tests/sqlite/damage.hpp"
+#include "tests/sqlite/test_boot.hpp"
 
 namespace fs = std::filesystem;
 using namespace tapline;
@@ -27,18 +28,11 @@ constexpr int holding_stride = 41;
 /// There are four faults, so each operation still meets one of them.
 constexpr int serving_stride = 4;
 
-wire::Boot boot(const std::string& last_digit) {
-    wire::Boot boot;
-    boot.boot_id = "7f0d1d5e-0000-4000-8000-00000000000" + last_digit;
-    boot.first_seq = 1;
-    return boot;
-}
-
 /// As a first day leaves a journal: with the free pages that the agent holds in it.
 void serve_once(const fs::path& file) {
     {
         const auto journal = journal::Journal::open(file);
-        journal->note_clock(boot("0"));
+        note_boot(*journal, "0");
         REQUIRE(journal->checkpoint() == 0);
     }
     Plain last(file);
@@ -52,15 +46,28 @@ void work(const fs::path& file, Centre& centre, std::set<std::string>& promised)
     agree(*journal, centre);
     Writer writer(file, promised);
     writer.pour(101);
-    journal->note_clock(boot("1"));
+    note_boot(*journal, "1");
     journal->mark_held(1'000, 5);
     drain(*journal, centre);
     journal->checkpoint();
+    journal->add_clock_measurement({1'800'000'000'000, 5, 0});
     writer.pour(102);
     writer.pour(103);
     journal->mark_held(1'000, 5);
     drain(*journal, centre);
     journal->checkpoint();
+}
+
+/// An ack, its evidence and the note that its rows were observed are stored together or not at all.
+void check_evidence(const fs::path& file) {
+    const auto reader = journal::JournalReader::look(file);
+    const Seq acked = reader->identity().acked_through;
+    const auto batch = reader->next_batch(0, {}, {}).value();
+    REQUIRE(std::ssize(batch.evidence) == acked);
+    if (acked > pours_before + 1) {
+        REQUIRE(batch.boots.back().observed.value().through_seq >= acked);
+        REQUIRE(batch.boots.back().exchange);
+    }
 }
 
 }  // namespace
@@ -90,6 +97,7 @@ TEST_CASE("sending, marking and checkpointing survive a fault at each operation 
     campaign.check = [&] {
         check_sound(file);
         check_kept(file, promised);
+        check_evidence(file);
         {
             const auto journal = journal::Journal::open(file);
             agree(*journal, centre);
@@ -107,6 +115,39 @@ TEST_CASE("sending, marking and checkpointing survive a fault at each operation 
     every_operation(disk, "send, mark, checkpoint", campaign);
 }
 
+TEST_CASE("A rewind keeps the acked position through a fault at each operation of the disk") {
+    const TempDir dir;
+    const auto template_file = dir / "template.db";
+    make_journal(template_file, "gen8", pours_before);
+    static_cast<void>(journal::adopt(template_file, {}));
+    {
+        // As an older agent leaves it: acknowledged, and without the evidence tables.
+        const auto journal = journal::Journal::open(template_file);
+        journal->move_cursor(pours_before, journal->hash_at(pours_before).value());
+    }
+    Plain(template_file).exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    const auto file = dir / "local_journal.db";
+    FaultyDisk disk(file);
+    Campaign campaign;
+    campaign.stride = stride_of(serving_stride);
+    campaign.begin = [&] {
+        for (const auto* suffix : {"", "-wal", "-shm"}) {
+            fs::remove(file.string() + suffix);
+        }
+        fs::copy_file(template_file, file);
+    };
+    campaign.path = [&] {
+        const auto journal = journal::Journal::open(file);
+        journal->move_cursor(5, journal->hash_at(5).value());
+        journal->start_epoch({2, 0, {}, 0});
+    };
+    campaign.check = [&] {
+        check_sound(file);
+        REQUIRE(journal::Journal::open(file)->identity().acked_before == pours_before);
+    };
+    every_operation(disk, "rewind", campaign);
+}
+
 TEST_CASE("holding room in a journal survives faults all over its operations of the disk") {
     const TempDir dir;
     const auto template_file = dir / "template.db";
@@ -117,7 +158,7 @@ TEST_CASE("holding room in a journal survives faults all over its operations of 
     /// A boot that the journal knows writes nothing, and then nothing is held.
     const auto hold = [&](const char* boot_digit) {
         const auto journal = journal::Journal::open(file);
-        journal->note_clock(boot(boot_digit));
+        note_boot(*journal, boot_digit);
         journal->checkpoint();
     };
     FaultyDisk disk(file);
@@ -213,6 +254,7 @@ TEST_CASE("pruning survives a fault at each operation of the disk") {
         REQUIRE(
             Plain(file).one("SELECT min(seq) FROM pours") == std::to_string(std::stoi(through) + 1)
         );
+        REQUIRE(Plain(file).one("SELECT min(seq) - 1 FROM _tapline_pour") == through);
         REQUIRE(ids_in(file).size() == all.size() - std::stoul(through));
         prune();
         check_sound(file);

@@ -12,6 +12,7 @@
 #include "agent/journal/schema/adopt.hpp"
 #include "tests/faults/shim_vfs.hpp"
 #include "tests/sqlite/files.hpp"
+#include "tests/sqlite/test_boot.hpp"
 #include "tests/support/report.hpp"
 
 namespace fs = std::filesystem;
@@ -23,7 +24,8 @@ using journal::Journal;
 
 namespace {
 
-constexpr int pours_of_a_week = 2'000;  ///< a tree of some depth, as after a week
+constexpr int pours_of_a_week = 2'000;            ///< a tree of some depth, as after a week
+constexpr std::size_t usual_evidence_bytes = 69;  ///< of a charge with a visit
 
 DiskUse operator-(const DiskUse& after, const DiskUse& before) {
     return {
@@ -70,6 +72,7 @@ class WearBar {
   public:
     explicit WearBar(const TempDir& dir) : file_(make(dir)), disk_(file_) {
         journal_ = Journal::open(file_);
+        note_boot(*journal_, "1");
         writer_.emplace(file_);
         drain();
         journal_->checkpoint();
@@ -101,6 +104,9 @@ class WearBar {
             ack.first_seq = batch->first_seq;
             ack.acked_through = batch->last_seq;
             ack.hash = batch->hash;
+            for (const auto& row : batch->rows) {
+                ack.evidence.push_back({row.seq, std::string(usual_evidence_bytes, 'x')});
+            }
             journal_->record_ack(ack);
         }
     }
@@ -165,10 +171,6 @@ TEST_CASE("an agent that has nothing to do writes nothing and syncs nothing") {
     const TempDir dir;
     WearBar bar(dir);
     const auto prunable = bar.journal().identity().prunable_through;
-    wire::Boot boot;
-    boot.boot_id = "7f0d1d5e-0000-4000-8000-000000000001";
-    boot.first_seq = 1;
-    bar.journal().note_clock(boot);
     bar.journal().checkpoint();
     bar.start();
     // An hour: four looks a second, a hello a minute.
@@ -181,7 +183,7 @@ TEST_CASE("an agent that has nothing to do writes nothing and syncs nothing") {
         static_cast<void>(bar.journal().hash_at(identity.acked_through));
         static_cast<void>(bar.journal().next_batch(identity.acked_through, identity.acked_hash, {})
         );
-        bar.journal().note_clock(boot);
+        bar.journal().note_clock();
         bar.journal().mark_held(1'000'000, 500);
         bar.journal().heal_settled();
     }
@@ -220,7 +222,7 @@ TEST_CASE("a pour now and then costs the card no more than it does today") {
     }
     const auto agent = bar.agents_per_pour();
     tell_wear("a pour now and then", bar.writers_per_pour(), agent);
-    CHECK(agent.bytes <= 33'000);
+    CHECK(agent.bytes <= 42'000);
     CHECK(agent.syncs <= 2);
 }
 
@@ -240,7 +242,7 @@ TEST_CASE("a full bar costs the card no more than it does today") {
     REQUIRE(checkpoints > 3);
     const auto agent = bar.agents_per_pour();
     tell_wear("a full bar", bar.writers_per_pour(), agent);
-    CHECK(agent.bytes <= 16'500);
+    CHECK(agent.bytes <= 22'000);
     CHECK(agent.syncs <= 0.06);
 }
 
@@ -263,6 +265,25 @@ TEST_CASE("a backlog costs the card little more than its rows when it drains") {
         bytes / 1'000,
         used.syncs
     ));
-    CHECK(bytes <= 500);
+    CHECK(bytes <= 850);
     CHECK(used.syncs <= 3);
+}
+
+TEST_CASE("Evidence takes little more space in the journal than its own bytes") {
+    const TempDir dir;
+    WearBar bar(dir);
+    const auto used_bytes = [&bar] {
+        const auto counts = bar.journal().counts();
+        return counts.file_bytes - counts.reusable_bytes;
+    };
+    constexpr int pours = 500;
+    std::int64_t evidence_bytes = 0;
+    for (int pour = 0; pour < pours; ++pour) {
+        bar.pour();
+        const auto before = used_bytes();
+        bar.drain();
+        evidence_bytes += used_bytes() - before;
+    }
+    report(fmt::format("growth: an ack adds {} bytes a pour", evidence_bytes / pours));
+    CHECK(evidence_bytes / pours <= 100);
 }

@@ -364,47 +364,6 @@ TEST_CASE("counts tell depth and the oldest un-acked pour that has a time") {
     CHECK_FALSE(counts.oldest_recorded_at);
 }
 
-TEST_CASE("boots and clock steps go with the rows they belong to") {
-    const TempDir dir;
-    const auto file = dir / "local_journal.db";
-    auto opened = make(file, 0, 30);
-    opened->note_clock({"boot-a", 1, false, {{4, -500}}});
-    opened->note_clock({"boot-a", 9, true, {{7, 90'000}}});
-    opened->note_clock({"boot-a", 9, true, {}});
-    opened->note_clock({"boot-b", 11, false, {}});
-    opened->note_clock({"boot-c", 21, true, {}});
-    opened->note_clock({"boot-c", 21, true, {}});
-    opened.reset();
-    opened = Journal::open(file);
-    journal::BatchLimits limits;
-    limits.rows = 15;
-    const auto batch = opened->next_batch(0, {}, limits);
-    REQUIRE(batch);
-    REQUIRE(batch->boots.size() == 2);
-    CHECK(batch->boots[0] == wire::Boot{"boot-a", 1, true, {{4, -500}, {7, 90'000}}});
-    CHECK(batch->boots[1] == wire::Boot{"boot-b", 11, false, {}});
-    CHECK(
-        opened->next_batch(20, *opened->hash_at(20), {})->boots ==
-        std::vector<wire::Boot>{{"boot-c", 21, true, {}}}
-    );
-    CHECK_FALSE(batch->clock.boot_id.empty());
-
-    wire::Boot jumpy{"boot-d", 31, false, {}};
-    for (int step = 0; step < 50; ++step) {
-        jumpy.steps.push_back({31 + step, 10});
-    }
-    opened->note_clock(jumpy);
-    pour(file, 31, 31);
-    const auto last = opened->next_batch(30, *opened->hash_at(30), {});
-    REQUIRE(last->boots.size() == 1);
-    CHECK(last->boots[0].steps.size() == 32);
-    std::int64_t sum = 0;
-    for (const auto& step : last->boots[0].steps) {
-        sum += step.delta_ms;
-    }
-    CHECK(sum == 500);
-}
-
 TEST_CASE("only an adopted journal can be opened, and only by one agent") {
     const TempDir dir;
     const auto file = dir / "local_journal.db";

@@ -14,10 +14,10 @@
 
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/journal.hpp"
-#include "agent/journal/pours/clock_notes.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "common/error.hpp"
 #include "tests/sqlite/files.hpp"
+#include "tests/sqlite/test_boot.hpp"
 
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
@@ -145,9 +145,7 @@ TEST_CASE("The agent commits nothing during another program's read transaction")
              [&] { static_cast<void>(opened->mark_held(5, 100)); },
              [&] { opened->note_prunable(1); },
              [&] { static_cast<void>(opened->checkpoint()); },
-             [&] {
-                 opened->note_clock({"another boot", 6, true, {}});
-             },
+             [&] { note_boot(*opened, "1"); },
          }) {
         CHECK(refusal_of(write).starts_with("reader: "));
     }
@@ -205,24 +203,4 @@ TEST_CASE("Opening an exclusively locked journal reports the lock holder") {
         static_cast<void>(other.integer("SELECT count(*) FROM pours"));
     });
     CHECK(said.find(fmt::format("process {} ", alone.pid())) != std::string::npos);
-}
-
-TEST_CASE("A pour during a clock step is assigned to the correct side of it") {
-    const UtcTime now{10h};
-    const auto at = [](std::chrono::milliseconds time) {
-        return std::optional(std::chrono::microseconds(time).count());
-    };
-    const auto last = [&](std::vector<journal::TimedPour> newest_first, auto delta) {
-        return journal::last_before(newest_first, now, delta);
-    };
-    CHECK_FALSE(last({}, 1h));
-    // Set ahead by an hour: what was poured before has the old hour.
-    CHECK(last({{3, at(10h - 50ms)}, {2, at(9h - 300ms)}, {1, at(8h)}}, 1h) == 2);
-    CHECK(last({{2, at(9h - 300ms)}, {1, at(8h)}}, 1h) == 2);
-    CHECK(last({{7, at(10h - 50ms)}, {6, at(10h - 90ms)}}, 1h) == 5);
-    // Set back by an hour: what was poured before is later than now.
-    CHECK(last({{3, at(10h - 50ms)}, {2, at(11h - 300ms)}, {1, at(9h)}}, -1h) == 2);
-    CHECK(last({{2, at(11h - 300ms)}}, -1h) == 2);
-    // Without a time nothing tells, and the step counts for it.
-    CHECK(last({{2, std::nullopt}}, 1h) == 2);
 }

@@ -34,6 +34,7 @@ class FakeCentral final : public sync::Transport {
     Fault hello_fault = Fault::none;
     wire::Problem refusal;
     wire::Directives directives;
+    std::int64_t server_utc_ms = 0;
     std::size_t largest_batch = wire::max_batch_rows;  ///< more rows: 413
     std::vector<Seq> quarantine;
     std::vector<wire::Released> released;  ///< told in every hello until the agent has them
@@ -120,6 +121,7 @@ class FakeCentral final : public sync::Transport {
         reply.hash_at_cursor = hash;
         reply.prunable_through = prunable_through;
         reply.directives = directives;
+        reply.server_utc_ms = server_utc_ms;
         reply.central_revision = revision;
         reply.journal_minimum = journal_minimum;
         for (const auto& item : released) {

@@ -34,7 +34,8 @@ struct MemoryFile {
     std::int64_t free_bytes = std::int64_t{8} << 30U;
     std::vector<journal::PruneOrder> prunes;
     std::int64_t prunable_rows = 0;
-    std::vector<wire::Boot> boots;
+    int clock_notes = 0;
+    std::vector<journal::ClockMeasurement> measurements;
     std::optional<Error> open_failure;
     std::optional<Error> write_failure;
     std::optional<Error> checkpoint_failure;
@@ -250,11 +251,19 @@ class MemoryJournal final : public journal::Journal {
 
     void note_running(std::chrono::seconds) override {}
 
-    void note_clock(const wire::Boot& boot) override {
+    void watch_clock(const journal::ClockSource&) override {}
+
+    bool add_clock_measurement(const journal::ClockMeasurement& measured) override {
+        file_.measurements.push_back(measured);
+        return false;
+    }
+
+    bool note_clock() override {
         if (file_.write_failure) {
             throw Error(*file_.write_failure);
         }
-        file_.boots.push_back(boot);
+        ++file_.clock_notes;
+        return true;
     }
 
   private:

@@ -72,7 +72,7 @@ Marked Backlog::hold(Seq acked, Seq through, std::int64_t limit) {
             for (const auto seq : found) {
                 marked.rows += rows_.hold(seq);
             }
-            transaction.commit();
+            clock_.commit_with_notes(transaction);
         }
         // Always forward: a trigger of somebody's that sets rows back must not keep us here.
         const bool whole = static_cast<std::int64_t>(found.size()) < limit;

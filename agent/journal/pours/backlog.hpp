@@ -7,6 +7,7 @@
 #include <string>
 
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/pours/clock_tracker.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/pours/values.hpp"
 
@@ -25,8 +26,9 @@ inline constexpr std::int64_t rows_per_mark = 500;
 
 class Backlog {
   public:
-    /// Both outlive this.
-    Backlog(Database& database, Rows& rows) : database_(database), rows_(rows) {}
+    /// All three outlive this.
+    Backlog(Database& database, Rows& rows, ClockTracker& clock)
+        : database_(database), rows_(rows), clock_(clock) {}
 
     /// Rows with seq > acked. Exact for what previous calls have counted, rows_per_look at a time;
     /// the rest counts as without holes, which only a file from before its adoption can have.
@@ -49,6 +51,7 @@ class Backlog {
   private:
     Database& database_;
     Rows& rows_;
+    ClockTracker& clock_;
     // Rows in (counted_after_, counted_through_].
     std::int64_t counted_ = 0;
     Seq counted_after_ = 0;

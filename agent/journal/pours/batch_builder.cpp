@@ -8,10 +8,12 @@ namespace tapline::journal {
 
 namespace {
 
-/// What a batch needs besides its rows: names, hashes, and the clock notes of 16 boots.
+/// What a batch needs besides its rows: names, hashes, and the clock notes of a dozen boots.
 constexpr std::size_t envelope_bytes = 4096;
 /// {"first":9007199254740992,"last":9007199254740992},
 constexpr std::size_t absent_bytes = 56;
+/// [9007199254740992,""], and the padding of base64.
+constexpr std::size_t evidence_frame_bytes = 26;
 /// A row over the limit keeps this much of each long value, then less.
 constexpr std::size_t longest_kept = 4096;
 
@@ -39,8 +41,13 @@ std::size_t cut_to(RawPour& pour, std::size_t limit) {
 
 }  // namespace
 
-BatchBuilder::BatchBuilder(Seq after, const RowHash& previous, const BatchLimits& limits)
-    : limits_(limits), next_(after + 1), bytes_(envelope_bytes) {
+BatchBuilder::BatchBuilder(
+    Seq after,
+    const RowHash& previous,
+    const BatchLimits& limits,
+    std::vector<wire::ChargeEvidence> evidence
+)
+    : limits_(limits), next_(after + 1), bytes_(envelope_bytes), evidence_(std::move(evidence)) {
     batch_.first_seq = after + 1;
     batch_.prev_hash = previous;
     batch_.hash = previous;
@@ -83,9 +90,14 @@ bool BatchBuilder::add(RawPour&& pour) {
     leave_out_large(pour, limit > beside ? limit - beside : 0);
     const auto bytes = wire::encode_row(pour).size() + 1 + (hole ? absent_bytes : 0);
     const bool too_much = bytes_ + bytes > limit;
+    const auto charge =
+        std::ranges::lower_bound(evidence_, pour.seq, {}, &wire::ChargeEvidence::seq);
+    const bool resent = charge != evidence_.end() && charge->seq == pour.seq;
+    const auto all_bytes =
+        bytes + (resent ? charge->bytes.size() * 4 / 3 + evidence_frame_bytes : 0);
     const bool full =
         rows >= limits_.rows || (hole && batch_.absent.size() >= wire::max_absent_ranges);
-    if (rows > 0 && (full || too_much || batch_.truncated)) {
+    if (rows > 0 && (full || bytes_ + all_bytes > limit || batch_.truncated)) {
         return false;
     }
     before_last_ = batch_.hash;
@@ -94,7 +106,10 @@ bool BatchBuilder::add(RawPour&& pour) {
         cut_to(pour, limit > envelope_bytes ? limit - envelope_bytes : 0);
         batch_.truncated = true;
     }
-    take(std::move(pour), bytes);
+    if (resent) {
+        batch_.evidence.push_back(*charge);
+    }
+    take(std::move(pour), all_bytes);
     return !batch_.truncated;
 }
 

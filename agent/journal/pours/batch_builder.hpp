@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "agent/journal/pours/values.hpp"
 
@@ -19,7 +20,13 @@ struct LeftOut {
 /// Takes rows in ascending order, chains their hashes, names the holes, and stops before a limit.
 class BatchBuilder {
   public:
-    BatchBuilder(Seq after, const RowHash& previous, const BatchLimits& limits);
+    /// `evidence` is ascending; a row that is added takes its entry along.
+    BatchBuilder(
+        Seq after,
+        const RowHash& previous,
+        const BatchLimits& limits,
+        std::vector<wire::ChargeEvidence> evidence = {}
+    );
 
     /// False: the batch is full; the row that was refused begins the next one.
     [[nodiscard]] bool add(RawPour&& pour);
@@ -40,6 +47,7 @@ class BatchBuilder {
     BatchLimits limits_;
     Seq next_;
     std::size_t bytes_;
+    std::vector<wire::ChargeEvidence> evidence_;
     wire::Batch batch_;
     RowHash before_last_{};
     std::optional<LeftOut> left_out_;

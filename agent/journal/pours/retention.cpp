@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "agent/journal/pours/evidence_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
@@ -56,6 +57,8 @@ Pruned Retention::prune(Database& database, Rows& rows, Cursor& cursor, const Pr
     test_stop_at("prune");
     Transaction transaction(database, Manners::readers_first);
     result.rows = rows.remove(identity.pruned_through, part.last);
+    // Twice as many, to catch up with pours that an older agent has pruned.
+    prune_evidence(database, part.last, 2 * order.rows);
     cursor.set_pruned(part.last);
     transaction.commit();
     test_stop_at("pruned");

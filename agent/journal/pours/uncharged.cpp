@@ -38,9 +38,9 @@ struct UnchargedColumn {
 };
 
 void apply_clock_notes(
-    UnchargedPour& pour, Seq seq, const ClockNotes& notes, const std::string& this_boot
+    UnchargedPour& pour, Seq seq, const std::vector<BootClock>& notes, const std::string& this_boot
 ) {
-    const auto boots = notes.between(seq, seq);
+    const auto boots = boots_between(notes, seq, seq);
     if (boots.empty() || !pour.recorded_us) {
         return;
     }
@@ -57,7 +57,7 @@ void apply_clock_notes(
 
 std::vector<UnchargedPour> read_uncharged(Database& database) {
     const bool adopted = database.integer(sql_has_adopted_columns) != 0;
-    const auto notes = adopted ? std::make_optional<ClockNotes>(database) : std::nullopt;
+    const auto notes = adopted ? std::make_optional(read_boots(database)) : std::nullopt;
     const std::string this_boot = boot_id();
     auto row = database.prepare(adopted ? sql_uncharged : sql_uncharged_before_adoption);
     row.bind(1, uncharged_window_rows);

@@ -24,6 +24,7 @@ struct Identity {
     Seq pruned_through = 0;  ///< rows up to here may be gone
     std::int64_t released_through = 0;
     bool salvaged = false;  ///< since the epoch began: a new one is due (docs/salvage.md)
+    Seq acked_before = 0;   ///< the highest that acked_through has ever been
 };
 
 struct Counts {
@@ -65,6 +66,7 @@ struct AckRecord {
     std::vector<Seq> quarantined;
     std::vector<wire::Released> released;
     Seq prunable_through = 0;
+    std::vector<wire::ChargeEvidence> evidence{};  ///< of rows and releases; the last one counts
 };
 
 struct Marked {

@@ -10,6 +10,7 @@
 
 #include "agent/journal/file/difference.hpp"
 #include "agent/journal/file/first_column.hpp"
+#include "agent/journal/pours/evidence_tables.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -95,7 +96,9 @@ std::vector<Extra> read_extras(Database& database, std::string_view found) {
     auto row = database.prepare(sql_extras);
     row.bind(1, static_cast<std::int64_t>(found.starts_with("gen2") ? 1 : 0));
     while (row.step()) {
-        extras.push_back({row.text(0), row.text(1), row.text(2), row.text(3), true, {}});
+        if (!is_evidence_table(row.text(1))) {
+            extras.push_back({row.text(0), row.text(1), row.text(2), row.text(3), true, {}});
+        }
     }
     row.reset();
     for (auto& extra : extras) {

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
 
@@ -51,6 +52,7 @@ Texts known_texts() {
         MigrateOptions options;
         options.deadline.reset();
         upgrade(scratch, id, options);
+        create_evidence_tables(scratch);
         add_texts(scratch, texts);
     }
     return texts;

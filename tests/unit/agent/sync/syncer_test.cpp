@@ -453,21 +453,30 @@ TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its three 
     CHECK(bar.clock.sleepers() == 3);
 }
 
-TEST_CASE("Syncer: boot and steps of the clock are noted with the row they came after") {
+TEST_CASE("Syncer: the boot and each step of the clock are noted at once") {
     Bar bar;
     bar.start();
-    REQUIRE(bar.file.boots.size() == 1);
-    CHECK(bar.file.boots.at(0).first_seq == 1);
     bar.pour(3);
-    bar.clock.step(30min);
+    CHECK(bar.file.clock_notes == 1);
+    bar.clock.step(200ms);
     bar.syncer.wake();
     bar.turn();
-    REQUIRE(bar.file.boots.size() == 2);
-    REQUIRE(bar.file.boots.at(1).steps.size() == 1);
-    CHECK(bar.file.boots.at(1).steps.at(0).after_seq == 3);
-    CHECK(bar.file.boots.at(1).steps.at(0).delta_ms == 1'800'000);
+    CHECK(bar.file.clock_notes == 2);
     bar.pour();
-    CHECK(bar.file.boots.size() == 2);
+    CHECK(bar.file.clock_notes == 2);
+}
+
+TEST_CASE("Syncer: a hello measures the clock, and a wrong one is reported until it is set") {
+    Bar bar;
+    bar.central.server_utc_ms = (bar.clock.now_utc() - 72h).time_since_epoch().count();
+    bar.start();
+    REQUIRE(bar.file.measurements.size() == 1);
+    const auto ahead_ms = bar.syncer.status().clock_ahead_ms;
+    CHECK(sync::wrong_clock_text(ahead_ms.value()) == "3 days ahead of central's");
+    bar.clock.step(-72h);
+    bar.syncer.wake();
+    bar.turn();
+    CHECK_FALSE(bar.syncer.status().clock_ahead_ms);
 }
 
 TEST_CASE("Syncer: stop finishes the batch on the wire, writes its marks and checkpoints") {

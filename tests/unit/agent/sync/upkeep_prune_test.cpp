@@ -86,7 +86,7 @@ TEST_CASE("Syncer: on a card that the WAL has filled it is copied back, whatever
         bar.run(100ms, 50ms);
     }
     CHECK_FALSE(bar.file.write_failure);
-    CHECK(bar.file.boots.size() == 1);
+    CHECK(bar.file.clock_notes == 1);
     CHECK(bar.syncer.status().room == sync::Room::alarm);
     CHECK(bar.all_stored_once());
 }
