@@ -15,6 +15,7 @@
 #include "agent/identity/identity.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/pours/clock_reading.hpp"
 #include "agent/journal/pours/identity.hpp"
 #include "agent/journal/schema/raise.hpp"
 #include "agent/service/living.hpp"
@@ -291,6 +292,26 @@ Check verdict_of(const wire::Problem& problem) {
     return check;
 }
 
+Check clock_not_compared() {
+    return {"clock_offset", Verdict::skip, "central hasn't reported its time", "", ""};
+}
+
+Check compare_clocks(MonoTime sent_at, const wire::HelloReply& reply) {
+    const auto central =
+        journal::measure_clock(sent_at, system_clock().now_mono(), reply.server_utc_ms);
+    if (!central) {
+        return clock_not_compared();
+    }
+    const auto ahead_ms = journal::wrong_clock_ms(*central, journal::read_clocks(system_clock()));
+    return warn_if(
+        ahead_ms.has_value(),
+        "clock_offset",
+        "this device's clock is " +
+            (ahead_ms ? sync::wrong_clock_text(*ahead_ms) : "within a minute of central's"),
+        std::string(sync::wrong_clock_advice)
+    );
+}
+
 void ask_versions(
     const service::Settings& settings,
     const std::string& journal,
@@ -303,15 +324,19 @@ void ask_versions(
     Way way(as);  // reads the key while it may; then this becomes the journal's owner
     Check check{
         "central_accepts", Verdict::skip, "not checked before the agent's first start", "", ""};
+    Check clock = clock_not_compared();
     if (unknown == NewJournal::not_asked && would_introduce(way, shown, journal)) {
         tell(check);
+        tell(clock);
         return;
     }
     for (int i = 0; i < tries; ++i) {
         const auto question = compose(journal, shown.boot);
+        const MonoTime sent_at = system_clock().now_mono();
         const auto answer = way.hello(question.hello);
         if (const auto* reply = std::get_if<wire::HelloReply>(&answer)) {
             check = verdict_of(*reply, question, way.name());
+            clock = compare_clocks(sent_at, *reply);
             break;
         }
         // A running agent may have brought pours between our look and central's answer.
@@ -325,6 +350,7 @@ void ask_versions(
         }
     }
     tell(check);
+    tell(clock);
 }
 
 }  // namespace
@@ -343,7 +369,7 @@ Group versions_group(
     const service::Settings& settings, const std::string& journal, NewJournal unknown
 ) {
     Group group;
-    group.ids = {"central_accepts"};
+    group.ids = {"central_accepts", "clock_offset"};
     group.subject = journal;
     group.limit = group_limit;
     group.needs = {"central_reachable", "journal_adopted"};

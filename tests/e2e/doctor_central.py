@@ -42,7 +42,7 @@ class DoctorAndCentral(unittest.TestCase):
         checks = self.doctor()
         self.stage.finish_taps()
         self.assertEqual(self.named(checks), set(), json.dumps(checks, indent=1))
-        for check in ("identity", "certificate_dates", "central_reachable", "central_accepts", "journal_integrity"):
+        for check in ("identity", "certificate_dates", "central_reachable", "central_accepts", "clock_offset", "journal_integrity"):
             self.assertEqual(checks[check]["verdict"], "ok", checks[check])
         self.assertIn("central t0", checks["central_accepts"]["measured"])
         self.stage.wait_quiet()
