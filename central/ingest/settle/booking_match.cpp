@@ -44,6 +44,12 @@ class BookingMatcher {
                 unnamed.push_back(&booking);
             }
         }
+        // An undated pour may fit several bookings, so one of its own volume chooses first.
+        std::stable_partition(unnamed.begin(), unnamed.end(), [this](const Booking* booking) {
+            return std::ranges::any_of(sessions_, [booking](const TapSession& pour) {
+                return may_cover_undated(*booking, pour) && pour.volume_ml == booking->volume_ml;
+            });
+        });
         for (const Booking* booking : unnamed) {
             match_by_authorisation(*booking);
         }
@@ -128,8 +134,10 @@ class BookingMatcher {
     static bool may_cover_undated(const Booking& booking, const TapSession& pour) {
         const bool booked_since =
             booking.booked_us >= pour.ended_us.value_or(0) - max_clock_lead_us;
+        const bool same_card = pour.card == booking.card && booked_since && !pour.has_given_payer;
         return !pour.started_us && pour.tap_id == booking.tap_id &&
-               (pour.visit_id == booking.visit_id || (pour.card == booking.card && booked_since));
+               booking.overlaps(pour.earliest_us, pour.latest_us) &&
+               (pour.visit_id == booking.visit_id || same_card);
     }
 
     [[nodiscard]] bool is_only_authorisation(const Booking& booking, const TapSession& pour) const {
@@ -151,7 +159,7 @@ class BookingMatcher {
             } else if (may_cover_undated(booking, pour)) {
                 candidates.sessions.push_back(i);
                 candidates.doubtful |= !is_only_authorisation(booking, pour);
-            } else if (same_visit_and_tap(booking, pour) && pour.started_us < booking.booked_us) {
+            } else if (same_visit_and_tap(booking, pour) && pour.started_us.value_or(pour.earliest_us) < booking.booked_us) {
                 earlier.push_back(i);
             }
         }

@@ -22,6 +22,12 @@ struct Booking {
     std::int64_t authorised_us = 0;
     std::int64_t booked_us = 0;
     bool claimed = false;  ///< by a pour of an earlier transaction
+
+    /// Whether a pour that started within these bounds may have had this booking's authorisation.
+    [[nodiscard]] bool overlaps(std::int64_t earliest_us, std::int64_t latest_us) const {
+        return authorised_us - clocks_differ_us <= latest_us &&
+               booked_us + clocks_differ_us >= earliest_us;
+    }
 };
 
 enum class MatchKind { none, paid, volume_differs, ambiguous };

@@ -89,7 +89,7 @@ pg::Result write_pours(
         volumes.integer(charge.volume_ml);
         amounts.text(money_text(charge.amount_cents));
         prices.text(price_per_ml_text(charge.price_cents_per_liter));
-        times.timestamp_us(row->time->poured_us);
+        times.timestamp_us(row->best_time().poured_us);
         charge.visit_id ? visits.text(*charge.visit_id) : visits.null();
         has_short_ids ? short_ids.text(short_id_of(pour)) : short_ids.null();
         durations.integer(duration_ms_of(pour));
@@ -241,9 +241,10 @@ void insert_or_compare(pg::Session& session, const bar::Rules& rules, const Char
     }
 }
 
-void insert_receipts(pg::Session& session, const Charged& charged) {
+void insert_receipts(pg::Session& session, const bar::Rules& rules, const Charged& charged) {
     pg::ArrayBuilder pour_ids, journals, epochs, seqs, revisions, hashes, guests, kegs, volumes;
     pg::ArrayBuilder amounts, prices, flags, qualities, recorded, corrected;
+    pg::ArrayBuilder earliest, latest, bases;
     for (const auto* row : charged) {
         const auto& charge = charge_of(*row);
         pour_ids.text(row->pour_id);
@@ -258,28 +259,39 @@ void insert_receipts(pg::Session& session, const Charged& charged) {
         amounts.text(money_text(charge.amount_cents));
         prices.text(money_text(charge.price_cents_per_liter));
         flags.integer(charge.flags);
-        qualities.text(to_string(row->time->quality));
-        recorded.timestamp_us(row->time->recorded_us);
-        corrected.timestamp_us(row->time->corrected_us);
+        qualities.text(to_string(row->best_time().quality));
+        recorded.timestamp_us(row->best_time().recorded_us);
+        corrected.timestamp_us(row->best_time().corrected_us);
+        earliest.timestamp_us(row->best_time().earliest_us);
+        latest.timestamp_us(row->best_time().latest_us);
+        bases.plain(to_string(charge.basis));
     }
-    session.exec(
-        sql::insert_receipts,
-        pour_ids,
-        journals,
-        epochs,
-        seqs,
-        revisions,
-        hashes,
-        guests,
-        kegs,
-        volumes,
-        amounts,
-        prices,
-        flags,
-        qualities,
-        recorded,
-        corrected
-    );
+    const auto insert = [&](const pg::Statement& statement, auto&... more) {
+        session.exec(
+            statement,
+            pour_ids,
+            journals,
+            epochs,
+            seqs,
+            revisions,
+            hashes,
+            guests,
+            kegs,
+            volumes,
+            amounts,
+            prices,
+            flags,
+            qualities,
+            recorded,
+            corrected,
+            more...
+        );
+    };
+    if (rules.has_charge_records) {
+        insert(sql::insert_receipts_with_interval, earliest, latest, bases);
+    } else {
+        insert(sql::insert_receipts);
+    }
 }
 
 void tell_bar(pg::Session& session, const bar::SqlStatement& tell, const Charged& charged) {
@@ -303,7 +315,9 @@ void backdate_late_pours(pg::Session& session, const bar::Rules& rules, const Ch
     pg::ArrayBuilder pour_ids, times;
     for (const auto* row : charged) {
         pour_ids.text(row->pour_id);
-        times.timestamp_us(row->authorised_us ? row->authorised_us : row->time->assignment_us());
+        times.timestamp_us(
+            row->authorised_us ? row->authorised_us : row->best_time().assignment_us()
+        );
     }
     session.exec(rules.backdate, pour_ids, times);
 }
@@ -333,9 +347,9 @@ std::map<std::string, Draw> draws_of(const Charged& charged) {
         if (charge.volume_ml == 0) {
             continue;
         }
-        auto [draw, fresh] = draws.try_emplace(charge.keg_id, Draw{0, row->time->poured_us});
+        auto [draw, fresh] = draws.try_emplace(charge.keg_id, Draw{0, row->best_time().poured_us});
         draw->second.volume_ml += charge.volume_ml;
-        draw->second.last_us = std::max(draw->second.last_us, row->time->poured_us);
+        draw->second.last_us = std::max(draw->second.last_us, row->best_time().poured_us);
     }
     return draws;
 }
@@ -431,7 +445,7 @@ void charge_rows(pg::Session& session, const bar::Rules& rules, std::vector<Sett
     if (charged.empty()) {
         return;
     }
-    insert_receipts(session, charged);
+    insert_receipts(session, rules, charged);
     draw_kegs(session, rules, draws_of(charged));
     charge_guests(session, rules, sums_cents(charged));
     // A corrected booking keeps its date, and the backend has already reported it to the till.

@@ -15,16 +15,18 @@ namespace tapline::settle {
 namespace {
 
 constexpr std::size_t short_id_length = 8;
-/// Half of the last decimal of a price per ml.
-constexpr std::int64_t max_rounding_cents_per_liter = 5;
+constexpr std::int64_t max_authorisation_lead_us = 15'000'000;
 
 /// Whether the row's price was set for this pour, and not for an earlier or a later one.
 bool was_priced_for(const OpenPour& row, const TapSession& pour, bool fills_row) {
     if (!pour.started_us || !pour.ended_us) {
-        return fills_row && row.priced_us <= row.authorised_us;
+        return fills_row && row.priced_us <= row.authorised_us && row.priced_us <= pour.latest_us &&
+               row.priced_us + clocks_differ_us >= pour.earliest_us;
     }
-    return row.priced_us <= (*pour.started_us + *pour.ended_us) / 2 &&
-           (fills_row || row.priced_us >= *pour.started_us - clocks_differ_us);
+    // A much older row was abandoned, or has come back with a backup.
+    const bool is_recent = fills_row ? row.priced_us + max_authorisation_lead_us >= pour.earliest_us
+                                     : row.priced_us + clocks_differ_us >= *pour.started_us;
+    return is_recent && row.priced_us <= (*pour.started_us + *pour.ended_us) / 2;
 }
 
 /// Older rules lack the last column, so their price dates from the first authorisation.
@@ -98,6 +100,10 @@ OpenPours open_pours(
         visits.text(id);
     }
     session.exec(rules.lock_visits, visits);
+    return read_open_pours(session, rules, visits);
+}
+
+OpenPours read_open_pours(pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits) {
     if (rules.open_pours.empty()) {
         return {};
     }
@@ -112,15 +118,18 @@ OpenPours open_pours(
     return OpenPours(std::move(pours));
 }
 
+std::int64_t latest_or_now_us(const PourTime& time) {
+    const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
+    return time.latest_us.value_or(now.count());
+}
+
 std::optional<std::int64_t> ended_us(const CleanPour& pour, const PourTime& time) {
     const std::int64_t length_us = duration_ms_of(pour).value_or(0) * 1'000;
     if (const auto started_us = time.assignment_us()) {
         return *started_us + length_us;
     }
     // A clock that was never set is behind; one that is ahead says nothing.
-    const auto now_us =
-        std::chrono::microseconds(system_clock().now_utc().time_since_epoch()).count();
-    const bool behind = time.recorded_us && *time.recorded_us + length_us <= now_us;
+    const bool behind = time.recorded_us && *time.recorded_us <= latest_or_now_us(time);
     return behind ? std::optional(*time.recorded_us + length_us) : std::nullopt;
 }
 

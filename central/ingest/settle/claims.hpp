@@ -8,12 +8,16 @@
 #include <string_view>
 #include <vector>
 
+#include "central/db/pg/array.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ingest/settle/tap_session.hpp"
 
 namespace tapline::settle {
+
+/// Half of the last decimal of a price per ml.
+inline constexpr std::int64_t max_rounding_cents_per_liter = 5;
 
 struct OpenPour {
     std::string pour_id;
@@ -57,6 +61,13 @@ class OpenPours {
 [[nodiscard]] OpenPours open_pours(
     pg::Session& session, const bar::Rules& rules, const std::vector<Facts>& facts
 );
+
+/// The same without the locks.
+[[nodiscard]] OpenPours read_open_pours(
+    pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits
+);
+
+[[nodiscard]] std::int64_t latest_or_now_us(const PourTime& time);
 
 /// When the pour ended. Where its corrected time isn't certain, the device's own clock is believed,
 /// unless it is ahead of central's; nullopt: then nobody knows.

@@ -1,5 +1,6 @@
 #include "central/ingest/settle/decide.hpp"
 
+#include <algorithm>
 #include <chrono>
 
 #include <fmt/format.h>
@@ -25,6 +26,20 @@ std::optional<std::int64_t> known_time(const PourTime& time) noexcept {
     return known && *known >= plausible_since_us ? known : std::nullopt;
 }
 
+/// A tap that isn't told a price records 150 cents per 100 ml, truncated in floating point.
+bool has_default_price(const CleanPour& pour) {
+    const std::int64_t cents = pour.volume_ml * 150 / 100;
+    return pour.price_cents == cents || pour.price_cents == cents - 1;
+}
+
+bool price_differs(const CleanPour& pour, const Facts& facts, const Charge& charge) {
+    // Taps that record no duration are never told a price.
+    const bool is_placeholder = !pour.duration_ms && has_default_price(pour);
+    return pour.price_cents && *pour.price_cents != charge.amount_cents && !is_placeholder &&
+           !tap_amount_fits(pour, charge.price_cents_per_liter) &&
+           !(facts.unrounded_price && tap_amount_fits(pour, *facts.unrounded_price));
+}
+
 Flags flags_of(
     const CleanPour& pour, const PourTime& time, const Facts& facts, const Charge& charge
 ) {
@@ -33,20 +48,23 @@ Flags flags_of(
     set(facts.card_status != "active", flag_inactive_card);
     set(!facts.holder->active, flag_inactive_guest);
     set(*facts.tap_status != "active", flag_tap_locked);
-    set(!time.assignment_us(), flag_assignment_uncertain);
+    set(facts.basis == Basis::guessed, flag_assignment_uncertain);
     set(facts.card_respelled, flag_card_respelled);
     set(pour.legacy_status.has_value(), flag_legacy);
     const auto when_us = known_time(time);
     set(when_us && *when_us < summed_since_us, flag_volume_unreliable);
     // No time at all but a duration: gen7 or later, so the authorised price was known.
     const bool priced = when_us ? *when_us >= priced_since_us : pour.duration_ms.has_value();
-    set(priced && pour.price_cents && *pour.price_cents != charge.amount_cents, flag_price_differs);
+    set(priced && price_differs(pour, facts, charge), flag_price_differs);
     return flags;
 }
 
 std::optional<Rejection> missing_part(const CleanPour& pour, const Facts& facts) {
     if (!facts.card_uid) {
         return Rejection{"unknown_card", fmt::format("no card {} is known", pour.card_uid)};
+    }
+    if (facts.obstacle && facts.obstacle->code != assignment_uncertain_code) {
+        return facts.obstacle;
     }
     if (!facts.holder) {
         return Rejection{
@@ -124,6 +142,17 @@ std::int64_t amount_cents(std::int64_t volume_ml, std::int64_t price_cents_per_l
     return (volume_ml * price_cents_per_liter + 500) / 1'000;
 }
 
+bool tap_amount_fits(const CleanPour& pour, std::int64_t price_cents_per_liter) {
+    const auto cents_per_ml = std::max<std::int64_t>((price_cents_per_liter + 999) / 1'000, 1);
+    const std::int64_t millicents = pour.volume_ml * price_cents_per_liter;
+    return pour.price_cents == pour.volume_ml * cents_per_ml ||
+           pour.price_cents == millicents / 1'000 || pour.price_cents == (millicents + 999) / 1'000;
+}
+
+bool tap_knew_price(const CleanPour& pour) {
+    return pour.price_cents && pour.duration_ms && !has_default_price(pour);
+}
+
 std::int64_t rounded_price(std::int64_t price_cents_per_liter) {
     const std::int64_t rounded =
         (price_cents_per_liter + (price_cents_per_liter % 20 == 5 ? 4 : 5)) / 10 * 10;
@@ -190,16 +219,23 @@ Decision decide(
                 "tap {} isn't assigned to the controller that sent this pour", pour.tap_id
             )};
     }
+    if (facts.obstacle) {
+        return *facts.obstacle;
+    }
     Charge charge;
+    charge.basis = facts.basis;
     charge.guest_id = facts.holder->guest_id;
     charge.card_uid = *facts.card_uid;
     charge.keg_id = facts.keg->keg_id;
     charge.visit_id = facts.visit_id;
     charge.volume_ml = pour.volume_ml;
     charge.price_cents_per_liter = facts.keg->price_cents_per_liter;
-    const bool by_journal = options.price_from_journal && pour.price_cents.has_value();
-    charge.amount_cents =
-        by_journal ? *pour.price_cents : amount_cents(pour.volume_ml, charge.price_cents_per_liter);
+    const bool by_journal =
+        options.price_from_journal && pour.price_cents &&
+        facts.given_amount_cents.value_or(*pour.price_cents) == pour.price_cents;
+    charge.amount_cents = facts.given_amount_cents.value_or(
+        by_journal ? *pour.price_cents : amount_cents(pour.volume_ml, charge.price_cents_per_liter)
+    );
     auto& charged_cents = running.charged_cents[charge.guest_id];
     auto& drawn_ml = running.drawn_ml[charge.keg_id];
     if (auto beyond = out_of_bounds(charge, facts, charged_cents, drawn_ml)) {

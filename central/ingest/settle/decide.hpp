@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <variant>
 
+#include "central/ingest/settle/assignment.hpp"
 #include "central/ingest/settle/flags.hpp"
 #include "central/ingest/settle/pour_time.hpp"
 #include "common/card_uid.hpp"
@@ -51,6 +52,13 @@ struct Facts {
     bool keg_has_no_price = false;        ///< there is one, and it can't be charged
     std::optional<std::string> visit_id;  ///< where the bar has visits
     bool foreign_tap = false;  ///< the controller has a list of taps, and this one isn't on it
+    std::optional<Keg> unpriced_keg;  ///< the keg without a price, in case somebody names a price
+    std::optional<std::int64_t> unrounded_price;  ///< cents per litre, if the keg's was rounded
+
+    // Set by assign_rows.
+    Basis basis = Basis::unchanged;
+    std::optional<std::int64_t> given_amount_cents;
+    std::optional<Rejection> obstacle;  ///< why the pour has to wait
 };
 
 struct Charge {
@@ -62,6 +70,7 @@ struct Charge {
     std::int64_t price_cents_per_liter = 0;
     std::optional<std::string> visit_id;
     Flags flags = 0;
+    Basis basis = Basis::unchanged;
 };
 
 /// In `pours` already, with the same content: acked, charged to nobody.
@@ -88,7 +97,8 @@ struct DecideOptions {
     bool price_from_journal = false;
     bool operator_decided = false;       ///< legacy rows may be charged, flag_resolved is set
     bool separate_from_booking = false;  ///< the operator says that no booking by hand paid for it
-    bool was_ambiguous = false;  ///< a retry sees one pour alone, which must not settle the doubt
+    bool was_ambiguous = false;    ///< a retry sees one pour alone, which must not settle the doubt
+    bool guess_uncertain = false;  ///< settle.uncertain_pours = "guess"
 };
 
 /// Codes: unknown_card, card_without_guest, unknown_tap, tap_without_keg,
@@ -109,6 +119,13 @@ struct DecideOptions {
 
 /// Round half up(volume_ml * price per litre / 1000).
 [[nodiscard]] std::int64_t amount_cents(std::int64_t volume_ml, std::int64_t price_cents_per_liter);
+
+/// Whether a tap that was told this price could have recorded the pour's price_cents. The bar's
+/// backend tells taps whole cents per ml, rounded up; other taps round only the amount.
+[[nodiscard]] bool tap_amount_fits(const CleanPour& pour, std::int64_t price_cents_per_liter);
+
+/// Whether price_cents follows from a price that the bar told the tap, not from a fixed setting.
+[[nodiscard]] bool tap_knew_price(const CleanPour& pour);
 
 /// Rounds to four decimals per ml, half to even, as the bar's backend does when it authorises.
 [[nodiscard]] std::int64_t rounded_price(std::int64_t price_cents_per_liter);

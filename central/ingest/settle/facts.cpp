@@ -133,7 +133,42 @@ Facts to_facts(const FactsRow& row) {
     if (row.keg.id && !facts.keg_has_no_price && wanted(row.keg.volume_ml)) {
         facts.keg = to_keg(row.keg);
     }
+    if (facts.keg_has_no_price && !row.keg.volume_ml.is_null()) {
+        facts.unpriced_keg = Keg{
+            std::string(*row.keg.id), std::string(row.keg.status), row.keg.volume_ml.integer(), 0};
+    }
     facts.visit_id = row.visit_id;
+    return facts;
+}
+
+std::vector<Facts> decode_facts(
+    const bar::SqlStatement& text, const pg::Result& found, std::size_t count
+) {
+    std::vector<Facts> facts(count);
+    std::vector<bool> told(count);
+    try {
+        for (const auto row : found) {
+            const auto columns = pg::decode<FactsRow>(row);
+            const auto place = columns.index();
+            if (place >= count) {
+                bar::refuse_text(text, "the query's first column isn't the position of a pour");
+            }
+            if (told[place]) {
+                bar::refuse_text(
+                    text,
+                    "the query returns several rows for one pour, because a JOIN finds several "
+                    "cards, taps, kegs or prices"
+                );
+            }
+            told[place] = true;
+            facts[place] = to_facts(columns);
+        }
+    } catch (const Error& error) {
+        if (error.code() == "result_type") {
+            bar::refuse_text(text, error.what());
+        }
+        throw;
+    }
     return facts;
 }
 
@@ -151,7 +186,7 @@ bool look_up(
     pg::ArrayBuilder times;
     for (const auto& want : wanted) {
         const auto& row = rows[want.row];
-        times.timestamp_us(row.time->assignment_us());
+        times.timestamp_us(row.time->lookup_us());
         const auto* clean = std::get_if<CleanPour>(row.pour);
         if (clean == nullptr) {
             const auto id = storable_id(*row.raw);
@@ -167,29 +202,9 @@ bool look_up(
     }
     const bar::SqlStatement& text = chosen.rules->facts;
     const auto found = bar::ask(session, text, facts_columns, ids, cards, taps, times);
-    std::vector<bool> told(wanted.size());
-    try {
-        for (const auto row : found) {
-            const auto columns = pg::decode<FactsRow>(row);
-            const auto place = columns.index();
-            if (place >= wanted.size()) {
-                bar::refuse_text(text, "the query's first column isn't the position of a pour");
-            }
-            if (told[place]) {
-                bar::refuse_text(
-                    text,
-                    "the query returns several rows for one pour, because a JOIN finds several "
-                    "cards, taps, kegs or prices"
-                );
-            }
-            told[place] = true;
-            facts[wanted[place].row] = to_facts(columns);
-        }
-    } catch (const Error& error) {
-        if (error.code() == "result_type") {
-            bar::refuse_text(text, error.what());
-        }
-        throw;
+    auto decoded = decode_facts(text, found, wanted.size());
+    for (std::size_t i = 0; i < wanted.size(); ++i) {
+        facts[wanted[i].row] = std::move(decoded[i]);
     }
     return found.empty() || pg::decode<FactsRow>(found[0]).schema_mark == chosen.schema_mark;
 }
@@ -292,14 +307,16 @@ std::unordered_map<std::string_view, ExistingPour> find_pours(
     return found;
 }
 
-FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows) {
+FoundFacts find_facts(
+    pg::Session& session, const std::vector<SettleRow>& rows, const bar::Chosen* known
+) {
     constexpr int turns = 3;
     std::vector<Facts> facts(rows.size());
     std::vector<Wanted> wanted(rows.size());
     for (std::size_t i = 0; i < rows.size(); ++i) {
         wanted[i].row = i;
     }
-    auto chosen = bar::choose_rules(session);
+    auto chosen = known != nullptr ? *known : bar::choose_rules(session);
     for (int turn = 1; !look_up(session, chosen, rows, wanted, facts); ++turn) {
         if (turn == turns) {
             throw Error(
@@ -313,30 +330,36 @@ FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows) 
         chosen = bar::choose_rules(session);
     }
     look_up_respelled(session, chosen, rows, facts);
-    for (std::size_t i = 0; i < rows.size(); ++i) {
-        if (rows[i].keg_id.empty()) {
-            continue;
-        }
-        facts[i].keg.reset();
-        if (chosen.rules->keg.empty()) {
-            throw Error(
-                ErrorKind::usage,
-                "no_keg_section",
-                fmt::format(
-                    "the settling rules {} have no section `keg`, so no other keg can be named",
-                    chosen.rules->name
-                ),
-                "leave --keg out, or add the section: `tapline-central rules show bar_0001`"
-            );
-        }
-        pg::ArrayBuilder at;
-        at.timestamp_us(rows[i].time->assignment_us());
-        for (const auto row :
-             bar::ask(session, chosen.rules->keg, pg::column_count<KegRow>, rows[i].keg_id, at)) {
-            facts[i].keg = to_keg(pg::decode<KegRow>(row));
-        }
-    }
     return {chosen.rules, std::move(facts)};
+}
+
+std::vector<Facts> probe_facts(
+    pg::Session& session, const bar::Rules& rules, const std::vector<Probe>& probes
+) {
+    if (probes.empty()) {
+        return {};
+    }
+    pg::ArrayBuilder ids, cards, taps, times;
+    for (const Probe& probe : probes) {
+        ids.null();
+        cards.text(probe.card_uid);
+        taps.integer(probe.tap_id);
+        times.timestamp_us(probe.at_us);
+    }
+    const auto found = bar::ask(session, rules.facts, facts_columns, ids, cards, taps, times);
+    return decode_facts(rules.facts, found, probes.size());
+}
+
+std::optional<Keg> find_keg(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const std::string& keg_id,
+    std::optional<std::int64_t> at_us
+) {
+    pg::ArrayBuilder at;
+    at.timestamp_us(at_us);
+    const auto found = bar::ask(session, rules.keg, pg::column_count<KegRow>, keg_id, at);
+    return found.empty() ? std::nullopt : std::optional(to_keg(pg::decode<KegRow>(found[0])));
 }
 
 }  // namespace tapline::settle

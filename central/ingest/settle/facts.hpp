@@ -3,6 +3,7 @@
 
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <unordered_map>
 #include <vector>
 
@@ -19,7 +20,34 @@ struct FoundFacts {
 
 /// Rows that the validator refused are looked up as far as they can be read. Throws as
 /// bar::choose_rules.
-[[nodiscard]] FoundFacts find_facts(pg::Session& session, const std::vector<SettleRow>& rows);
+[[nodiscard]] FoundFacts find_facts(
+    pg::Session& session, const std::vector<SettleRow>& rows, const bar::Chosen* known = nullptr
+);
+
+/// A card, spelled as in the bar's table, at a tap. Without a time it asks for today's facts.
+struct Probe {
+    std::string card_uid;
+    std::int64_t tap_id = 0;
+    std::optional<std::int64_t> at_us;
+
+    bool operator<(const Probe& other) const {
+        return std::tie(at_us, tap_id, card_uid) <
+               std::tie(other.at_us, other.tap_id, other.card_uid);
+    }
+};
+
+/// Returns the facts for each probe, in order.
+[[nodiscard]] std::vector<Facts> probe_facts(
+    pg::Session& session, const bar::Rules& rules, const std::vector<Probe>& probes
+);
+
+/// Returns a keg with its price at that time. The rules must have the section `keg`.
+[[nodiscard]] std::optional<Keg> find_keg(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const std::string& keg_id,
+    std::optional<std::int64_t> at_us
+);
 
 /// What the bar's pours have under these client_tx_ids, which outlive the answer.
 [[nodiscard]] std::unordered_map<std::string_view, ExistingPour> find_pours(

@@ -13,12 +13,15 @@ inline constexpr Flags flag_inactive_guest = 2;
 inline constexpr Flags flag_overdrawn = 4;        ///< the balance is below 0 afterwards
 inline constexpr Flags flag_tap_locked = 8;       ///< the tap's status isn't "active"
 inline constexpr Flags flag_keg_not_in_use = 16;  ///< its status isn't "in_use", or it was dry
-inline constexpr Flags flag_assignment_uncertain = 32;  ///< today's holder and keg: time unknown
+inline constexpr Flags flag_assignment_uncertain = 32;  ///< payer, keg or price is a guess
 inline constexpr Flags flag_price_differs = 64;  ///< the journal's price_cents isn't the amount
 inline constexpr Flags flag_volume_unreliable = 128;  ///< before 2026-03-01: largest tick, not sum
 inline constexpr Flags flag_card_respelled = 256;     ///< found by its normalised spelling only
 inline constexpr Flags flag_legacy = 512;             ///< was in the journal at adoption
 inline constexpr Flags flag_resolved = 1024;          ///< an operator decided
 inline constexpr Flags flag_price_from_journal = 2048;  ///< price_cents was charged
+inline constexpr Flags flag_resent = 4096;  ///< sent again because the database had lost it
+/// Charged by cards, kegs and prices whose changes a gap may have lost (gaps.hpp).
+inline constexpr Flags flag_history_lost = 8192;
 
 }  // namespace tapline::settle

@@ -27,37 +27,56 @@ struct PourTime {
     std::optional<std::int64_t> corrected_us;  ///< never with quality unknown
     TimeQuality quality = TimeQuality::unknown;
     std::int64_t poured_us = 0;  ///< for pours.poured_at: corrected, else raw, else receipt
+    /// The pour started within these bounds. Without earliest_us it may be of any age. Without
+    /// latest_us no interval was recorded: assignment_us() is then taken as exact, if there is one.
+    std::optional<std::int64_t> earliest_us{};
+    std::optional<std::int64_t> latest_us{};
 
-    /// Good enough to say who held the card and which keg was on; else today's are taken.
+    /// The likeliest start, if the device's clock can be related to central's.
     [[nodiscard]] std::optional<std::int64_t> assignment_us() const {
         const bool certain = quality == TimeQuality::exact || quality == TimeQuality::corrected;
         return certain ? corrected_us : std::nullopt;
     }
+
+    /// The moment at which payer, keg and price are looked up first; nullopt means today.
+    [[nodiscard]] std::optional<std::int64_t> lookup_us() const {
+        return assignment_us() ? assignment_us() : latest_us;
+    }
 };
 
-/// What the batch says of the clock that wrote its rows.
+/// The last pour before a batch whose receipt says something about its time.
+struct EarlierPour {
+    Seq seq = 0;
+    PourTime time;
+};
+
+/// What is known about the clock that wrote a batch's rows.
 struct ClockView {
     const std::vector<wire::Boot>* boots = nullptr;
     const wire::ClockSample* sample = nullptr;
     std::int64_t received_us = 0;  ///< central's clock when the batch came
+    const EarlierPour* earlier = nullptr;
 };
 
-/// Start = start_ts, else recorded_at - duration_ms. A raw time outside 2020–2100, or of unknown
-/// quality and more than a day ahead of central's clock, counts as no time at all. One that is more
-/// than three years ahead is unknown whatever its clock says of itself, and so is a correction that
-/// leads past the batch's arrival.
-[[nodiscard]] PourTime pour_time(const CleanPour& pour, const ClockView& clock);
+/// What a row says about its own time, by the device's clock.
+struct RowStamp {
+    Seq seq = 0;
+    std::optional<std::int64_t> started_us;  ///< start_ts, else recorded_at - duration_ms
+    std::int64_t length_us = 0;              ///< from the start until the row was written
+    bool has_start_ts = false;
+    bool is_legacy = false;
+};
 
-/// times: of a batch's rows in the order of their seqs, which is the order of their commits. One of
-/// unknown quality after one of known time becomes bounded: it is not before that, and not after
-/// the next known time or, where none follows, the batch's arrival (both give or take the length of
-/// a pour). The guess is its raw time, moved into the bounds.
-/// known_before_us: the last time that central knows of a pour before them.
-void bound_times(
-    const std::vector<PourTime*>& times,
-    std::int64_t received_us,
-    std::optional<std::int64_t> known_before_us = std::nullopt
+[[nodiscard]] RowStamp stamp_of(const CleanPour& pour);
+
+/// Dates the rows of one batch, given in the order of their seqs (docs/pour-time.md). Every result
+/// has a latest_us, and none is dated after the batch's arrival.
+[[nodiscard]] std::vector<PourTime> pour_times(
+    const std::vector<RowStamp>& rows, const ClockView& clock
 );
+
+/// The same for a pour without neighbours.
+[[nodiscard]] PourTime pour_time(const CleanPour& pour, const ClockView& clock);
 
 /// The time of a pour that can't be read: when it came.
 [[nodiscard]] PourTime receipt_time(std::int64_t received_us) noexcept;

@@ -127,7 +127,7 @@ std::optional<std::int64_t> readable_time(const RawPour& row, std::string_view c
 }
 
 /// A row that waits in quarantine is settled later by its own time, as far as it can be read.
-PourTime time_of_refused(const RawPour& row, const ClockView& clock) {
+RowStamp stamp_of_refused(const RawPour& row) {
     constexpr std::int64_t day_ms = 86'400'000;
     CleanPour part;
     part.seq = row.seq;
@@ -137,7 +137,7 @@ PourTime time_of_refused(const RawPour& row, const ClockView& clock) {
     if (duration_ms != nullptr && *duration_ms >= 0 && *duration_ms <= day_ms) {
         part.duration_ms = *duration_ms;
     }
-    return pour_time(part, clock);
+    return stamp_of(part);
 }
 
 Verdict fill_rows(Prepared& prepared, std::int64_t received_us) {
@@ -165,14 +165,12 @@ Verdict fill_rows(Prepared& prepared, std::int64_t received_us) {
         }
         made.hash = hash;
         const auto* clean = std::get_if<CleanPour>(&made.pour);
-        made.time = clean != nullptr ? pour_time(*clean, clock) : time_of_refused(read, clock);
+        prepared.stamps.push_back(clean != nullptr ? stamp_of(*clean) : stamp_of_refused(read));
     }
-    std::vector<PourTime*> times;
-    times.reserve(prepared.rows.size());
-    for (auto& made : prepared.rows) {
-        times.push_back(&made.time);
+    const auto times = pour_times(prepared.stamps, clock);
+    for (std::size_t i = 0; i < times.size(); ++i) {
+        prepared.rows[i].time = times[i];
     }
-    bound_times(times, received_us);
     if (hash != batch.hash) {
         return problems::bad_request(
             "hash_mismatch", "the row chain doesn't end in the batch's `hash`"

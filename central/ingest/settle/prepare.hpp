@@ -25,6 +25,7 @@ struct Prepared {
     wire::Batch batch;
     std::int64_t received_us = 0;   ///< as given to prepare
     std::vector<PreparedRow> rows;  ///< one per batch.rows, in their order
+    std::vector<RowStamp> stamps;   ///< likewise
 };
 
 /// received_us: central's clock, microseconds since 1970 UTC. A Problem is a 400 with one of the

@@ -1,14 +1,17 @@
 #include "central/ingest/settle/rows.hpp"
 
-#include <chrono>
+#include <algorithm>
+#include <cstdlib>
 #include <string_view>
 #include <unordered_map>
 
 #include <fmt/format.h>
 
+#include "central/ingest/settle/assign_rows.hpp"
 #include "central/ingest/settle/bookings.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "central/ingest/settle/claims.hpp"
+#include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/other_epochs.hpp"
@@ -21,7 +24,6 @@
 #include "common/refusal_row.hpp"
 #include "common/salvage_note.hpp"
 #include "common/strings.hpp"
-#include "common/system/clock.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::settle {
@@ -82,9 +84,51 @@ void recognise_own_pours(
     }
 }
 
-std::int64_t ten_minutes_ago_us() {
-    const auto now = system_clock().now_utc() - std::chrono::minutes(10);
-    return std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count();
+/// A correction rewrites the bar's row, so a copy of its pour is compared with the original.
+void recognise_corrected_pours(
+    pg::Session& session, std::vector<SettleRow>& rows, const FoundFacts& found
+) {
+    pg::ArrayBuilder pour_ids;
+    std::unordered_map<std::string_view, std::vector<std::size_t>> conflicts;
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        const auto& existing = found.facts[i].existing;
+        if (is_conflict(rows[i]) && existing && std::holds_alternative<CleanPour>(*rows[i].pour)) {
+            pour_ids.text(existing->pour_id);
+            conflicts[existing->pour_id].push_back(i);
+        }
+    }
+    if (pour_ids.empty() || !found.rules->has_charge_records) {
+        return;
+    }
+    for (const auto correction : session.exec(sql::find_uncorrected, pour_ids)) {
+        for (const std::size_t i : conflicts.at(correction.text(0))) {
+            ExistingPour original = *found.facts[i].existing;
+            original.card_uid = correction.optional_text(1).value_or(original.card_uid);
+            original.volume_ml = correction.integer(2);
+            rows[i].decision = compare_existing(std::get<CleanPour>(*rows[i].pour), original);
+        }
+    }
+}
+
+/// The caller's reason to wait, and missing history, take precedence over a doubt.
+void add_obstacles(
+    pg::Session& session,
+    const std::vector<SettleRow>& rows,
+    FoundFacts& found,
+    const DecideOptions& options
+) {
+    const RetentionLimits limits = read_retention_limits(session, *found.rules);
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        const SettleRow& row = rows[i];
+        if (row.decision || found.facts[i].existing ||
+            !std::holds_alternative<CleanPour>(*row.pour)) {
+            continue;
+        }
+        if (auto obstacle =
+                row.hold_back ? row.hold_back : check_retention(session, limits, row, options)) {
+            found.facts[i].obstacle = std::move(obstacle);
+        }
+    }
 }
 
 Rejection booking_rejection(const CleanPour& pour, const Booking& booking, bool ambiguous) {
@@ -116,19 +160,20 @@ class RowDecider {
         if (review.match.booking && !options_.separate_from_booking) {
             return decide_booked(row, facts, review);
         }
-        OpenPour* pending = facts.existing ? nullptr : pending_row(review);
-        if (pending != nullptr && !row.time->assignment_us()) {
+        OpenPour* pending = facts.existing ? nullptr : pending_row(row, review);
+        if (pending != nullptr && !row.best_time().assignment_us()) {
             // The first pour of a pending row began when that row was made.
             row.authorised_us = pending->authorised_us;
-            if (auto keg = facts_at(row, pending->authorised_us).keg) {
-                facts.keg = std::move(keg);
+            if (facts.basis == Basis::guessed && row.given.empty()) {
+                const auto keg = facts_at(row, pending->authorised_us).keg;
+                facts.keg = keg ? keg : facts.keg;
             }
         }
-        set_price(facts, review, pending);
+        set_price(row, facts, review, pending);
         const bool storable = pending != nullptr || rules_.unfilled_columns.empty();
         Running discarded;
         Decision decision =
-            decide(pour, *row.time, facts, storable ? running_ : discarded, options_);
+            decide(pour, row.best_time(), facts, storable ? running_ : discarded, options_);
         if (!std::holds_alternative<Charge>(decision)) {
             return decision;
         }
@@ -153,11 +198,11 @@ class RowDecider {
         }
         Decision decision = Duplicate{booking.pour_id};
         if (booking.volume_ml.value_or(pour.volume_ml) != pour.volume_ml) {
-            if (!row.time->assignment_us()) {
+            if (!row.best_time().assignment_us()) {
                 facts = facts_at(row, booking.authorised_us);
             }
-            set_price(facts, review, nullptr);
-            decision = decide(pour, *row.time, facts, running_, options_);
+            set_price(row, facts, review, nullptr);
+            decision = decide(pour, row.best_time(), facts, running_, options_);
         }
         if (!std::holds_alternative<Rejection>(decision)) {
             row.claims_booking = true;
@@ -166,14 +211,16 @@ class RowDecider {
         return decision;
     }
 
-    OpenPour* pending_row(const RowReview& review) {
+    OpenPour* pending_row(const SettleRow& row, const RowReview& review) {
         const bool can_insert = rules_.unfilled_columns.empty();
         if (!review.session || review.match.authorisation_booked ||
             (review.keep_pending_row && can_insert)) {
             return nullptr;
         }
         // A pour without any time is an old one, and must not take a current authorisation.
-        const std::int64_t until_us = review.ends_through_us.value_or(ten_minutes_ago_us());
+        constexpr std::int64_t ten_minutes_us = 600'000'000;
+        const std::int64_t until_us =
+            review.ends_through_us.value_or(latest_or_now_us(*row.time) - ten_minutes_us);
         OpenPour* pending =
             open_.waiting(review.session->visit_id, review.session->tap_id, until_us);
         // An empty session leaves a shared row to a later pour that can't do without it.
@@ -182,20 +229,29 @@ class RowDecider {
         return needed_later ? nullptr : pending;
     }
 
-    void set_price(Facts& facts, const RowReview& review, const OpenPour* pending) const {
-        if (!facts.keg) {
+    void set_price(
+        const SettleRow& row, Facts& facts, const RowReview& review, const OpenPour* pending
+    ) const {
+        if (!facts.keg || row.given.price_cents_per_liter) {
             return;
         }
         std::int64_t& price = facts.keg->price_cents_per_liter;
         const auto authorised =
             review.session ? open_.authorised_price(*review.session, price, pending) : std::nullopt;
+        const std::int64_t list_price = price;
         price = authorised.value_or(rules_.price_is_rounded ? rounded_price(price) : price);
+        if (std::abs(price - list_price) <= max_rounding_cents_per_liter) {
+            facts.unrounded_price = list_price;
+        }
     }
 
-    Facts facts_at(SettleRow row, std::int64_t time_us) {
+    Facts facts_at(const SettleRow& row, std::int64_t time_us) {
         const PourTime time{time_us, time_us, TimeQuality::corrected, time_us};
-        row.time = &time;
-        return find_facts(session_, {row}).facts.front();
+        std::vector<SettleRow> rows{row};
+        rows[0].time = &time;
+        FoundFacts found = find_facts(session_, rows);
+        assign_rows(session_, rows, found, options_);
+        return std::move(found.facts[0]);
     }
 
     [[nodiscard]] Rejection no_pending_row() const {
@@ -216,11 +272,16 @@ class RowDecider {
 
 }  // namespace
 
-void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const DecideOptions& options) {
+void settle_rows(
+    pg::Session& session,
+    std::vector<SettleRow>& rows,
+    const DecideOptions& options,
+    const bar::Chosen* chosen
+) {
     if (rows.empty()) {
         return;
     }
-    FoundFacts found = find_facts(session, rows);
+    FoundFacts found = find_facts(session, rows, chosen);
     auto& [rules, facts] = found;
     mark_foreign_taps(session, rows, facts);
     auto settled_before = find_settled_before(session, rows);
@@ -230,7 +291,10 @@ void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const Decid
         rows[i].authorised = false;
         rows[i].claims_booking = false;
         rows[i].authorised_us.reset();
+        rows[i].narrowed.reset();
     }
+    assign_rows(session, rows, found, options);
+    add_obstacles(session, rows, found, options);
     auto open = open_pours(session, *rules, facts);
     const VisitReview review = review_visits(session, found, rows, open, options);
     RowDecider decider(session, *rules, open, options);
@@ -242,16 +306,29 @@ void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const Decid
         const auto* rejection = std::get_if<Rejection>(row.pour);
         row.decision = rejection != nullptr ? decide_refused(row, *rejection, facts[i])
                                             : decider.decide_row(row, facts[i], review.rows[i]);
+        if (auto* charge = std::get_if<Charge>(&*row.decision)) {
+            charge->flags |= row.extra_flags;
+        }
     }
     recognise_own_pours(session, rows, facts);
+    recognise_corrected_pours(session, rows, found);
     claim_bookings(session, *rules, rows, facts);
     charge_rows(session, *rules, rows);
     release_visits(session, *rules, rows, review);
 }
 
-std::int64_t keep_rows(pg::Session& session, const std::vector<SettleRow>& rows) {
+std::int64_t keep_rows(
+    pg::Session& session, const std::vector<SettleRow>& rows, const bar::Chosen* chosen
+) {
+    if (std::ranges::none_of(rows, [](const SettleRow& row) {
+            return std::holds_alternative<Rejection>(*row.decision);
+        })) {
+        return 0;
+    }
+    const bool stores_interval =
+        (chosen != nullptr ? chosen->rules : bar::choose_rules(session).rules)->has_charge_records;
     pg::ArrayBuilder journals, epochs, seqs, hashes, revisions, raws, codes, details, ids;
-    pg::ArrayBuilder qualities, recorded, corrected;
+    pg::ArrayBuilder qualities, recorded, corrected, earliest, latest;
     for (const auto& row : rows) {
         const auto* rejection = std::get_if<Rejection>(&*row.decision);
         if (rejection == nullptr) {
@@ -267,29 +344,37 @@ std::int64_t keep_rows(pg::Session& session, const std::vector<SettleRow>& rows)
         details.text(printable(rejection->detail));
         const auto id = storable_id(*row.raw);
         id.empty() ? ids.null() : ids.text(id);
-        qualities.text(to_string(row.time->quality));
-        recorded.timestamp_us(row.time->recorded_us);
-        corrected.timestamp_us(row.time->corrected_us);
+        const PourTime& time = row.best_time();
+        // Without its interval, a retry would take the time as exact and overlook the doubt.
+        const bool loses_doubt = !stores_interval && time.assignment_us() &&
+                                 rejection->code == assignment_uncertain_code;
+        qualities.text(to_string(loses_doubt ? TimeQuality::bounded : time.quality));
+        recorded.timestamp_us(time.recorded_us);
+        corrected.timestamp_us(time.corrected_us);
+        earliest.timestamp_us(time.earliest_us);
+        latest.timestamp_us(time.latest_us);
     }
-    if (journals.empty()) {
-        return 0;
-    }
-    const auto kept = session.exec(
-        sql::insert_quarantine,
-        journals,
-        epochs,
-        seqs,
-        hashes,
-        revisions,
-        raws,
-        codes,
-        details,
-        ids,
-        qualities,
-        recorded,
-        corrected
-    );
-    return kept.affected();
+    const auto insert = [&](const pg::Statement& statement, auto&... more) {
+        const pg::Result kept = session.exec(
+            statement,
+            journals,
+            epochs,
+            seqs,
+            hashes,
+            revisions,
+            raws,
+            codes,
+            details,
+            ids,
+            qualities,
+            recorded,
+            corrected,
+            more...
+        );
+        return kept.affected();
+    };
+    return stores_interval ? insert(sql::insert_quarantine_with_interval, earliest, latest)
+                           : insert(sql::insert_quarantine);
 }
 
 }  // namespace tapline::settle

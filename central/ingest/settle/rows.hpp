@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ingest/settle/pour_time.hpp"
 #include "common/row_hash.hpp"
@@ -26,7 +27,10 @@ struct SettleRow {
     const std::variant<CleanPour, Rejection>* pour = nullptr;
     const PourTime* time = nullptr;
     bool many_epochs = false;  ///< it may have been settled in another epoch of its journal
-    std::string keg_id;        ///< an operator says which keg; empty: the tap's at that time
+    Assignment given{};
+    Flags extra_flags = 0;          ///< added to the receipt's flags
+    bool was_acknowledged = false;  ///< the agent says that a central has acknowledged it before
+    std::optional<Rejection> hold_back{};  ///< it waits for this reason instead of being charged
 
     /// Out: what became of it. A Charge has been settled under `pour_id`; a Rejection has left no
     /// trace, keep_rows writes it down.
@@ -36,6 +40,9 @@ struct SettleRow {
     bool claims_booking = false;  ///< pour_id is a row booked by hand; a Charge corrects that row
     /// Stands in for the pour's time if the tap's clock can't be trusted.
     std::optional<std::int64_t> authorised_us{};
+    std::optional<PourTime> narrowed{};  ///< set if the bar's records say more than `time`
+
+    [[nodiscard]] const PourTime& best_time() const { return narrowed ? *narrowed : *time; }
 };
 
 [[nodiscard]] inline std::string_view hash_bytes(const RowHash& hash) noexcept {
@@ -44,10 +51,24 @@ struct SettleRow {
 }
 
 /// Set-based: the number of statements doesn't grow with ordinary rows. Throws what the session
-/// throws; the transaction (or savepoint) must be rolled back then.
-void settle_rows(pg::Session& session, std::vector<SettleRow>& rows, const DecideOptions& options);
+/// throws; the transaction (or savepoint) must be rolled back then. `chosen` saves a statement
+/// if the caller has chosen the rules in this transaction.
+void settle_rows(
+    pg::Session& session,
+    std::vector<SettleRow>& rows,
+    const DecideOptions& options,
+    const bar::Chosen* chosen = nullptr
+);
+
+/// Returns the ways in which `row` could be charged, the earliest first, given what `row.given`
+/// prescribes. Only reads. The result is empty for a row that is invalid or already settled.
+[[nodiscard]] std::vector<Candidate> find_candidates(
+    pg::Session& session, const SettleRow& row, const DecideOptions& options
+);
 
 /// Puts the rejected ones of `rows` into quarantine, once each. Gives how many weren't there yet.
-[[nodiscard]] std::int64_t keep_rows(pg::Session& session, const std::vector<SettleRow>& rows);
+[[nodiscard]] std::int64_t keep_rows(
+    pg::Session& session, const std::vector<SettleRow>& rows, const bar::Chosen* chosen = nullptr
+);
 
 }  // namespace tapline::settle

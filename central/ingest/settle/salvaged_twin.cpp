@@ -39,7 +39,7 @@ void refuse_settled_twin(pg::Session& session, std::int64_t quarantine_id, const
             quarantine_id,
             printable(*twin)
         ),
-        "the guest has already paid; dismiss the quarantined pour, or leave it waiting"
+        "the guest has already paid; write the quarantined pour off"
     );
 }
 

@@ -133,6 +133,16 @@ inline constexpr pg::Statement insert_receipts{
     "amount,"
     " price, flags, time_quality, recorded_at, corrected_at)"};
 
+// The same from t0011 onwards, with $16 earliest_at, $17 latest_at and $18 basis.
+inline constexpr pg::Statement insert_receipts_with_interval{"settle_receipts_interval", R"sql(
+INSERT INTO tapline.receipt (pour_id, journal_id, epoch, seq, revision, row_hash, guest_id, keg_id, volume_ml, amount,
+    price_per_liter, flags, time_quality, recorded_at, corrected_at, earliest_at, latest_at, basis)
+SELECT * FROM unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id]), $2::uuid[], $3::bigint[], $4::bigint[],
+    $5::text[], $6::bytea[], coalesce($7, ARRAY[(NULL::tapline.receipt).guest_id]),
+    coalesce($8, ARRAY[(NULL::tapline.receipt).keg_id]), $9::int[], $10::numeric[], $11::numeric[], $12::int[],
+    $13::text[], $14::timestamptz[], $15::timestamptz[], $16::timestamptz[], $17::timestamptz[], $18::text[])
+)sql"};
+
 // $1 journal_id … $12 corrected_at. A row that an operator has settled since, from an older epoch,
 // doesn't come back. A test pour is no work for anybody.
 inline constexpr pg::Statement insert_quarantine{
@@ -150,6 +160,25 @@ inline constexpr pg::Statement insert_quarantine{
     "  WHERE d.journal_id = i.journal_id AND d.row_hash = i.row_hash"
     "  AND d.outcome IN ('settled', 'duplicate'))"
     " ON CONFLICT (journal_id, row_hash) DO NOTHING"};
+
+// The same from t0011 onwards, with $13 earliest_at and $14 latest_at.
+inline constexpr pg::Statement insert_quarantine_with_interval{"settle_keep_interval", R"sql(
+INSERT INTO tapline.quarantine (journal_id, epoch, seq, row_hash, revision, raw, code, detail, client_tx_id,
+    time_quality, recorded_at, corrected_at, earliest_at, latest_at, state)
+SELECT i.*, CASE i.code WHEN 'test_pour' THEN 'dismissed' ELSE 'waiting' END
+FROM unnest($1::uuid[], $2::bigint[], $3::bigint[], $4::bytea[], $5::text[], $6::bytea[], $7::text[], $8::text[],
+    $9::text[], $10::text[], $11::timestamptz[], $12::timestamptz[], $13::timestamptz[], $14::timestamptz[])
+    AS i(journal_id, epoch, seq, row_hash, revision, raw, code, detail, client_tx_id, time_quality, recorded_at,
+    corrected_at, earliest_at, latest_at)
+WHERE NOT EXISTS (SELECT FROM tapline.quarantine_decision d
+    WHERE d.journal_id = i.journal_id AND d.row_hash = i.row_hash AND d.outcome IN ('settled', 'duplicate'))
+ON CONFLICT (journal_id, row_hash) DO NOTHING
+)sql"};
+
+// $1 pour_id -> the card (NULL: unchanged) and volume that these pours had before any correction
+inline constexpr pg::Statement find_uncorrected{"settle_uncorrected", R"sql(
+SELECT c.pour_id, c.card_uid, c.old_volume_ml FROM tapline.correction c WHERE c.pour_id = ANY ($1::text[]) AND c.number = 1
+)sql"};
 
 // $1 journal_id, $2 epoch, $3 cursor, $4 hash, $5 revision
 inline constexpr pg::Statement move_cursors{

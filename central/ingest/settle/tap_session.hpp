@@ -26,6 +26,9 @@ struct TapSession {
     bool needs_short_id = false;  ///< the old sync loop handled it, so only its id can match it
     bool was_ambiguous =
         false;  ///< it comes alone from quarantine, without the rows that caused doubt
+    std::int64_t earliest_us = INT64_MIN;  ///< the bounds of its start
+    std::int64_t latest_us = INT64_MAX;
+    bool has_given_payer = false;  ///< so its visit is no guess
 };
 
 /// Flow that a tap reported to the backend, and whose journal row central hasn't seen.

@@ -33,10 +33,13 @@ std::optional<TapSession> tap_session_of(
         .tap_id = pour->tap_id,
         // A row whose id is taken can't claim a booking.
         .volume_ml = facts.existing ? 0 : pour->volume_ml,
-        .started_us = row.time->assignment_us(),
-        .ended_us = ended_us(*pour, *row.time),
+        .started_us = row.best_time().assignment_us(),
+        .ended_us = ended_us(*pour, row.best_time()),
         .needs_short_id = pour->legacy_status.value_or("new") != "new" && !options.operator_decided,
         .was_ambiguous = options.was_ambiguous,
+        .earliest_us = row.best_time().earliest_us.value_or(INT64_MIN),
+        .latest_us = row.best_time().latest_us.value_or(INT64_MAX),
+        .has_given_payer = !row.given.guest_id.empty() && facts.visit_id.has_value(),
     };
 }
 
@@ -162,7 +165,9 @@ class VisitReviewer {
             row.keep_pending_row = keep_pending_row;
             // A clock that was never set is behind, so its sessions seem to precede their lock.
             if (!sessions_[i].started_us && row.ends_through_us) {
-                row.ends_through_us = std::max(*row.ends_through_us, authorisation.last_us());
+                row.ends_through_us = std::max(
+                    *row.ends_through_us, std::min(authorisation.last_us(), sessions_[i].latest_us)
+                );
             }
         }
     }

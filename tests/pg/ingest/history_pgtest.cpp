@@ -135,24 +135,6 @@ TEST_CASE("a card whose uid is respelled takes its history along") {
     CHECK(room.bar.number("SELECT flags FROM tapline.receipt") == settle::flag_card_respelled);
 }
 
-TEST_CASE("with an uncertain clock today's holder and keg are charged, and the receipt says so") {
-    HistoryRoom room;
-    room.session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(2));
-    room.session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(2));
-    room.date_history();
-    room.journal.add(pour_at(1, 18));
-    auto batch = room.journal.all();
-    batch.boots[0].synchronized = false;
-    batch.clock.boot_id = "another";
-    CHECK(ack(send(room.settler, "tap-1", batch)).quarantined.empty());
-    CHECK(room.bar.balance_cents(2) == 10'000 - 900);
-    CHECK(room.bar.keg_volume_ml(2) == 49'000);
-    CHECK(
-        (room.bar.number("SELECT flags FROM tapline.receipt") & settle::flag_assignment_uncertain
-        ) != 0
-    );
-}
-
 TEST_CASE("a pour of 1970 that a clock step explains charges the keg of its real time") {
     HistoryRoom room;
     room.session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(2));
@@ -170,7 +152,7 @@ TEST_CASE("a pour of 1970 that a clock step explains charges the keg of its real
     CHECK(room.bar.text("SELECT corrected_at FROM tapline.receipt") == "2026-11-20 18:01:40+00");
 }
 
-TEST_CASE("between two known times a pour is bounded, and today's keg is charged") {
+TEST_CASE("between two known times a pour is bounded, and the keg of that time is charged") {
     HistoryRoom room;
     room.session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(2));
     room.date_history();
@@ -184,10 +166,9 @@ TEST_CASE("between two known times a pour is bounded, and today's keg is charged
     CHECK(ack(send(room.settler, "tap-1", batch)).quarantined.empty());
     const std::string of_row = " FROM tapline.receipt WHERE seq = 2";
     CHECK(room.bar.text("SELECT time_quality" + of_row) == "bounded");
-    CHECK(room.bar.text("SELECT corrected_at" + of_row) == "2026-11-20 16:00:00+00");
-    CHECK(room.bar.number("SELECT flags & 32" + of_row) == 32);
-    CHECK(room.bar.keg_volume_ml(1) == 48'000);
-    CHECK(room.bar.keg_volume_ml(2) == 49'000);
+    CHECK(room.bar.text("SELECT corrected_at" + of_row) == "2026-11-20 15:59:59.9+00");
+    CHECK(room.bar.number("SELECT flags & 32" + of_row) == 0);
+    CHECK(room.bar.keg_volume_ml(1) == 47'000);
 }
 
 TEST_CASE("the bar's own revisions may alter the columns that are watched") {

@@ -62,6 +62,7 @@ struct OutageFixture {
         RawPour row = pour(++recorded, id, volume_ml);
         set(row, "card_uid", Text{fmt::format("card{}", visit)});
         set(row, "recorded_at", Text{clock_is_set ? evening(second + 4) : "1970-01-01T00:05:00Z"});
+        set(row, "price_cents", volume_ml * (price_per_ml == "0.02" ? 2 : 1));
         journal.add(std::move(row));
     }
 
@@ -158,6 +159,24 @@ TEST_CASE("A booking by hand pays for its pour whatever short id staff typed", "
     f.pour_at(61, "second", 400);
     f.deliver();
     f.check_books(800);
+}
+
+TEST_CASE("An undated pour is resolved against the booking of its own volume", "[outage]") {
+    OutageFixture f;
+    f.clock_is_set = false;
+    f.reports_flow = false;
+    f.pour_at(10, "a", 400);
+    f.book_at(20, 400);
+    f.pour_at(30, "b", 300);
+    f.book_at(40, 300, "111111");
+    f.deliver();
+    REQUIRE(f.quarantined() == "a booking_ambiguous, b booking_ambiguous");
+    CHECK(
+        settle::resolve_quarantined(f.session, 2, {}, {"tester", "checked"}).outcome == "duplicate"
+    );
+    CHECK(f.bar.text("SELECT short_id FROM pours WHERE client_tx_id = 'b'") == "111111");
+    f.resolve_all();
+    f.check_books(700);
 }
 
 TEST_CASE("Two bookings pay for two of five waiting pours", "[outage]") {

@@ -166,6 +166,15 @@ TEST_CASE("an authorised price is the one that is charged") {
     CHECK(f.bar.balance_cents(1) == 10'000 - 300);
 }
 
+TEST_CASE("A pour doesn't pay the price of an abandoned authorisation") {
+    RulesFixture f("0012");
+    f.later.visit(1, 1, "8c5efc0c", an_hour_before);
+    f.later.authorise(1, 1, an_hour_before, "0.0030");
+    f.add(1, "pour-1");
+    CHECK(f.settle_all().quarantined.empty());
+    CHECK(f.bar.balance_cents(1) == 10'000 - 450);
+}
+
 TEST_CASE("a waiting pour doesn't pay the price of a later authorisation") {
     RulesFixture f("0012");
     f.later.visit(1, 1, "8c5efc0c", an_hour_before);
@@ -231,12 +240,13 @@ TEST_CASE(
     auto row = pour(1, "abcd1234-rest-of-the-id", 1'000);
     set(row, "recorded_at", {});
     f.journal.add(row);
-    // Nobody has booked this one: the latest visit of the card pays, and its guest pours on.
+    // Nobody has booked this one: either visit may have poured it, and the guest pours on.
     row.seq = 2;
     set(row, "client_tx_id", Text{"not-booked"});
     f.journal.add(std::move(row));
-    CHECK(f.settle_all().quarantined.empty());
-    CHECK(f.bar.balance_cents(2) == 10'000 - 450);
+    CHECK(f.settle_all().quarantined.size() == 1);
+    CHECK(f.bar.quarantined_code() == "assignment_uncertain");
+    CHECK(f.bar.balance_cents(2) == 10'000);
     CHECK(f.later.left_open() == 3);
 }
 

@@ -177,7 +177,8 @@ TEST_CASE("absurd sums are seen before PostgreSQL overflows") {
     CodesRoom room;
     SECTION("amount") {
         room.session.run(
-            "UPDATE beverages SET sell_price_per_liter = 99999999.99; DELETE FROM tapline.price_history"
+            "UPDATE beverages SET sell_price_per_liter = 99999999.99; DELETE FROM "
+            "tapline.price_history"
         );
         CHECK(room.settle(pour(1, "a", 2'000)).quarantined.at(0).code == "amount_out_of_bounds");
     }
@@ -221,13 +222,13 @@ TEST_CASE("holder and keg are those of the pour's time, when that time is known"
     CHECK(room.bar.keg_volume_ml(2) == 49'000);
 }
 
-TEST_CASE("without a trustworthy clock today's holder pays, flagged as uncertain") {
+TEST_CASE("without a trustworthy clock the card's only holder pays, without a flag") {
     CodesRoom room;
     room.journal.add(pour(1, "a", 1'000));
     auto batch = room.journal.all();
     batch.boots.clear();
     CHECK(ack(send(room.settler, "tap-1", batch)).quarantined.empty());
-    CHECK(room.flags() == settle::flag_assignment_uncertain);
+    CHECK(room.flags() == 0);
     CHECK(room.bar.text("SELECT time_quality FROM tapline.receipt") == "unknown");
 }
 
@@ -260,10 +261,7 @@ TEST_CASE("a legacy row that is new is charged, one of gen3 from its JSON") {
     CHECK(ack(send(room.settler, "tap-1", batch)).quarantined.empty());
     CHECK(room.bar.text("SELECT poured_at FROM pours") == "2026-02-12 18:00:00+00");
     using namespace settle;
-    CHECK(
-        room.flags() ==
-        (flag_assignment_uncertain | flag_volume_unreliable | flag_card_respelled | flag_legacy)
-    );
+    CHECK(room.flags() == (flag_volume_unreliable | flag_card_respelled | flag_legacy));
 }
 
 TEST_CASE("the same id twice: same content is acked once, other content is a conflict") {

@@ -93,11 +93,24 @@ TEST_CASE("volumes before 2026-03-01 are unreliable, by the day") {
 
 TEST_CASE("a differing price counts from 2026-02-28 on") {
     auto pour = clean();
-    pour.price_cents = 1'500;
+    pour.price_cents = 1'600;
     CHECK(flags_at(pour, feb_28_us - 1) == flag_volume_unreliable);
     CHECK(flags_at(pour, feb_28_us) == (flag_volume_unreliable | flag_price_differs));
     pour.price_cents = 450;
     CHECK(flags_at(pour, mar_01_us) == 0);
+}
+
+TEST_CASE("The tap's rounding and an early tap's default price are no price difference") {
+    auto pour = clean();
+    pour.price_cents = 1'000;
+    CHECK(flags_at(pour, nov_20_us) == 0);
+    pour.price_cents = 2'000;
+    CHECK(flags_at(pour, nov_20_us) == flag_price_differs);
+    pour.price_cents = 1'500;
+    pour.duration_ms.reset();
+    CHECK(flags_at(pour, nov_20_us) == 0);
+    pour.duration_ms = 4'000;
+    CHECK(flags_at(pour, nov_20_us) == flag_price_differs);
 }
 
 TEST_CASE("the sums of one transaction count for overdraft and dryness") {

@@ -25,6 +25,16 @@ struct View {
     [[nodiscard]] PourTime of(const CleanPour& pour) const {
         return pour_time(pour, ClockView{&boots, &sample, now_us});
     }
+
+    /// Rows 1, 2, … were written at these times.
+    [[nodiscard]] std::vector<PourTime> batch(const std::vector<std::int64_t>& written_us) const {
+        std::vector<RowStamp> stamps;
+        stamps.reserve(written_us.size());
+        for (const std::int64_t at_us : written_us) {
+            stamps.push_back(stamp_of(recorded(std::ssize(stamps) + 1, at_us)));
+        }
+        return pour_times(stamps, {&boots, &sample, now_us});
+    }
 };
 
 }  // namespace
@@ -55,10 +65,10 @@ TEST_CASE("steps after the row correct it, steps before it don't") {
 }
 
 TEST_CASE("a row written before the first NTP step, in 1970, gets its real time") {
-    const View view{{{"b2", 1, true, {{5, now_us / 1'000}}}}};
+    const View view{{{"b2", 1, true, {{5, now_us / 1'000 - 200'000}}}}};
     const auto time = view.of(recorded(5, 100 * s));
     CHECK(time.quality == TimeQuality::corrected);
-    CHECK(time.poured_us == now_us + 96 * s);
+    CHECK(time.poured_us == now_us - 104 * s);
     CHECK(time.recorded_us == 96 * s);
 }
 
@@ -133,14 +143,14 @@ std::int64_t start(std::int64_t end_us) {
 }  // namespace
 
 TEST_CASE("clocks as Pis have them") {
-    const std::int64_t to_now_ms = now_us / 1'000;
+    const std::int64_t to_now_ms = now_us / 1'000 - 200'000;
     const std::vector<ClockCase> cases{
         {"no RTC: 1970 until the time server answered after row 3",
          {{"b2", 1, true, {{3, to_now_ms}}}},
          2,
          100 * s,
          TimeQuality::corrected,
-         start(now_us + 100 * s)},
+         start(now_us - 100 * s)},
         {"the same boot, after the step",
          {{"b2", 1, true, {{3, to_now_ms}}}},
          4,
@@ -175,7 +185,7 @@ TEST_CASE("clocks as Pis have them") {
          {{"b2", 1, true, {{2, 5 * hour_ms}, {5, -5 * hour_ms}}}},
          2,
          now_us,
-         TimeQuality::corrected,
+         TimeQuality::exact,
          start(now_us)},
         {"between forward and back",
          {{"b2", 1, true, {{2, 5 * hour_ms}, {5, -5 * hour_ms}}}},
@@ -194,7 +204,7 @@ TEST_CASE("clocks as Pis have them") {
          5,
          50 * s,
          TimeQuality::corrected,
-         start(now_us + 50 * s)},
+         start(now_us - 150 * s)},
         {"several boots: the third",
          {{"b0", 1, true, {{2, hour_ms}}}, {"b1", 4, true, {{5, to_now_ms}}}, {"b2", 7, true, {}}},
          7,
@@ -210,9 +220,9 @@ TEST_CASE("clocks as Pis have them") {
         {"2038 that a step explains",
          {{"b2", 1, true, {{3, (now_us - y2038_us) / 1'000}}}},
          2,
-         y2038_us + 60 * s,
+         y2038_us - 60 * s,
          TimeQuality::corrected,
-         start(now_us + 60 * s)},
+         start(now_us - 60 * s)},
         {"a step into 2038",
          {{"b2", 1, true, {{3, (y2038_us - now_us) / 1'000}}}},
          2,
@@ -233,76 +243,80 @@ TEST_CASE("clocks as Pis have them") {
         CHECK(time.corrected_us.value_or(0) == one.corrected_us);
         CHECK(time.recorded_us == start(one.raw_us));
         CHECK(time.assignment_us().has_value() == (one.corrected_us != 0));
-        CHECK(time.poured_us <= now_us + 366 * 24 * hour_us);
+        CHECK(time.poured_us <= now_us);
     }
 }
 
-TEST_CASE("an unknown time between two known ones is bounded, and good for no assignment") {
-    const auto at = [](std::int64_t raw_us, TimeQuality quality) {
-        PourTime time = receipt_time(now_us);
-        time.recorded_us = raw_us;
-        time.quality = quality;
-        if (quality != TimeQuality::unknown) {
-            time.corrected_us = raw_us;
-        }
-        return time;
-    };
-    std::vector<PourTime> times{
-        at(5 * s, TimeQuality::unknown),
-        at(now_us - 9 * hour_us, TimeQuality::exact),
-        at(100 * s, TimeQuality::unknown),
-        at(now_us - 8 * hour_us, TimeQuality::unknown),
-        at(now_us - hour_us, TimeQuality::unknown),
-        at(now_us - 7 * hour_us, TimeQuality::corrected),
-        at(y2038_us, TimeQuality::unknown),
-        receipt_time(now_us),
-    };
-    std::vector<PourTime*> pointers;
-    for (auto& time : times) {
-        pointers.push_back(&time);
-    }
-    bound_times(pointers, now_us);
-    CHECK(times[0].quality == TimeQuality::unknown);
-    const std::vector<std::int64_t> guesses{
-        now_us - 9 * hour_us, now_us - 8 * hour_us, now_us - 7 * hour_us};
-    for (std::size_t i = 0; i < guesses.size(); ++i) {
-        CAPTURE(i);
-        CHECK(times[2 + i].quality == TimeQuality::bounded);
-        CHECK(times[2 + i].corrected_us == guesses[i]);
-        CHECK(times[2 + i].poured_us == guesses[i]);
-        CHECK_FALSE(times[2 + i].assignment_us());
-    }
-    CHECK(times[6].quality == TimeQuality::bounded);
-    CHECK(times[6].corrected_us == now_us);
-    CHECK(times[7].quality == TimeQuality::unknown);
-    CHECK(times[1].quality == TimeQuality::exact);
+TEST_CASE("Rows of an unmeasured boot lie between their neighbours, and keep their distance") {
+    View view{{{"b0", 1, true, {}}, {"b1", 2, false, {}}, {"b2", 4, true, {}}}};
+    view.boots[1].observed = wire::ObservedRows{3};
+    const auto times =
+        view.batch({now_us - 9 * hour_us, 10 * s, 10 * s + hour_us, now_us - hour_us});
+    CHECK(times[1].quality == TimeQuality::bounded);
+    CHECK_FALSE(times[1].assignment_us());
+    CHECK(times[1].earliest_us == start(now_us - 9 * hour_us) - 100'000);
+    CHECK(times[2].earliest_us == start(now_us - 8 * hour_us) - 560'000);
+    CHECK(times[1].latest_us == now_us - 2 * hour_us + 560'000);
+    CHECK(times[2].latest_us == now_us - hour_us + 100'000);
 }
 
 TEST_CASE("known times that contradict each other bound nothing") {
-    PourTime before = receipt_time(now_us);
-    before.quality = TimeQuality::exact;
-    before.corrected_us = now_us;
-    PourTime after = before;
-    after.corrected_us = now_us - hour_us;
-    PourTime between = receipt_time(now_us);
-    between.recorded_us = now_us;
-    bound_times({&before, &between, &after}, now_us);
-    CHECK(between.quality == TimeQuality::unknown);
+    const auto times = View{{{"b2", 1, true, {}}}}.batch({now_us, 10 * s, now_us - hour_us});
+    CHECK(times[1].quality == TimeQuality::unknown);
+    CHECK_FALSE(times[1].earliest_us);
+    CHECK(times[1].latest_us == now_us);
 }
 
-TEST_CASE("an unknown time is bounded by the pour that central has before the batch") {
-    PourTime early = receipt_time(now_us);
-    early.recorded_us = now_us - 1'000 * hour_us;
-    PourTime ahead = receipt_time(now_us);
-    ahead.recorded_us = now_us + hour_us;
-    bound_times({&early, &ahead}, now_us, now_us - 3 * hour_us);
-    CHECK(early.quality == TimeQuality::bounded);
-    CHECK(early.poured_us == now_us - 3 * hour_us);
-    CHECK(ahead.poured_us == now_us);
-    PourTime alone = receipt_time(now_us);
-    alone.recorded_us = now_us - 1'000 * hour_us;
-    bound_times({&alone}, now_us);
-    CHECK(alone.quality == TimeQuality::unknown);
+TEST_CASE("A measurement dates the observed rows of its boot, whatever the time server said") {
+    const std::int64_t now_ms = now_us / 1'000;
+    View view{{{"b1", 1, GENERATE(false, true), {}}, {"b2", 3, true, {}}}};
+    view.boots[0].exchange = wire::ClockExchange{-9 * hour_ms, 20, now_ms - hour_ms - 4'000};
+    view.boots[0].observed = wire::ObservedRows{1, {}, now_ms - hour_ms, now_ms + hour_ms};
+    view.boots[1].observed = wire::ObservedRows{2, {}, now_ms - hour_ms, now_ms};
+    const auto times = view.batch({now_us, now_us + hour_us});
+    CHECK(times[0].assignment_us() == start(now_us - 9 * hour_us));
+    CHECK(times[0].latest_us == start(now_us - 9 * hour_us) + 480'000);
+    CHECK(times[1].quality == TimeQuality::bounded);
+    CHECK(times[1].earliest_us > now_us - 8 * hour_us - 5 * s);
+    CHECK(times[1].latest_us == now_us - hour_us + 100'000);
+}
+
+TEST_CASE("The last minutes of an older agent's boot may belong to the next boot") {
+    const auto times =
+        View{{{"b1", 1, true, {}}}}.batch({now_us - 9 * hour_us, now_us - 8 * hour_us});
+    CHECK(times[0].quality == TimeQuality::exact);
+    CHECK(times[1].quality == TimeQuality::corrected);
+    CHECK(times[1].latest_us == now_us);
+}
+
+TEST_CASE("An older agent's request reveals a time server that is days off") {
+    const std::int64_t error_ms = GENERATE(72, -72) * hour_ms;
+    View view{{{"b2", 1, true, {}}}};
+    view.sample.utc_ms += error_ms;
+    CHECK(view.of(recorded(1, now_us + error_ms * 1'000)).assignment_us() == start(now_us));
+}
+
+TEST_CASE("A time server that was wrong in one boot isn't trusted in an unmeasured one") {
+    View view{{{"b1", 1, true, {}}, {"b2", 2, true, {}}}};
+    view.boots[0].observed = wire::ObservedRows{1};
+    view.boots[1].exchange = wire::ClockExchange{-hour_ms, 0, now_us / 1'000};
+    const auto time = view.of(recorded(1, now_us - hour_us));
+    CHECK(time.earliest_us == start(now_us - 2 * hour_us) - 100'000);
+    CHECK(time.latest_us == start(now_us - hour_us) + 100'000);
+}
+
+TEST_CASE("A step during a pour corrects its start_ts") {
+    const std::int64_t step_ms = GENERATE(1, -1) * hour_ms;
+    auto pour = recorded(5, now_us);
+    pour.start_us = start(now_us) - step_ms * 1'000;
+    CHECK(View{{{"b2", 1, true, {{4, step_ms}}}}}.of(pour).assignment_us() == start(now_us));
+}
+
+TEST_CASE("A row from before adoption is no older than its own time") {
+    auto pour = recorded(1, now_us - hour_us);
+    CHECK_FALSE(View{}.of(pour).earliest_us);
+    pour.legacy_status = "new";
+    CHECK(View{}.of(pour).earliest_us == start(now_us - hour_us) - 5 * s);
 }
 
 TEST_CASE("no correction leads to after the arrival of the batch") {

@@ -1,0 +1,20 @@
+// Finds the payer, keg and price that hold throughout each pour's interval (docs/pour-time.md).
+#pragma once
+
+#include <vector>
+
+#include "central/ingest/settle/facts.hpp"
+#include "central/ingest/settle/rows.hpp"
+
+namespace tapline::settle {
+
+/// Updates `found.facts` of the valid rows that have no decision yet. A row that is in doubt gets
+/// an obstacle and the facts of the best guess, so that its visit can be released. Only reads.
+void assign_rows(
+    pg::Session& session,
+    std::vector<SettleRow>& rows,
+    FoundFacts& found,
+    const DecideOptions& options
+);
+
+}  // namespace tapline::settle
