@@ -8,14 +8,16 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/compat.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/fleet/showing.hpp"
 #include "central/ingest/fleet/silence.hpp"
+#include "central/ingest/settle/ack_evidence.hpp"
+#include "central/ingest/settle/gaps.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/problems.hpp"
-#include "central/ingest/settle/statements.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -58,6 +60,12 @@ constexpr pg::Statement note_journal{
     "  AND oldest_unacked_revision IS NOT DISTINCT FROM $4::text THEN shape_since ELSE now() END,"
     " last_release = greatest(last_release, least($8::bigint, 9007199254740992))"
     " WHERE journal_id = $1::uuid"};
+
+// $2 the device's clock in milliseconds. now() is the start of the transaction, before any lock
+// wait.
+constexpr pg::Statement note_clock_offset{"hello_clock", R"sql(
+UPDATE tapline.controller SET clock_offset_ms = $2::bigint - (extract(epoch FROM now()) * 1000)::bigint WHERE name = $1::text
+)sql"};
 
 constexpr pg::Statement find_cursor{
     "hello_cursor",
@@ -122,6 +130,12 @@ void note_report(pg::Session& session, const wire::Hello& hello) {
     );
 }
 
+void note_clock(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
+    if (hello.clock.utc_ms > 0 && hello.clock.utc_ms <= wire::max_clock_ms) {
+        session.exec(note_clock_offset, controller, hello.clock.utc_ms);
+    }
+}
+
 bool forked(const wire::Hello& hello, const wire::HelloReply& reply) {
     const bool same_place = hello.acked_through == reply.cursor;
     return hello.max_seq < reply.cursor || (same_place && hello.acked_hash != reply.hash_at_cursor);
@@ -169,9 +183,8 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
     if (forked(hello, reply)) {
         return settle::problems::fork(reply.cursor);
     }
-    reply.released = pg::decode_all<wire::Released>(session.exec(
-        settle::sql::find_released, hello.journal_id, hello.epoch, hello.released_through
-    ));
+    reply.released =
+        settle::read_releases(session, hello.journal_id, hello.epoch, hello.released_through);
     const SystemClock clock;
     reply.server_utc_ms = clock.now_utc().time_since_epoch().count();
     return reply;
@@ -202,6 +215,13 @@ HelloOutcome hello(
         transaction.commit();
         return settle::problems::foreign_journal(hello.journal_id);
     }
+    const bool records_gaps = bar::has_charge_records(session);
+    if (records_gaps) {
+        note_clock(session, controller, hello);
+        settle::notice_gap(
+            session, {hello.journal_id, hello.epoch, hello.acked_through, hello.acked_before}
+        );
+    }
     auto refused = check_side(session, controller, hello);
     // What a side says that an operator didn't choose isn't the journal's state.
     if (!refused || refused->code != "epoch_closed") {
@@ -215,6 +235,9 @@ HelloOutcome hello(
     auto outcome =
         refused ? HelloOutcome(std::move(*refused)) : reply_to(session, hello, journals_per_s);
     if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
+        if (!records_gaps && hello.acked_through > reply->cursor) {
+            settle::log_gap(hello.journal_id, reply->cursor, hello.acked_through);
+        }
         reply->journal_minimum = std::move(compatible.journal_minimum);
         for (const auto row : session.exec(select_taps, controller)) {
             reply->taps.push_back(row.integer(0));

@@ -17,9 +17,9 @@ namespace tapline::fleet {
 using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
 
 /// Blocks: one short transaction. Registers a controller and a journal that are new, notes what the
-/// agent reports, and tells the cursor, releases and directives. controller: who the connection
-/// says it is. journals_per_s: as many are let in after an outage; 0: no limit. Throws Error{pg |
-/// unreachable}; saying hello again is always safe.
+/// agent reports, records a gap that it reveals, and tells the cursor, releases and directives.
+/// controller: who the connection says it is. journals_per_s: as many are let in after an outage;
+/// 0: no limit. Throws Error{pg | unreachable}; saying hello again is always safe.
 [[nodiscard]] HelloOutcome hello(
     pg::Session& session,
     const std::string& controller,

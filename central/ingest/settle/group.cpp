@@ -1,14 +1,19 @@
 #include "central/ingest/settle/group.hpp"
 
 #include <algorithm>
+#include <optional>
+#include <span>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/ack_evidence.hpp"
+#include "central/ingest/settle/batch_times.hpp"
 #include "central/ingest/settle/ladder.hpp"
 #include "central/ingest/settle/parts.hpp"
 #include "central/ingest/settle/problems.hpp"
+#include "central/ingest/settle/resend.hpp"
 #include "common/one_line.hpp"
 #include "common/system/clock.hpp"
 #include "common/test_pour.hpp"
@@ -19,11 +24,55 @@ namespace {
 
 constexpr std::string_view check_at_once_sql = "SET CONSTRAINTS ALL IMMEDIATE";
 
-std::vector<SettleRow> fresh_rows(const std::vector<Part>& parts) {
+/// What all rows of one transaction share.
+struct GroupContext {
+    bar::Chosen chosen;  ///< has no rules if there is no row to settle
+    Resends resends;
+};
+
+GroupContext read_group_context(pg::Session& session, const std::vector<Part>& parts) {
+    GroupContext context;
+    std::vector<std::string_view> journal_ids;
+    bool has_fresh_rows = false;
+    for (const Part& part : parts) {
+        if (!part.refused) {
+            journal_ids.emplace_back(part.batch->batch.journal_id);
+            has_fresh_rows = has_fresh_rows || part.first < part.batch->rows.size();
+        }
+    }
+    if (journal_ids.empty()) {
+        return context;
+    }
+    // A repeated batch is answered even while no rules fit.
+    if (has_fresh_rows) {
+        context.chosen = bar::choose_rules(session);
+    }
+    if (has_fresh_rows ? context.chosen.rules->has_charge_records
+                       : bar::has_charge_records(session)) {
+        context.resends = Resends(session, journal_ids);
+    }
+    return context;
+}
+
+void narrow_part_times(pg::Session& session, std::vector<Part>& parts, const bar::Chosen& chosen) {
+    for (Part& part : parts) {
+        if (!part.refused && part.first < part.batch->rows.size()) {
+            part.times = narrow_batch_times(session, *part.batch, part.first, &chosen);
+        }
+    }
+}
+
+SettleRow fresh_row(const Part& part, std::size_t index, Resends& resends) {
+    SettleRow row = row_of(part, index);
+    resends.prepare_row(row, part.batch->batch);
+    return row;
+}
+
+std::vector<SettleRow> fresh_rows(const std::vector<Part>& parts, Resends& resends) {
     std::vector<SettleRow> rows;
     for (const auto& part : parts) {
         for (std::size_t i = part.first; !part.refused && i < part.batch->rows.size(); ++i) {
-            rows.push_back(row_of(part, i));
+            rows.push_back(fresh_row(part, i, resends));
         }
     }
     return rows;
@@ -39,39 +88,47 @@ std::vector<Move> whole_moves(const std::vector<Part>& parts) {
     return moves;
 }
 
-void note_rejections(
-    const std::vector<SettleRow>& rows,
-    std::vector<Outcome>& outcomes,
-    const std::vector<Part>& parts
+/// `settled` holds the rows of this part that the transaction has decided.
+wire::Ack acknowledge(
+    pg::Session& session, const Part& part, std::span<const SettleRow> settled, Resends& resends
 ) {
-    std::size_t at = 0;
-    for (std::size_t p = 0; p < parts.size(); ++p) {
-        const auto& part = parts[p];
-        if (part.refused) {
-            continue;
-        }
-        auto& ack = std::get<wire::Ack>(outcomes[p]);
-        for (std::size_t i = part.first; i < part.batch->rows.size(); ++i, ++at) {
-            const auto* rejection = std::get_if<Rejection>(&*rows[at].decision);
-            // For the tap's program a test is over, like any pour that got through.
-            if (rejection != nullptr && rejection->code != test_pour_code) {
-                ack.quarantined.push_back({rows[at].raw->seq, rejection->code, rejection->detail});
-            }
+    wire::Ack ack = ack_of(session, part);
+    for (const SettleRow& row : settled) {
+        const auto* rejection = std::get_if<Rejection>(&*row.decision);
+        // For the tap's program a test is over, like any pour that got through.
+        if (rejection != nullptr && rejection->code != test_pour_code) {
+            ack.quarantined.push_back({row.raw->seq, rejection->code, rejection->detail});
         }
     }
+    if (EvidenceSigner* signer = resends.signer()) {
+        ack.evidence = sign_batch(session, *signer, *part.batch, settled);
+    }
+    return ack;
+}
+
+std::int64_t quarantine_rejected(
+    pg::Session& session, const std::vector<SettleRow>& rows, const GroupContext& context
+) {
+    const std::int64_t added = keep_rows(session, rows, &context.chosen);
+    context.resends.remember_waiting(session, rows);
+    return added;
 }
 
 /// Settles or keeps them; gives how many weren't here before.
 std::int64_t take_rows(
-    pg::Session& session, std::vector<SettleRow>& rows, const GroupOptions& options
+    pg::Session& session,
+    std::vector<SettleRow>& rows,
+    const GroupOptions& options,
+    const GroupContext& context
 ) {
     DecideOptions deciding;
     deciding.price_from_journal = options.price_from_journal;
-    settle_rows(session, rows, deciding);
+    deciding.guess_uncertain = options.guess_uncertain;
+    settle_rows(session, rows, deciding, &context.chosen);
     const auto charged = std::count_if(rows.begin(), rows.end(), [](const SettleRow& row) {
         return std::holds_alternative<Charge>(*row.decision);
     });
-    return charged + keep_rows(session, rows);
+    return charged + quarantine_rejected(session, rows, context);
 }
 
 void commit_taken(pg::Transaction& transaction, const GroupOptions& options, std::int64_t taken) {
@@ -96,23 +153,27 @@ void refuse_new_schema(pg::Session& session, const bar::Rules* rules) {
 }
 
 /// One row, undone alone and kept in quarantine when PostgreSQL refuses it. As take_rows.
-std::int64_t settle_alone(pg::Session& session, const SettleRow& row, const GroupOptions& options) {
-    const bar::Rules* rules = bar::choose_rules(session).rules;
+std::int64_t settle_alone(
+    pg::Session& session,
+    const SettleRow& row,
+    const GroupOptions& options,
+    const GroupContext& context
+) {
     std::vector<SettleRow> rows{row};
     try {
         pg::Savepoint savepoint(session);
-        const auto taken = take_rows(session, rows, options);
+        const auto taken = take_rows(session, rows, options, context);
         savepoint.release();
         return taken;
     } catch (const Error& error) {
         if (classify(error) != Fault::row) {
             throw;
         }
-        refuse_new_schema(session, rules);
+        refuse_new_schema(session, context.chosen.rules);
         const auto& name = error.sqlstate().empty() ? error.code() : error.sqlstate();
         rows[0].decision = Rejection{fmt::format("settle_error/{}", name), one_line(error.what())};
     }
-    return keep_rows(session, rows);
+    return quarantine_rejected(session, rows, context);
 }
 
 }  // namespace
@@ -124,20 +185,24 @@ std::vector<Outcome> settle_group(
     if (auto reason = begin_settling(session, options)) {
         return std::vector<Outcome>(batches.size(), problems::hold(*reason));
     }
-    const auto parts = place_batches(session, batches);
-    auto rows = fresh_rows(parts);
-    const auto taken = take_rows(session, rows, options);
+    auto parts = place_batches(session, batches);
+    GroupContext context = read_group_context(session, parts);
+    narrow_part_times(session, parts, context.chosen);
+    auto rows = fresh_rows(parts, context.resends);
+    const auto taken = take_rows(session, rows, options, context);
     move_cursors(session, whole_moves(parts));
     std::vector<Outcome> outcomes;
     outcomes.reserve(parts.size());
+    std::span<const SettleRow> rest = rows;
     for (const auto& part : parts) {
         if (part.refused) {
             outcomes.emplace_back(*part.refused);
         } else {
-            outcomes.emplace_back(ack_of(session, part));
+            const auto own = rest.first(part.batch->rows.size() - part.first);
+            rest = rest.subspan(own.size());
+            outcomes.emplace_back(acknowledge(session, part, own, context.resends));
         }
     }
-    note_rejections(rows, outcomes, parts);
     commit_taken(transaction, options, taken);
     return outcomes;
 }
@@ -153,21 +218,25 @@ Outcome settle_one_by_one(
             return problems::hold(*reason);
         }
         session.run(check_at_once_sql);
-        const auto parts = place_batches(session, {&batch});
+        auto parts = place_batches(session, {&batch});
         const auto& part = parts.front();
         if (part.refused) {
+            transaction.commit();
             return *part.refused;
         }
+        GroupContext context = read_group_context(session, parts);
+        narrow_part_times(session, parts, context.chosen);
         std::size_t next = part.first;
         if (next == batch.rows.size()) {
-            auto ack = ack_of(session, part);
+            auto ack = acknowledge(session, part, {}, context.resends);
             commit_settling(transaction);
             return ack;
         }
         const auto commit_at = clock.now_mono() + slow_commit_after;
         std::int64_t taken = 0;
         do {
-            taken += settle_alone(session, row_of(part, next), options);
+            taken +=
+                settle_alone(session, fresh_row(part, next, context.resends), options, context);
             ++next;
         } while (next < batch.rows.size() && clock.now_mono() < commit_at);
         move_cursors(session, {{&batch, next - 1}});

@@ -16,6 +16,7 @@ struct GroupOptions {
     std::chrono::milliseconds lock_timeout{300};
     bool price_from_journal = false;
     std::atomic<std::int64_t>* taken = nullptr;  ///< as in SettleOptions
+    bool guess_uncertain = false;
 };
 
 /// Settles all batches or none: outcomes in the batches' order, valid because COMMIT has returned.

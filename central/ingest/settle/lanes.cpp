@@ -32,6 +32,10 @@ constexpr std::size_t sample_slots = 200;
 constexpr std::size_t max_sampled_revisions = 100;
 constexpr std::size_t max_sample_bytes = 16 * 1024;
 
+GroupOptions group_options(const SettleOptions& options, std::chrono::milliseconds lock_wait) {
+    return {lock_wait, options.price_from_journal, options.taken, options.guess_uncertain};
+}
+
 void answer_all(const Jobs& jobs, const wire::Problem& problem) {
     for (const auto& job : jobs) {
         job->done(problem);
@@ -74,8 +78,9 @@ std::optional<Fault> attempt(const std::function<void()>& work, const std::strin
         return std::nullopt;
     } catch (const Error& error) {
         const auto fault = classify(error);
-        if (fault == Fault::row || fault == Fault::schema) {
-            // A constraint may be new, and other rules may know of it.
+        if (fault != Fault::wait) {
+            // A constraint may be new, or a downgrade or restore may have removed one of our
+            // tables.
             bar::forget_rules();
         }
         const auto& state = error.sqlstate();
@@ -148,8 +153,7 @@ bool FastWork::run(pg::Session& session, Jobs jobs) {
     if (jobs.empty()) {
         return true;
     }
-    const GroupOptions options{
-        options_.group_lock_timeout, options_.price_from_journal, options_.taken};
+    const GroupOptions options = group_options(options_, options_.group_lock_timeout);
     const auto fault = attempt(
         [&] {
             const auto outcomes = settle_group(session, batches_of(jobs), options);
@@ -175,7 +179,7 @@ bool FastWork::run(pg::Session& session, Jobs jobs) {
 }
 
 bool FastWork::run_each(pg::Session& session, Jobs jobs) {
-    const GroupOptions options{retry_lock_timeout, options_.price_from_journal, options_.taken};
+    const GroupOptions options = group_options(options_, retry_lock_timeout);
     for (std::size_t i = 0; i < jobs.size(); ++i) {
         auto& job = jobs[i];
         const auto fault = attempt(
@@ -211,8 +215,7 @@ Jobs SlowWork::take(std::deque<JobPtr>& queue) {
 bool SlowWork::run(pg::Session& session, Jobs jobs) {
     auto& job = *jobs.front();
     const auto what = "journal " + job.batch.batch.journal_id;
-    const GroupOptions options{
-        options_.slow_lock_timeout, options_.price_from_journal, options_.taken};
+    const GroupOptions options = group_options(options_, options_.slow_lock_timeout);
     std::optional<Fault> fault = Fault::row;
     if (!job.row_by_row) {
         fault =

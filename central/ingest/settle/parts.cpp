@@ -8,6 +8,9 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/ack_evidence.hpp"
+#include "central/ingest/settle/gaps.hpp"
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/shape_gate.hpp"
 #include "central/ingest/settle/statements.hpp"
@@ -58,9 +61,7 @@ void add_released(pg::Session& session, const Part& part, wire::Ack& ack) {
     if (part.cursor.last_release <= batch.released_through) {
         return;
     }
-    ack.released = pg::decode_all<wire::Released>(
-        session.exec(sql::find_released, batch.journal_id, batch.epoch, batch.released_through)
-    );
+    ack.released = read_releases(session, batch.journal_id, batch.epoch, batch.released_through);
 }
 
 /// Rows settled earlier: an agent that lost our answer asks what became of them.
@@ -98,34 +99,15 @@ std::optional<wire::Problem> check_behind(
     return kept.contains(batch.last_seq) ? std::nullopt : std::optional(problems::gap(cursor + 1));
 }
 
-/// An evening without a network comes in a batch of its own: the last time that is known is that of
-/// a pour which central has already.
-void bound_by_earlier(pg::Session& session, Part& part) {
-    const auto& rows = part.batch->rows;
-    const bool wanted = std::any_of(
-        rows.begin() + static_cast<std::ptrdiff_t>(part.first),
-        rows.end(),
-        [](const PreparedRow& row) {
-            return row.time.quality == TimeQuality::unknown && row.time.recorded_us;
-        }
-    );
-    if (!wanted) {
-        return;
-    }
+/// A batch reveals a gap if it starts past the cursor, or says that later rows were acknowledged.
+void look_for_gap(pg::Session& session, const Part& part) {
     const auto& batch = part.batch->batch;
-    const auto before =
-        session.exec(sql::find_time_before, batch.journal_id, batch.epoch, batch.first_seq);
-    if (before.empty()) {
-        return;
+    const AckClaim claim{batch.journal_id, batch.epoch, batch.first_seq - 1, batch.acked_before};
+    if (part.cursor.controller == part.batch->controller &&
+        std::max(claim.acked_through, claim.acked_before) > part.cursor.cursor &&
+        bar::has_charge_records(session)) {
+        notice_gap(session, claim);
     }
-    std::vector<PourTime*> times;
-    for (const auto& row : rows) {
-        part.times.push_back(row.time);
-    }
-    for (auto& time : part.times) {
-        times.push_back(&time);
-    }
-    bound_times(times, part.batch->received_us, before[0].integer(0));
 }
 
 }  // namespace
@@ -153,6 +135,7 @@ std::vector<Part> place_batches(pg::Session& session, const std::vector<const Pr
         if (found != cursors.end()) {
             cursor = found->second;
             part.cursor = found->second;
+            look_for_gap(session, part);
         }
         auto placed = position(*batch, cursor);
         if (auto* problem = std::get_if<wire::Problem>(&placed)) {
@@ -165,11 +148,6 @@ std::vector<Part> place_batches(pg::Session& session, const std::vector<const Pr
         }
     }
     judge_shapes(session, parts);
-    for (auto& part : parts) {
-        if (!part.refused) {
-            bound_by_earlier(session, part);
-        }
-    }
     return parts;
 }
 

@@ -1,4 +1,5 @@
-// The steps of a settling transaction that group and one-by-one share. Private to central/ingest/settle.
+// The steps of a settling transaction that group and one-by-one share. Private to
+// central/ingest/settle.
 #pragma once
 
 #include <cstddef>
@@ -35,7 +36,8 @@ struct Move {
     pg::Session& session, const GroupOptions& options
 );
 
-/// Locks the cursors, in journal order, and tells for each batch where it stands.
+/// Locks the cursors, in journal order, and tells for each batch where it stands. It records
+/// any gap that a batch reveals, so commit even if all batches are refused.
 [[nodiscard]] std::vector<Part> place_batches(
     pg::Session& session, const std::vector<const Prepared*>& batches
 );

@@ -27,6 +27,7 @@ struct SettleOptions {
     std::int64_t max_group_rows = 4'000;
     std::size_t max_queue = 1'000;    ///< batches waiting; one more gets 503 `overloaded`
     bool price_from_journal = false;  ///< settle.price = "journal": charge price_cents
+    bool guess_uncertain = false;     ///< settle.uncertain_pours = "guess"
     /// Unless nullptr, grows with each COMMIT by the pours that weren't at central before, whoever
     /// else brings them meanwhile. Outlives the settler.
     std::atomic<std::int64_t>* taken = nullptr;

@@ -1,0 +1,91 @@
+// A gap is a period whose writes the database has lost in a restore or an asynchronous failover.
+// Devices resend its pours, but people must enter its top-ups, card handovers and corrections
+// again. Unless noted otherwise, these functions need the tables of t0012_gaps.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "common/pour.hpp"
+
+namespace tapline::settle {
+
+inline constexpr std::int64_t max_listed_gaps = 100;
+
+/// Times are ISO 8601 in UTC. The period may be longer than the real loss.
+struct Gap {
+    std::int64_t id = 0;
+    std::string cause;  ///< "restore" if the restore recorded it, "device" if a device revealed it
+    std::string lost_from;
+    std::string lost_until;
+    std::string noticed_at;
+    std::optional<std::string> seen_by;
+    std::optional<std::string> seen_at;
+    std::int64_t journals = 0;          ///< that have reported missing rows so far
+    std::int64_t missing_rows = 0;      ///< acknowledged rows that the database lacked
+    std::int64_t outstanding_rows = 0;  ///< those of them that haven't been resent yet
+};
+
+enum class GapFilter { unseen, all };
+
+/// Returns the newest max_listed_gaps, newest first. Rollbacks aren't listed, because they report
+/// their own losses.
+[[nodiscard]] std::vector<Gap> list_gaps(pg::Session& session, GapFilter filter);
+
+/// Says in two sentences when the gap was and what may be missing.
+[[nodiscard]] std::string describe_gap(const Gap& gap);
+
+/// Records that `who` has entered the lost data again, so later pours are no longer flagged.
+/// Returns false if the gap was marked already. Throws Error{usage, "unknown_gap"}.
+bool mark_gap_seen(pg::Session& session, std::int64_t id, const std::string& who);
+
+/// A charge that may be wrong because of a gap.
+struct GapPour {
+    std::string journal_id;
+    std::int64_t epoch = 0;
+    Seq seq = 0;
+    std::string pour_id;
+    std::string guest_id;
+    std::int64_t amount_cents = 0;
+    bool resent = false;
+    bool flagged = false;  ///< false if it was settled before central knew of the gap
+};
+
+struct GapPours {
+    std::int64_t total = 0;
+    std::vector<GapPour> first;  ///< at most `limit`, in the order of settling
+};
+
+/// Returns the receipts with flag_history_lost since the gap began, and those that would have that
+/// flag if the gap had been known when they were settled.
+[[nodiscard]] GapPours list_gap_pours(pg::Session& session, std::int64_t id, std::int64_t limit);
+
+/// What a hello or a batch says about earlier acks.
+struct AckClaim {
+    std::string journal_id;
+    std::int64_t epoch = 0;
+    Seq acked_through = 0;  ///< in this epoch
+    Seq acked_before = 0;   ///< in any epoch
+};
+
+/// Records and logs a gap if the claim is past the journal's cursor. It is safe to repeat. Call it
+/// in a transaction, before the journal's last contact is updated: the gap begins at that time.
+void notice_gap(pg::Session& session, const AckClaim& claim);
+
+/// Only logs, for a database that can't record gaps.
+void log_gap(const std::string& journal_id, Seq cursor, Seq acked_through);
+
+/// Records a gap from `backup_taken_at` (ISO 8601) until now, in a transaction of its own. Returns
+/// false, and does nothing, if the database is older than t0012_gaps.
+bool record_restore(pg::Session& restored, const std::string& backup_taken_at);
+
+/// Tells the restored database of a rollback which rows devices will resend, so that they open no
+/// gap. With `charge_again`, their evidence is ignored. It also copies the gaps of `failed`. Call
+/// it after the cursors are carried over; it is safe to repeat, and does nothing if `restored` is
+/// older than t0012_gaps.
+void expect_resends(pg::Session& failed, pg::Session& restored, bool charge_again);
+
+}  // namespace tapline::settle

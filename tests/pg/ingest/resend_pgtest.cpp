@@ -1,0 +1,358 @@
+// After a restore, a pour is charged as it was the first time, waits, or is shown.
+#include <chrono>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include <catch2/catch.hpp>
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/epochs.hpp"
+#include "central/ingest/settle/gaps.hpp"
+#include "central/ingest/settle/group.hpp"
+#include "central/ingest/settle/quarantine.hpp"
+#include "common/error.hpp"
+#include "common/system/clock.hpp"
+#include "tests/pg/ingest/bar.hpp"
+#include "tests/pg/ingest/later_bar.hpp"
+#include "tests/support/pg_cluster.hpp"
+
+namespace tapline::test {
+
+namespace {
+
+/// In the backup, guest 1 has the card and keg 1 is on the tap. The lost pour is a litre at 14.00
+/// for guest 2 from keg 2.
+struct RestoreFixture {
+    TestDatabase live;
+    TestDatabase backup{TestDatabase::Schema::empty};
+    pg::Session session = live.connect();
+    Bar bar{session};
+    FakeJournal journal{1};
+    FakeJournal other{2, "tap-2"};
+    settle::OperatorWord anna{"anna", "entered again"};
+
+    RestoreFixture() {
+        furnish(bar);
+        journal.hello(session);
+        other.hello(session);
+        session.run("UPDATE tapline.journal SET reported_at = now() - interval '3 hours'");
+    }
+
+    void copy(const TestDatabase& from, const TestDatabase& to) {
+        session = PgCluster::shared().connect("postgres");
+        session.run(fmt::format("DROP DATABASE {} WITH (FORCE)", to.name()));
+        session.run(create_database(to.name(), from.name()));
+        session = live.connect();
+        tapline::bar::forget_rules();
+    }
+
+    void take_backup() { copy(live, backup); }
+
+    void restore() { copy(backup, live); }
+
+    void add_guest_and_keg() {
+        bar.guest(2, 10'000);
+        bar.keg(2, 50'000, 1'400);
+    }
+
+    /// Without its history, the change applies to pours of any time.
+    void hand_over() {
+        session.query("UPDATE cards SET guest_id = $1::uuid", guest_id(2));
+        session.query("UPDATE taps SET keg_id = $1::uuid", keg_id(2));
+        session.run("DELETE FROM tapline.card_guest_history; DELETE FROM tapline.tap_keg_history");
+    }
+
+    static wire::Batch add_pour(FakeJournal& to, int minutes_ago, const char* card = "8c5efc0c") {
+        const auto seq = static_cast<Seq>(to.rows().size()) + 1;
+        RawPour row = pour(seq, fmt::format("{}-{}", to.controller(), seq), 1'000);
+        const auto time = system_clock().now_utc() - std::chrono::minutes(minutes_ago);
+        set(row, "recorded_at", Text{format_utc(time)});
+        set(row, "card_uid", Text{card});
+        set(row, "price_cents", std::monostate{});
+        to.add(std::move(row));
+        return to.batch(seq, seq);
+    }
+
+    settle::Outcome deliver(const wire::Batch& batch, bool row_by_row = false) {
+        const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
+        const FakeJournal& sender = batch.journal_id == journal.id() ? journal : other;
+        const auto prepared =
+            std::get<settle::Prepared>(settle::prepare(sender.controller(), batch, now.count()));
+        return row_by_row ? settle::settle_one_by_one(session, prepared, {})
+                          : settle::settle_group(session, {&prepared}, {}).front();
+    }
+
+    /// Returns the batch as an agent would resend it after this ack.
+    wire::Batch acknowledged(wire::Batch batch) {
+        batch.evidence = ack(deliver(batch)).evidence;
+        batch.acked_before = batch.last_seq;
+        return batch;
+    }
+
+    wire::Batch pour_after_backup() {
+        add_guest_and_keg();
+        take_backup();
+        hand_over();
+        return acknowledged(add_pour(journal, 60));
+    }
+
+    wire::HelloReply say_hello(const FakeJournal& from, Seq acked) {
+        wire::Hello message = from.hello_message();
+        message.acked_through = acked;
+        message.acked_hash = from.hash_at(acked);
+        return std::get<wire::HelloReply>(fleet::hello(session, from.controller(), message));
+    }
+
+    std::string flags(const FakeJournal& of, Seq seq = 1) {
+        return bar.text(fmt::format(
+            "SELECT tapline.flag_names(flags) FROM tapline.receipt"
+            " WHERE journal_id = '{}' AND seq = {}",
+            of.id(),
+            seq
+        ));
+    }
+
+    std::vector<settle::Gap> gaps() {
+        return settle::list_gaps(session, settle::GapFilter::unseen);
+    }
+
+    std::int64_t waiting_id() { return bar.number("SELECT quarantine_id FROM tapline.quarantine"); }
+
+    settle::MoveResult retry() { return settle::retry_quarantined(session, waiting_id(), anna); }
+
+    void check_first_charge() {
+        CHECK(bar.balance_cents(1) == 10'000);
+        CHECK(bar.balance_cents(2) == 8'600);
+        CHECK(bar.keg_volume_ml(1) == 50'000);
+        CHECK(bar.keg_volume_ml(2) == 49'000);
+    }
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(RestoreFixture, "A pour keeps its charge through two restores", "[resend]") {
+    wire::Batch batch = pour_after_backup();
+    CHECK(flags(journal) == "{}");
+    CHECK(gaps().empty());
+    for (const bool row_by_row : {true, false}) {
+        restore();
+        session.run("UPDATE beverages SET sell_price_per_liter = 1");
+        session.run("DELETE FROM tapline.price_history");
+        batch.evidence = ack(deliver(batch, row_by_row)).evidence;
+        check_first_charge();
+        CHECK(flags(journal) == "{resent}");
+        REQUIRE(gaps().size() == 1);
+        CHECK(settle::list_gap_pours(session, gaps()[0].id, 10).total == 0);
+    }
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A repeated ack carries the same evidence", "[resend]") {
+    const wire::Batch first = acknowledged(add_pour(journal, 60));
+    add_pour(journal, 59);
+    const auto again = ack(deliver(journal.all())).evidence;
+    REQUIRE(again.size() == 2);
+    CHECK(again[0] == first.evidence.at(0));
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A resent pour waits for its guest and keg", "[resend]") {
+    take_backup();
+    add_guest_and_keg();
+    hand_over();
+    const wire::Batch batch = acknowledged(add_pour(journal, 60));
+    restore();
+    CHECK(ack(deliver(batch)).quarantined.at(0).code == "unknown_guest");
+    SECTION("under their old keys") {
+        bar.guest(2, 10'000);
+        CHECK(retry().code == "unknown_keg");
+        bar.keg(2, 50'000, 100);
+        CHECK(retry().outcome == "settled");
+        check_first_charge();
+        CHECK(flags(journal) == "{resent}");
+    }
+    SECTION("under new keys") {
+        bar.guest(3, 10'000);
+        bar.keg(3, 50'000, 100);
+        settle::Override instead;
+        instead.given.guest_id = guest_id(3);
+        instead.keg_id = keg_id(3);
+        settle::resolve_quarantined(session, waiting_id(), instead, anna);
+        CHECK(bar.balance_cents(3) == 8'600);
+        CHECK(bar.keg_volume_ml(3) == 49'000);
+    }
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A resent pour waits until its visit is reopened", "[resend]") {
+    add_guest_and_keg();
+    raise_bar(session, "0016");
+    LaterBar later(session);
+    later.visit(1, 1, "8c5efc0c", "2026-01-01");
+    take_backup();
+    session.run("UPDATE visits SET status = 'closed', closed_at = '2026-01-02'");
+    later.visit(2, 2, "8c5efc0c", "2026-01-03");
+    const wire::Batch batch = acknowledged(add_pour(journal, 60));
+    restore();
+    CHECK(ack(deliver(batch)).quarantined.at(0).code == "unknown_visit");
+    session.run("UPDATE visits SET status = 'closed', closed_at = now()");
+    later.visit(3, 2, "8c5efc0c", "now");
+    CHECK(retry().outcome == "settled");
+    CHECK(bar.balance_cents(2) == 9'550);
+    CHECK(bar.text("SELECT visit_id FROM pours") == visit_id(3));
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A resolved pour gets evidence with its release", "[resend]") {
+    add_guest_and_keg();
+    bar.card("ffffffff", std::nullopt);
+    take_backup();
+    wire::Batch batch = acknowledged(add_pour(journal, 60, "ffffffff"));
+    CHECK(batch.evidence.empty());
+    settle::Override instead;
+    instead.given.guest_id = guest_id(2);
+    instead.keg_id = keg_id(2);
+    instead.volume_ml = GENERATE(1'000, 500);
+    settle::resolve_quarantined(session, waiting_id(), instead, anna);
+    batch.evidence = {{1, say_hello(journal, 1).released.at(0).evidence}};
+    restore();
+    deliver(batch);
+    if (instead.volume_ml == 500) {
+        CHECK(bar.quarantined_code() == "first_volume_differs");
+        CHECK(retry().code == "first_volume_differs");
+        settle::resolve_quarantined(session, waiting_id(), {}, anna);
+    }
+    check_first_charge();
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A resent pour without valid evidence is listed", "[resend]") {
+    wire::Batch batch = pour_after_backup();
+    restore();
+    say_hello(journal, 1);
+    CHECK(gaps().at(0).outstanding_rows == 1);
+    SECTION("from an older agent") {
+        batch = journal.all();
+    }
+    SECTION("after a backup that was older than the key") {
+        session.run("UPDATE tapline.evidence_key SET secret = sha256(secret)");
+    }
+    batch = acknowledged(batch);
+    CHECK(flags(journal) == "{resent,history_lost}");
+    CHECK(gaps().at(0).missing_rows == 1);
+    CHECK(gaps().at(0).outstanding_rows == 0);
+    CHECK(settle::list_gap_pours(session, gaps().at(0).id, 0).total == 1);
+    restore();
+    deliver(batch);
+    CHECK(flags(journal) == "{resent,history_lost}");
+}
+
+TEST_CASE_METHOD(RestoreFixture, "Pours are flagged from a gap's start to its mark", "[resend]") {
+    REQUIRE(settle::record_restore(session, bar.text("SELECT now() - interval '2 hours'")));
+    deliver(add_pour(journal, 150));
+    deliver(add_pour(journal, 90));
+    const std::int64_t id = gaps().at(0).id;
+    CHECK(settle::mark_gap_seen(session, id, "anna"));
+    CHECK_FALSE(settle::mark_gap_seen(session, id, "boris"));
+    CHECK_THROWS_AS(settle::mark_gap_seen(session, id + 1, "anna"), Error);
+    session.run("UPDATE tapline.gap SET seen_at = now() - interval '30 minutes'");
+    deliver(add_pour(journal, 45));
+    deliver(add_pour(journal, 15));
+    CHECK(flags(journal, 1) == "{}");
+    CHECK(flags(journal, 2) == "{history_lost}");
+    CHECK(flags(journal, 3) == "{history_lost}");
+    CHECK(flags(journal, 4) == "{}");
+    CHECK(gaps().empty());
+    const auto listed = settle::list_gap_pours(session, id, 1);
+    CHECK(listed.total == 2);
+    CHECK(listed.first.size() == 1);
+}
+
+TEST_CASE_METHOD(
+    RestoreFixture, "A pour that came before the gap was known is listed", "[resend]"
+) {
+    pour_after_backup();
+    restore();
+    deliver(add_pour(other, 50));
+    CHECK(gaps().empty());
+    CHECK(problem(deliver(add_pour(journal, 1))).code == "gap");
+    const auto listed = settle::list_gap_pours(session, gaps().at(0).id, 10).first;
+    REQUIRE(listed.size() == 1);
+    CHECK(listed[0].journal_id == other.id());
+    CHECK_FALSE(listed[0].flagged);
+}
+
+TEST_CASE_METHOD(RestoreFixture, "Devices that report the same loss share one gap", "[resend]") {
+    add_pour(journal, 60);
+    add_pour(other, 60);
+    say_hello(journal, 1);
+    const settle::Gap first = gaps().at(0);
+    const bool marked = GENERATE(false, true);
+    if (marked) {
+        settle::mark_gap_seen(session, first.id, "anna");
+    }
+    say_hello(journal, 1);
+    say_hello(other, 1);
+    const auto all = settle::list_gaps(session, settle::GapFilter::all);
+    REQUIRE(all.size() == 1);
+    CHECK(all[0].journals == 2);
+    CHECK(all[0].lost_from == first.lost_from);
+    // A later loss needs attention again.
+    add_pour(journal, 1);
+    say_hello(journal, 2);
+    REQUIRE(gaps().size() == 1);
+    CHECK(gaps()[0].id == first.id + (marked ? 1 : 0));
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A new epoch that starts low is no gap", "[resend]") {
+    wire::Batch batch = acknowledged(add_pour(journal, 60));
+    wire::EpochRequest request;
+    request.reason = "salvage";
+    const auto granted = fleet::ask_epoch(session, "tap-1", journal.id(), request);
+    REQUIRE(std::get<wire::EpochGrant>(granted).cursor == 0);
+    batch.epoch = std::get<wire::EpochGrant>(granted).epoch;
+    CHECK(ack(deliver(batch)).evidence == batch.evidence);
+    CHECK(bar.balance_cents(1) == 9'550);
+    CHECK(gaps().empty());
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A rollback opens no gap and may charge again", "[resend]") {
+    const bool charge_again = GENERATE(false, true);
+    const wire::Batch batch = pour_after_backup();
+    session.run("INSERT INTO tapline.gap (lost_from, seen_at) VALUES ('2026-01-01', '2026-01-02')");
+    {
+        pg::Session restored = backup.connect();
+        settle::expect_resends(session, restored, charge_again);
+        settle::expect_resends(session, restored, charge_again);
+    }
+    restore();
+    say_hello(journal, 1);
+    deliver(batch);
+    CHECK(bar.balance_cents(1) == (charge_again ? 9'550 : 10'000));
+    CHECK(bar.balance_cents(2) == (charge_again ? 10'000 : 8'600));
+    CHECK(flags(journal) == "{resent}");
+    CHECK(gaps().empty());
+    CHECK(settle::list_gaps(session, settle::GapFilter::all).size() == 1);
+}
+
+TEST_CASE_METHOD(RestoreFixture, "Only the newest gaps are listed", "[resend]") {
+    session.query(
+        "INSERT INTO tapline.gap (lost_from) SELECT now() FROM generate_series(0, $1::int)",
+        settle::max_listed_gaps
+    );
+    CHECK(std::ssize(gaps()) == settle::max_listed_gaps);
+    CHECK(gaps().back().id == 2);
+}
+
+TEST_CASE_METHOD(RestoreFixture, "A hello stores the device's clock offset", "[resend]") {
+    wire::Hello message = journal.hello_message();
+    const auto ahead = system_clock().now_utc() + std::chrono::hours(3);
+    for (const std::int64_t utc_ms : {ahead.time_since_epoch().count(), INT64_MIN}) {
+        message.clock.utc_ms = utc_ms;
+        REQUIRE(std::holds_alternative<wire::HelloReply>(fleet::hello(session, "tap-1", message)));
+        CHECK(
+            bar.number("SELECT round(max(clock_offset_ms) / 3.6e6) FROM tapline.controller") == 3
+        );
+    }
+}
+
+}  // namespace tapline::test
