@@ -84,6 +84,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
         place_of_flag(context, flags.listen, "listen")
     );
     options.price_from_journal = settings.price_from_journal;
+    options.guess_uncertain = settings.guess_uncertain;
     options.routes.heartbeat = std::chrono::seconds(settings.heartbeat_s);
     options.routes.pace.per_second = settings.journals_per_s;
     options.routes.pace.session =

@@ -205,6 +205,7 @@ void serve(const ServeOptions& options) {
         settle::SettleOptions settle_options;
         settle_options.database_url = url;
         settle_options.price_from_journal = options.price_from_journal;
+        settle_options.guess_uncertain = options.guess_uncertain;
         settle::Settler settler(settle_options);
         {
             gateway::PgBackendOptions backend_options;

@@ -44,6 +44,7 @@ struct ServeOptions {
     std::string database_url;                       ///< empty with `embedded`
     std::optional<std::filesystem::path> embedded;  ///< directory of a private PostgreSQL
     bool price_from_journal = false;
+    bool guess_uncertain = false;
     std::optional<TlsOptions> tls;  ///< read again on SIGHUP
     gateway::RouteRules routes;
     gateway::ServerLimits limits;

@@ -142,11 +142,12 @@ std::vector<Replayed> replay_samples(pg::Session& copy) {
         if (const auto* problem = std::get_if<wire::Problem>(&prepared)) {
             replayed.refused = problem->code;
         } else {
+            settle::GroupOptions options{std::chrono::milliseconds(5'000)};
+            // Samples have no trusted time, and one that waited wouldn't exercise the rules.
+            options.guess_uncertain = true;
             take(
                 replayed,
-                settle::settle_one_by_one(
-                    copy, std::get<settle::Prepared>(prepared), {std::chrono::milliseconds(5'000)}
-                )
+                settle::settle_one_by_one(copy, std::get<settle::Prepared>(prepared), options)
             );
         }
         if (replayed.refused.empty()) {
