@@ -257,10 +257,11 @@ class Runbooks(AtTerminal):
         stage.add_tap(journal, 1, count=50, rate=500).run()
         wait_until(lambda: stage.settled() == 100, 90, "pours after it")
         stage.cluster.rows("DROP DATABASE bar WITH (FORCE)", database="postgres")
-        self.follow()
+        self.assertIn("may be missing", self.follow())
         stage.finish_taps()
         stage.wait_quiet(180)
         self.assertTrue(stage.compare()["ok"])
+        self.assertEqual(len(stage.cluster.rows("SELECT seq FROM tapline.receipt WHERE basis = 'first_charge'")), 50)
 
     @follows("restore.md")
     @begins_with(two_steps_are_approved)
