@@ -69,7 +69,7 @@ void print_import(const offline::ImportResult& result, bool dry_run) {
     if (!result.quarantined.empty()) {
         std::cout
             << "Review the pours in quarantine: `tapline-central quarantine list`, then `show`,\n"
-               "`retry`, `resolve` or `dismiss`.\n";
+               "`retry`, `resolve` or `write-off`.\n";
     }
     if (dry_run) {
         std::cout << "Nothing was changed.\n";
@@ -84,6 +84,7 @@ void run_import(const Context& context, const ImportFlags& flags) {
     options.controller = flags.controller;
     options.who = operator_name();
     options.price_from_journal = settings.price_from_journal;
+    options.guess_uncertain = settings.guess_uncertain;
     options.dry_run = flags.dry_run;
     check_before_import(options.database_url);
     const auto result = offline::import_pours(flags.file, options);

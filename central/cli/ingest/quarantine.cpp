@@ -1,23 +1,30 @@
-// quarantine list | show | retry | resolve | dismiss: pours that wait for a person.
+// quarantine list | show | retry | resolve | write-off | dismiss: pours that wait for a person.
 #include "central/ingest/settle/quarantine.hpp"
 
 #include <iostream>
 #include <memory>
 
+#include <unistd.h>
+
 #include <fmt/format.h>
 
+#include "central/cli/ingest/quarantine_output.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/pours/input.hpp"
+#include "central/ingest/pours/names.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/pour.hpp"
-#include "common/text_table.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -36,8 +43,10 @@ struct QuarantineOptions {
     bool dismissed = false;
     std::string reason;
     settle::Override instead;
-    std::int64_t tap_id = 0;
-    std::int64_t volume_ml = -1;
+    std::string guest;
+    std::optional<std::string> price;
+    std::optional<std::int64_t> candidate;
+    bool dry_run = false;
 };
 
 settle::OperatorWord word_of(const Context& context, const QuarantineOptions& options) {
@@ -45,63 +54,8 @@ settle::OperatorWord word_of(const Context& context, const QuarantineOptions& op
     word.who = operator_name();
     word.reason = printable(options.reason, 1'000);
     word.price_from_journal = context.settings().price_from_journal;
+    word.guess_uncertain = context.settings().guess_uncertain;
     return word;
-}
-
-Json item_json(const settle::QuarantineItem& item) {
-    auto raw = try_parse_json<Json>(item.raw);
-    Json json{
-        {"id", item.id},
-        {"controller", item.controller},
-        {"journal_id", item.journal_id},
-        {"epoch", item.epoch},
-        {"seq", item.seq},
-        {"revision", item.revision},
-        {"code", item.code},
-        {"detail", item.detail},
-        {"state", item.state},
-        {"client_tx_id", item.client_tx_id},
-        {"created_at", item.created_at},
-    };
-    json["row"] = raw.is_discarded() ? Json(nullptr) : std::move(raw);
-    return json;
-}
-
-Json result_json(const settle::MoveResult& result) {
-    Json json{{"id", result.id}, {"outcome", result.outcome}};
-    if (!result.code.empty()) {
-        json["code"] = result.code;
-        json["detail"] = result.detail;
-    }
-    if (!result.pour_id.empty()) {
-        json["pour_id"] = result.pour_id;
-    }
-    return json;
-}
-
-std::string result_line(const settle::MoveResult& result) {
-    if (result.outcome == "waiting") {
-        return fmt::format(
-            "{}: still waiting, {}: {}{}",
-            result.id,
-            result.code,
-            result.detail,
-            result.code.starts_with("volume_")
-                ? "; give the volume poured with `resolve --volume ML`"
-                : ""
-        );
-    }
-    if (result.outcome == "duplicate") {
-        return fmt::format(
-            "{}: the table pours already has this pour ({}), so nobody was charged",
-            result.id,
-            result.pour_id
-        );
-    }
-    if (result.outcome == "settled" && !result.pour_id.empty()) {
-        return fmt::format("{}: settled as {}", result.id, result.pour_id);
-    }
-    return fmt::format("{}: {}", result.id, result.outcome);
 }
 
 pg::Session connect(const Context& context) {
@@ -122,7 +76,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
     if (context.json) {
         auto json = Json::array();
         for (const auto& item : items) {
-            json.push_back(item_json(item));
+            json.push_back(quarantine_item_json(item));
         }
         std::cout << json_text(Json{{"quarantine", json}}) << '\n';
         return;
@@ -131,18 +85,7 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
         std::cout << "No pours are waiting.\n";
         return;
     }
-    const TextTable table(
-        {{"ID", 8, TextTable::right, 2},
-         {"CODE", 26},
-         {"CONTROLLER", 16},
-         {"SEQ", 8, TextTable::right, 2},
-         {"DETAIL"}}
-    );
-    std::cout << table.header();
-    for (const auto& item : items) {
-        const std::string detail = printable(item.detail, 100);
-        std::cout << table.row(item.id, item.code, item.controller, item.seq, detail);
-    }
+    std::cout << QuarantinePrinter(session, word_of(context, options)).list_text(items);
     if (static_cast<std::int64_t>(items.size()) == options.limit) {
         std::cout << fmt::format("(the newest {}; --limit N shows more)\n", options.limit);
     }
@@ -151,35 +94,36 @@ void list_waiting(const Context& context, const QuarantineOptions& options) {
 void show_waiting(const Context& context, const QuarantineOptions& options) {
     pg::Session session = connect(context);
     const auto item = settle::find_quarantined(session, options.id);
-    const auto decisions = settle::decisions_on(session, options.id);
-    auto json = item_json(item);
-    json["decisions"] = Json::array();
-    for (const auto& past : decisions) {
-        json["decisions"].push_back(
-            {{"at", past.decided_at},
-             {"who", past.who},
-             {"action", past.action},
-             {"reason", past.reason},
-             {"outcome", past.outcome}}
-        );
-    }
+    const Json json = QuarantinePrinter(session, word_of(context, options)).details_json(item);
     // One layout for people and one for programs; the row itself is JSON in both.
     std::cout << json_text(json, context.json ? -1 : 2) << '\n';
 }
 
 /// Exit code 5 tells that pours still wait.
-void print_results(Context& context, const std::vector<settle::MoveResult>& results) {
+void print_results(
+    Context& context,
+    pg::Session& session,
+    const std::vector<settle::MoveResult>& results,
+    bool is_preview = false
+) {
+    const QuarantinePrinter printer(session, {});
     auto json = Json::array();
     std::size_t waiting = 0;
     for (const auto& result : results) {
         waiting += result.outcome == "waiting" ? 1U : 0U;
-        json.push_back(result_json(result));
+        json.push_back(QuarantinePrinter::result_json(result));
         if (!context.json) {
-            std::cout << result_line(result) << '\n';
+            std::cout << printer.result_text(result, is_preview);
         }
     }
     if (context.json) {
-        std::cout << json_text(Json{{"results", json}, {"waiting", waiting}}) << '\n';
+        Json answer{{"results", json}, {"waiting", waiting}};
+        if (is_preview) {
+            answer["dry_run"] = true;
+        }
+        std::cout << json_text(answer) << '\n';
+    } else if (is_preview) {
+        std::cout << "Nothing was changed.\n";
     } else if (results.empty()) {
         std::cout << "No pours are waiting.\n";
     }
@@ -201,7 +145,7 @@ void retry(Context& context, const QuarantineOptions& options) {
     pg::Session session = connect(context);
     const auto word = word_of(context, options);
     if (!many) {
-        print_results(context, {settle::retry_quarantined(session, options.id, word)});
+        print_results(context, session, {settle::retry_quarantined(session, options.id, word)});
         return;
     }
     std::vector<settle::MoveResult> results;
@@ -211,18 +155,33 @@ void retry(Context& context, const QuarantineOptions& options) {
     settle::retry_all(session, filter, word, [&results](const settle::MoveResult& result) {
         results.push_back(result);
     });
-    print_results(context, results);
+    print_results(context, session, results);
 }
 
-void resolve(Context& context, const QuarantineOptions& options) {
+/// Text that matches no name is passed on as a key, which settling looks up.
+std::string payer_key(pg::Session& session, const std::string& key_or_name) {
+    const auto guests = pours::find_guests(session, *bar::choose_rules(session).rules, key_or_name);
+    if (guests.size() <= 1) {
+        return guests.empty() ? key_or_name : guests.begin()->first;
+    }
+    std::vector<std::string> choices;
+    for (const auto& [key, name] : guests) {
+        choices.push_back(fmt::format("{} ({})", name, key));
+    }
+    throw Error(
+        ErrorKind::usage,
+        "ambiguous_guest",
+        fmt::format(
+            "{} guests have that name: {}", guests.size(), printable(joined(choices), 1'000)
+        ),
+        "give the guest's key"
+    );
+}
+
+settle::Override override_of(
+    pg::Session& session, const QuarantineOptions& options, const settle::OperatorWord& word
+) {
     auto instead = options.instead;
-    if (options.tap_id != 0) {
-        instead.tap_id = options.tap_id;
-    }
-    if (options.volume_ml >= 0) {
-        instead.volume_ml = options.volume_ml;
-    }
-    pg::Session session = connect(context);
     const bool is_key =
         instead.keg_id.empty() || is_uuid(instead.keg_id) || revision::has_own_tables(session);
     if (!is_key) {
@@ -233,14 +192,107 @@ void resolve(Context& context, const QuarantineOptions& options) {
             "use a keg_id from the kegs table"
         );
     }
+    if (!options.guest.empty()) {
+        instead.given.guest_id = payer_key(session, options.guest);
+    }
+    if (options.price) {
+        instead.given.price_cents_per_liter = pours::parse_cents(*options.price);
+    }
+    // Resolving explains why a pour no longer waits.
+    if (!options.candidate || settle::find_quarantined(session, options.id).state != "waiting") {
+        return instead;
+    }
+    const auto candidates = settle::candidates_of(session, options.id, word, instead);
+    if (*options.candidate > std::ssize(candidates)) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_candidate",
+            fmt::format("pour {} has {}", options.id, counted(candidates.size(), "candidate")),
+            "`tapline-central quarantine show` lists them; or use --guest, --keg and --price"
+        );
+    }
+    instead.given = candidates[static_cast<std::size_t>(*options.candidate - 1)].assignment();
+    return instead;
+}
+
+/// --card charges whoever held the card at the pour's time. If somebody else holds it today, the
+/// operator may mean that guest: a person is asked, and a script only gets a warning.
+void confirm_former_holder(
+    const Context& context, pg::Session& session, const settle::Preview& preview, bool is_dry_run
+) {
+    if (preview.guest_id.empty()) {
+        return;
+    }
+    const std::string holder = settle::current_card_holder(session, preview.card_uid);
+    if (holder.empty() || holder == preview.guest_id) {
+        return;
+    }
+    const QuarantinePrinter printer(session, {});
+    std::cerr << fmt::format(
+        "This charges {} to {}, who held the card at the pour's time. Today it belongs to {}; "
+        "--guest names the payer.\n",
+        settle::money_text(preview.amount_cents),
+        printer.guest_text(preview.guest_id),
+        printer.guest_text(holder)
+    );
+    const bool is_terminal =
+        ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
+    if (is_dry_run || context.json || !is_terminal) {
+        return;
+    }
+    std::cerr << "Charge the former holder? [y/N] " << std::flush;
+    std::string answer;
+    std::getline(std::cin, answer);
+    if (answer != "y" && answer != "Y" && answer != "yes") {
+        throw Error(
+            ErrorKind::refused,
+            "not_confirmed",
+            "the charge wasn't confirmed",
+            "nothing was changed; name the payer with --guest"
+        );
+    }
+}
+
+void resolve(Context& context, const QuarantineOptions& options) {
+    pg::Session session = connect(context);
     const auto word = word_of(context, options);
-    print_results(context, {settle::resolve_quarantined(session, options.id, instead, word)});
+    const auto instead = override_of(session, options, word);
+    const auto preview = [&] {
+        return settle::preview_resolving(session, options.id, instead, word);
+    };
+    if (!instead.card_uid.empty() && instead.given.guest_id.empty()) {
+        confirm_former_holder(context, session, preview(), options.dry_run);
+    }
+    auto result = options.dry_run ? preview().result
+                                  : settle::resolve_quarantined(session, options.id, instead, word);
+    if (options.dry_run && result.outcome == "settled") {
+        result.pour_id.clear();  // that row was rolled back
+    }
+    print_results(context, session, {result}, options.dry_run);
+    if (!context.json && result.code == settle::assignment_uncertain_code) {
+        // The numbers must be those that --candidate takes, which excludes --guest, --keg and
+        // --price.
+        auto recorded = options.instead;
+        recorded.keg_id.clear();
+        const auto candidates = settle::candidates_of(session, options.id, word, recorded);
+        std::cout << QuarantinePrinter(session, word).candidates_text(candidates);
+    }
+}
+
+void write_off(Context& context, const QuarantineOptions& options) {
+    pg::Session session = connect(context);
+    const auto word = word_of(context, options);
+    const settle::WriteOffOptions values{
+        options.instead.tap_id, options.instead.volume_ml, options.instead.keg_id};
+    print_results(
+        context, session, {settle::write_off_quarantined(session, options.id, word, values)}
+    );
 }
 
 void dismiss(Context& context, const QuarantineOptions& options) {
     pg::Session session = connect(context);
     const auto word = word_of(context, options);
-    print_results(context, {settle::dismiss_quarantined(session, options.id, word)});
+    print_results(context, session, {settle::dismiss_quarantined(session, options.id, word)});
 }
 
 void add_looking_verbs(Command& family, Context& context) {
@@ -265,7 +317,7 @@ void add_looking_verbs(Command& family, Context& context) {
         family,
         context,
         "show",
-        "show one pour in full, with the decisions on it",
+        "show one pour in full, with its amount, candidates and decisions",
         "Example:\n  tapline-central quarantine show 17"
     );
     verb->add_option("id", shown->id, "a pour's id from `quarantine list`")->required();
@@ -292,36 +344,79 @@ void add_retry_verb(Command& family, Context& context) {
     verb->callback([&context, options] { retry(context, *options); });
 }
 
-void add_deciding_verbs(Command& family, Context& context) {
+void add_pour_value_options(Command& command, QuarantineOptions& options) {
+    command.add_option("id", options.id, "a pour's id from `quarantine list`")->required();
+    command.add_option("--tap", options.instead.tap_id, "the number of the tap to use instead")
+        ->in_range(1, 2147483647);
+    command
+        .add_option(
+            "--volume", options.instead.volume_ml, "the volume poured, in whole millilitres"
+        )
+        ->in_range(std::int64_t{0}, max_volume_ml)
+        ->type_name("ML");
+    command.add_option("--keg", options.instead.keg_id, "the keg's key in its table")
+        ->type_name("KEY");
+    add_reason_option(command, options.reason);
+}
+
+void add_resolve_command(Command& family, Context& context) {
     const auto options = std::make_shared<QuarantineOptions>();
     Command* verb = add_verb(
         family,
         context,
         "resolve",
-        "settle a pour manually, with the card, volume, tap or keg that you specify",
-        "Example:\n"
-        "  tapline-central quarantine resolve 17 --card 8c5efc0c --reason 'worn card, guest "
-        "asked'\n"
+        "settle a pour manually, with the guest, volume, keg or price that you specify",
+        "Examples:\n"
+        "  tapline-central quarantine resolve 17 --card 8c5efc0c --reason 'worn card' --dry-run\n"
         "  tapline-central quarantine resolve 18 --volume 400 --reason 'it came as 400.5 ml'\n"
+        "  tapline-central quarantine resolve 19 --guest Lovelace --reason 'card entered late'\n"
+        "  tapline-central quarantine resolve 20 --candidate 2 --reason 'after the keg change'\n"
         "A pour that staff booked by hand replaces that booking, so the guest pays once.\n"
         "Exit code 5: the pour still waits."
     );
-    verb->add_option("id", options->id, "a pour's id from `quarantine list`")->required();
-    verb->add_option("--card", options->instead.card_uid, "a card_uid from the cards table");
-    verb->add_option("--tap", options->tap_id, "the number of the tap to use instead")
-        ->in_range(1, 2147483647);
-    verb->add_option("--volume", options->volume_ml, "the volume poured, in whole millilitres")
-        ->in_range(std::int64_t{0}, max_volume_ml)
-        ->type_name("ML");
-    verb->add_option("--keg", options->instead.keg_id, "the keg's key in its table")
-        ->type_name("KEY");
+    add_pour_value_options(*verb, *options);
+    verb->add_option(
+        "--card", options->instead.card_uid, "a card_uid; its holder at the pour's time pays"
+    );
+    verb->add_option(
+            "--guest", options->guest, "the payer's key, or a name that only one guest has"
+    )
+        ->check([](const std::string& text) {
+            return trimmed(text).empty() ? "must not be blank" : "";
+        });
+    verb->add_option("--price", options->price, "the price per litre, such as 9.50");
+    verb->add_option(
+            "--candidate", options->candidate, "a candidate's number from `quarantine show`"
+    )
+        ->in_range(1, 2147483647)
+        ->type_name("N")
+        ->excludes("--guest")
+        ->excludes("--keg")
+        ->excludes("--price");
     verb->add_flag(
         "--separate",
         options->instead.separate,
         "charge in full: what staff booked by hand was other beer"
     );
-    add_reason_option(*verb, options->reason);
+    verb->add_flag(
+        "--dry-run", options->dry_run, "show who would pay how much, and change nothing"
+    );
     verb->callback([&context, options] { resolve(context, *options); });
+}
+
+void add_write_off_commands(Command& family, Context& context) {
+    const auto options = std::make_shared<QuarantineOptions>();
+    Command* verb = add_verb(
+        family,
+        context,
+        "write-off",
+        "charge nobody, and deduct the beer from its keg",
+        "Examples:\n"
+        "  tapline-central quarantine write-off 17 --reason 'line cleaning'\n"
+        "  tapline-central quarantine write-off 18 --volume 0 --reason 'only water flowed'"
+    );
+    add_pour_value_options(*verb, *options);
+    verb->callback([&context, options] { write_off(context, *options); });
 
     const auto dismissed = std::make_shared<QuarantineOptions>();
     verb = add_verb(
@@ -347,7 +442,8 @@ void add_quarantine_verbs(Command& app, Context& context) {
     family->require_subcommand();
     add_looking_verbs(*family, context);
     add_retry_verb(*family, context);
-    add_deciding_verbs(*family, context);
+    add_resolve_command(*family, context);
+    add_write_off_commands(*family, context);
 }
 
 }  // namespace tapline::cli

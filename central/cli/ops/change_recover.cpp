@@ -66,8 +66,13 @@ std::string outcome_text(
 }
 
 std::int64_t settle_refused(const Context& context, const std::string& id) {
+    const Settings settings = context.settings();
     return change::retry_refused_pours(
-        context.connect_options(), id, operator_name(), context.settings().price_from_journal
+        context.connect_options(),
+        {operator_name(),
+         id + " was rolled back",
+         settings.price_from_journal,
+         settings.guess_uncertain}
     );
 }
 

@@ -1,5 +1,5 @@
-// Operator actions on quarantined pours: show, retry, resolve and dismiss. Each decision is one
-// transaction that includes its row in quarantine_decision and its release for the journal.
+// Operator actions on quarantined pours: show, retry, resolve, write off and dismiss. Each decision
+// is one transaction that includes its row in quarantine_decision and its release for the journal.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "central/ingest/settle/assignment.hpp"
 
 namespace tapline::settle {
 
@@ -64,6 +65,7 @@ struct OperatorWord {
     std::string who;
     std::string reason;
     bool price_from_journal = false;
+    bool guess_uncertain = false;
 };
 
 /// What an operator puts in the place of what the row says.
@@ -74,17 +76,34 @@ struct Override {
     std::string keg_id;     ///< UUID, lower case
     bool new_id = false;    ///< the row's id belongs to another pour
     bool separate = false;  ///< a booking by hand that matches it was for other beer
+    /// The payer, whoever held the card. A candidate's assignment() fits here too. `keg_id` above
+    /// takes precedence over the keg in it.
+    Assignment given{};
 };
+
+/// The charges that a waiting pour could get, oldest first; several if it is in doubt. Empty if it
+/// can't be charged as it is, or no longer waits. Only reads, also inside a transaction.
+[[nodiscard]] std::vector<Candidate> candidates_of(
+    pg::Session& session,
+    std::int64_t id,
+    const OperatorWord& word = {},
+    const Override& instead = {}
+);
 
 struct MoveResult {
     std::int64_t id = 0;
-    std::string outcome;  ///< settled, duplicate (pours had it), dismissed, or waiting
+    std::string outcome;  ///< settled, duplicate (pours had it), dismissed, written_off or waiting
     std::string code;     ///< why it waits still
     std::string detail;
     std::string pour_id;
+    // What was charged or written off.
+    std::string guest_id{};
+    std::string keg_id{};
+    std::int64_t volume_ml = 0;
+    std::int64_t amount_cents = 0;
 };
 
-// All three throw Error{usage, "not_in_quarantine"}, Error{refused, "dismissed" |
+// All decisions throw Error{usage, "not_in_quarantine"}, Error{refused, "dismissed" |
 // "decided" | "hold"}, and what
 // the session throws; then nothing has been moved.
 
@@ -133,5 +152,23 @@ struct Preview {
 /// Nobody will be charged; the row is kept. Throws Error{refused, "production"} where the
 /// database's setting `environment` is production or absent.
 MoveResult dismiss_quarantined(pg::Session& session, std::int64_t id, const OperatorWord& word);
+
+/// What a write-off uses in place of the recorded values.
+struct WriteOffOptions {
+    std::optional<std::int64_t> tap_id{};
+    std::optional<std::int64_t> volume_ml{};  ///< 0: no beer left a keg
+    std::string keg_id{};
+};
+
+/// Nobody pays, and the beer is deducted from its keg. Allowed in production. The row is kept as
+/// dismissed, with a decision whose action is "write_off". No keg changes, and the result's keg_id
+/// is empty, if volume or keg are unknown or the beer may have been deducted already.
+/// Also throws Error{refused, "behind_head" | "keg_uncertain"} and Error{usage, "unknown_keg"}.
+MoveResult write_off_quarantined(
+    pg::Session& session,
+    std::int64_t id,
+    const OperatorWord& word,
+    const WriteOffOptions& options = {}
+);
 
 }  // namespace tapline::settle

@@ -76,10 +76,7 @@ Restored clean_up_without_rollback(
 }
 
 std::int64_t retry_refused_pours(
-    const pg::ConnectOptions& connect,
-    const std::string& change_id,
-    const std::string& who,
-    bool price_from_journal
+    const pg::ConnectOptions& connect, const settle::OperatorWord& decision
 ) {
     std::int64_t settled = 0;
     try {
@@ -89,8 +86,6 @@ std::int64_t retry_refused_pours(
         }
         settle::QuarantineFilter filter;
         filter.code = "settle_error";
-        const settle::OperatorWord decision{
-            who, change_id + " was rolled back", price_from_journal};
         settle::retry_all(session, filter, decision, [&settled](const settle::MoveResult& result) {
             settled += result.outcome == "waiting" ? 0 : 1;
         });

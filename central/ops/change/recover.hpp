@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "central/ingest/settle/quarantine.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 
 namespace tapline::change {
@@ -32,10 +33,7 @@ struct RollbackRequest {
 
 /// Retries the pours that the rolled-back schema refused, and returns how many left quarantine.
 [[nodiscard]] std::int64_t retry_refused_pours(
-    const pg::ConnectOptions& connect,
-    const std::string& change_id,
-    const std::string& who,
-    bool price_from_journal
+    const pg::ConnectOptions& connect, const settle::OperatorWord& decision
 );
 
 }  // namespace tapline::change

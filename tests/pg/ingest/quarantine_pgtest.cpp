@@ -48,7 +48,7 @@ struct QuarantineRoom {
         const auto answer = ack(send(settler, "tap-1", journal.all()));
         CHECK(answer.quarantined.empty());
         REQUIRE(answer.released.size() == 1);
-        CHECK(answer.released[0] == wire::Released{1, 1, "settled"});
+        CHECK(answer.released[0] == wire::Released{1, 1, "settled", answer.released[0].evidence});
     }
 };
 
@@ -302,6 +302,86 @@ TEST_CASE("what a salvage found under a second id isn't charged again") {
           }) == "settled_already");
     CHECK(room.bar.number("SELECT count(*) FROM tapline.quarantine") == 1);
     CHECK(room.bar.balance_cents(1) == balance);
+    CHECK(settle::write_off_quarantined(room.session, waiting, word).keg_id.empty());
+    CHECK(room.bar.keg_volume_ml(1) == 49'000);
+}
+
+TEST_CASE("A named guest pays for a card that nobody held", "[quarantine]") {
+    QuarantineRoom room;
+    room.bar.card("ffffffff", std::nullopt);
+    const auto id = room.keep("card_uid", Text{"ffffffff"});
+    settle::Override instead;
+    instead.given.guest_id = guest_id(9);
+    CHECK(settle::resolve_quarantined(room.session, id, instead, word).code == "unknown_guest");
+    CHECK(room.bar.quarantined_code() == "card_without_guest");
+    instead.given.guest_id = guest_id(1);
+    CHECK(settle::resolve_quarantined(room.session, id, instead, word).amount_cents == 450);
+    room.check_settled();
+}
+
+TEST_CASE("A conflict that is also in doubt can be resolved by a candidate", "[quarantine]") {
+    QuarantineRoom room;
+    room.journal.add(pour(1, "a", 200));
+    CHECK(ack(send(room.settler, "tap-1", room.journal.all())).quarantined.empty());
+    room.bar.keg(2, 50'000, 450);
+    room.session.query("UPDATE taps SET keg_id = $1", keg_id(2));
+    auto undated = pour(2, "a", 1'000);
+    set(undated, "recorded_at", {});
+    room.journal.add(undated);
+    REQUIRE(ack(send(room.settler, "tap-1", room.journal.all())).quarantined.size() == 1);
+    CHECK(settle::resolve_quarantined(room.session, 1, {}, word).code == "assignment_uncertain");
+    const auto candidates = settle::candidates_of(room.session, 1);
+    REQUIRE(candidates.size() == 2);
+    settle::Override instead;
+    instead.given = candidates.front().assignment();
+    CHECK(settle::resolve_quarantined(room.session, 1, instead, word).keg_id == keg_id(1));
+}
+
+TEST_CASE("A write-off deducts the beer once, from the keg of its time", "[quarantine]") {
+    QuarantineRoom room;
+    room.session.run("UPDATE tapline.setting SET value = 'production' WHERE key = 'environment'");
+    const auto id = room.keep("card_uid", GENERATE(Value{Text{"ffffffff"}}, Value{}));
+    room.bar.keg(2, 50'000, 450);
+    room.session.query("UPDATE taps SET keg_id = $1", keg_id(2));
+    CHECK(settle::write_off_quarantined(room.session, id, word).outcome == "written_off");
+    CHECK(code_of([&] { settle::write_off_quarantined(room.session, id, word); }) == "dismissed");
+    const auto answer = ack(send(room.settler, "tap-1", room.journal.all()));
+    CHECK(answer.released.at(0).outcome == "dismissed");
+    CHECK(room.bar.keg_volume_ml(1) == 49'000);
+    CHECK(room.bar.keg_volume_ml(2) == 50'000);
+    CHECK(room.bar.balance_cents(1) == 10'000);
+    CHECK(
+        room.bar.text("SELECT who || ': ' || reason FROM tapline.write_off") == "anna: guest asked"
+    );
+}
+
+TEST_CASE("A write-off never guesses between kegs", "[quarantine]") {
+    QuarantineRoom room;
+    room.bar.keg(2, 50'000, 450);
+    room.session.query("UPDATE taps SET keg_id = $1", keg_id(2));
+    const auto id = room.keep("recorded_at", {});
+    const auto write_off = [&](const std::string& keg) {
+        return code_of([&] {
+            settle::write_off_quarantined(room.session, id, word, {.keg_id = keg});
+        });
+    };
+    CHECK(write_off("") == "keg_uncertain");
+    CHECK(write_off("no key") == "unknown_keg");
+    CHECK(write_off(keg_id(9)) == "unknown_keg");
+    CHECK(write_off(keg_id(1)).empty());
+    CHECK(room.bar.keg_volume_ml(1) == 49'000);
+}
+
+TEST_CASE("A pour without a usable volume or tap can be written off", "[quarantine]") {
+    QuarantineRoom room;
+    const auto id = room.keep(GENERATE(as<std::string>{}, "volume_ml", "tap_id"), Text{"x"});
+    const bool names_values = GENERATE(false, true);
+    const settle::WriteOffOptions named{.volume_ml = 300, .keg_id = keg_id(1)};
+    settle::write_off_quarantined(
+        room.session, id, word, names_values ? named : settle::WriteOffOptions{}
+    );
+    CHECK(settle::list_quarantine(room.session, {}).empty());
+    CHECK(room.bar.keg_volume_ml(1) == (names_values ? 49'700 : 50'000));
 }
 
 }  // namespace tapline::test

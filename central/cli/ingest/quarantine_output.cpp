@@ -1,0 +1,284 @@
+#include "central/cli/ingest/quarantine_output.hpp"
+
+#include <chrono>
+#include <optional>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/pours/names.hpp"
+#include "common/error.hpp"
+#include "common/json_mapping.hpp"
+#include "common/json_text.hpp"
+#include "common/log.hpp"
+#include "common/system/clock.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+/// By the start of the code; the first match counts.
+constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
+    {"volume_", "give the volume poured with `resolve --volume ML`"},
+    {"first_volume_differs", "give the volume poured with `resolve --volume ML`"},
+    {"assignment_uncertain", "choose one of the candidates with `resolve --candidate N`"},
+    {"card_without_guest", "name the payer with `resolve --guest`, or `write-off` the pour"},
+    {"card_", "name the card with `resolve --card`"},
+    {"unknown_card",
+     "add the card and `retry`, name a known one with `resolve --card`, or `write-off` the pour"},
+    {"unknown_guest", "name the payer with `resolve --guest`"},
+    {"unknown_keg", "name the keg with `resolve --keg`"},
+    {"tap_not_yours",
+     "first check TAP_ID on the device. If it is wrong, correct it and use `resolve --tap N`. If "
+     "it is right, assign the tap with `controllers taps` and `retry`"},
+    {"tap_without_keg", "use `resolve` with --keg or --price"},
+    {"tap_", "name the tap with `resolve --tap N`"},
+    {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
+    {"history_missing", "use `resolve` with --guest, --keg and, if it has changed, --price"},
+    {"closed_period", "`write-off` the pour if it was paid; otherwise `resolve` it"},
+};
+
+auto empty_if_unreadable(const auto& read) -> decltype(read()) {
+    try {
+        return read();
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        return {};
+    }
+}
+
+std::optional<std::string> estimated_amount_text(const settle::ChargeEstimate& estimate) {
+    const auto& cents = estimate.amounts_cents;
+    if (cents.empty()) {
+        return std::nullopt;
+    }
+    return settle::money_text(cents.front()) +
+           (cents.size() > 1 ? "-" + settle::money_text(cents.back()) : "");
+}
+
+std::string candidate_time_text(std::int64_t time_us) {
+    return format_utc(UtcTime(std::chrono::milliseconds(time_us / 1'000)));
+}
+
+}  // namespace
+
+std::string quarantine_advice(const std::string& code) {
+    for (const auto& [start, advice] : advice_by_code) {
+        if (code.starts_with(start)) {
+            return std::string(advice);
+        }
+    }
+    return {};
+}
+
+Json quarantine_item_json(const settle::QuarantineItem& item) {
+    auto raw = try_parse_json<Json>(item.raw);
+    Json json{
+        {"id", item.id},
+        {"controller", item.controller},
+        {"journal_id", item.journal_id},
+        {"epoch", item.epoch},
+        {"seq", item.seq},
+        {"revision", item.revision},
+        {"code", item.code},
+        {"detail", item.detail},
+        {"state", item.state},
+        {"client_tx_id", item.client_tx_id},
+        {"created_at", item.created_at},
+    };
+    json["row"] = raw.is_discarded() ? Json(nullptr) : std::move(raw);
+    return json;
+}
+
+Json QuarantinePrinter::result_json(const settle::MoveResult& result) {
+    Json json{{"id", result.id}, {"outcome", result.outcome}};
+    if (!result.code.empty()) {
+        json["code"] = result.code;
+        json["detail"] = result.detail;
+    }
+    if (!result.pour_id.empty()) {
+        json["pour_id"] = result.pour_id;
+    }
+    if (result.outcome == "settled") {
+        json["guest_id"] = result.guest_id;
+        json["amount"] = settle::money_text(result.amount_cents);
+    }
+    if (result.outcome == "settled" || result.outcome == "written_off") {
+        json["keg_id"] = result.keg_id.empty() ? Json() : Json(result.keg_id);
+        json["volume_ml"] = result.volume_ml;
+    }
+    return json;
+}
+
+std::string QuarantinePrinter::result_text(const settle::MoveResult& result, bool is_preview)
+    const {
+    if (result.outcome == "waiting") {
+        const std::string advice = quarantine_advice(result.code);
+        return fmt::format(
+            "{}: still waiting, {}: {}{}\n",
+            result.id,
+            result.code,
+            result.detail,
+            advice.empty() ? "" : "; " + advice
+        );
+    }
+    if (result.outcome == "duplicate") {
+        return fmt::format(
+            "{}: the table pours already has this pour ({}), so nobody was charged\n",
+            result.id,
+            result.pour_id
+        );
+    }
+    if (result.outcome == "settled") {
+        const std::string charge = fmt::format(
+            "{} to {} for {} ml of {}",
+            settle::money_text(result.amount_cents),
+            guest_text(result.guest_id),
+            result.volume_ml,
+            keg_text(result.keg_id)
+        );
+        if (is_preview) {
+            return fmt::format("{}: would charge {}\n", result.id, charge);
+        }
+        if (!result.pour_id.empty()) {
+            return fmt::format(
+                "{}: settled as {}\n  charged {}\n", result.id, result.pour_id, charge
+            );
+        }
+    }
+    if (result.outcome == "written_off") {
+        return fmt::format(
+            "{}: written off; nobody pays, and {}\n",
+            result.id,
+            result.keg_id.empty()
+                ? "no keg was changed"
+                : fmt::format(
+                      "{} ml were deducted from {}", result.volume_ml, keg_text(result.keg_id)
+                  )
+        );
+    }
+    return fmt::format("{}: {}\n", result.id, result.outcome);
+}
+
+std::string QuarantinePrinter::list_text(const std::vector<settle::QuarantineItem>& items) const {
+    const TextTable table(
+        {{"ID", 8, TextTable::right, 2},
+         {"CODE", 26},
+         {"CONTROLLER", 16},
+         {"SEQ", 8, TextTable::right, 2},
+         {"ML", 6, TextTable::right},
+         {"AMOUNT", 11, TextTable::right, 2},
+         {"DETAIL"}}
+    );
+    std::string text = table.header();
+    for (const auto& item : items) {
+        const auto charge = estimate(item.id);
+        text += table.row(
+            item.id,
+            item.code,
+            item.controller,
+            item.seq,
+            charge.volume_ml ? std::to_string(*charge.volume_ml) : "-",
+            estimated_amount_text(charge).value_or("-"),
+            printable(item.detail, 100)
+        );
+    }
+    return text;
+}
+
+Json QuarantinePrinter::details_json(const settle::QuarantineItem& item) const {
+    Json json = quarantine_item_json(item);
+    json["decisions"] = Json::array();
+    for (const auto& past : settle::decisions_on(session_, item.id)) {
+        json["decisions"].push_back(
+            {{"at", past.decided_at},
+             {"who", past.who},
+             {"action", past.action},
+             {"reason", past.reason},
+             {"outcome", past.outcome}}
+        );
+    }
+    const auto charge = estimate(item.id);
+    json["amount"] = charge.amounts_cents.size() == 1
+                         ? Json(settle::money_text(charge.amounts_cents.front()))
+                         : Json();
+    Json candidates = Json::array();
+    for (const settle::Candidate& candidate : charge.candidates) {
+        candidates.push_back(
+            {{"number", candidates.size() + 1},
+             {"guest_id", candidate.guest_id},
+             {"guest", guest_name(candidate.guest_id)},
+             {"keg_id", candidate.keg_id},
+             {"beer", beer_name(candidate.keg_id)},
+             {"price_per_liter", settle::money_text(candidate.price_cents_per_liter)},
+             {"amount", settle::money_text(candidate.amount_cents)},
+             {"from", candidate.from_us ? Json(candidate_time_text(*candidate.from_us)) : Json()},
+             {"until", candidate_time_text(candidate.until_us)}}
+        );
+    }
+    json["candidates"] = std::move(candidates);
+    const std::string advice = item.state == "waiting" ? quarantine_advice(item.code) : "";
+    json["next"] = advice.empty() ? Json() : Json(advice);
+    return json;
+}
+
+std::string QuarantinePrinter::candidates_text(const std::vector<settle::Candidate>& candidates
+) const {
+    std::string text;
+    int number = 0;
+    for (const settle::Candidate& candidate : candidates) {
+        text += fmt::format(
+            "  {}. {} pays {} for {}, if it was poured {} {}\n",
+            ++number,
+            guest_text(candidate.guest_id),
+            settle::money_text(candidate.amount_cents),
+            keg_text(candidate.keg_id),
+            candidate.from_us
+                ? fmt::format("between {} and", candidate_time_text(*candidate.from_us))
+                : "before",
+            candidate_time_text(candidate.until_us)
+        );
+    }
+    return text;
+}
+
+settle::ChargeEstimate QuarantinePrinter::estimate(std::int64_t id) const {
+    return empty_if_unreadable([&] {
+        // A migration that locks the bar's tables must not block the listing.
+        const pg::Transaction reading(
+            session_,
+            "SET TRANSACTION READ ONLY; SET LOCAL lock_timeout = '50ms'; SET LOCAL jit = off"
+        );
+        return settle::estimate_charge(session_, id, word_);
+    });
+}
+
+std::string QuarantinePrinter::guest_name(const std::string& guest_id) const {
+    return empty_if_unreadable([&] {
+        return pours::guest_names(session_, *bar::choose_rules(session_).rules, {guest_id});
+    })[guest_id];
+}
+
+std::string QuarantinePrinter::beer_name(const std::string& keg_id) const {
+    return empty_if_unreadable([&] {
+        return pours::beer_names(session_, *bar::choose_rules(session_).rules, {keg_id});
+    })[keg_id];
+}
+
+std::string QuarantinePrinter::guest_text(const std::string& guest_id) const {
+    const std::string name = guest_name(guest_id);
+    return printable(name.empty() ? "guest " + guest_id : fmt::format("{} ({})", name, guest_id));
+}
+
+std::string QuarantinePrinter::keg_text(const std::string& keg_id) const {
+    const std::string name = beer_name(keg_id);
+    return printable(name.empty() ? "keg " + keg_id : fmt::format("{} (keg {})", name, keg_id));
+}
+
+}  // namespace tapline::cli
