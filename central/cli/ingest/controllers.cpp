@@ -8,6 +8,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/retire.hpp"
+#include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
@@ -31,6 +32,7 @@ TAPLINE_TO_JSON(
     pending_certificates,
     code_until
 )
+TAPLINE_TO_JSON(SharedTap, tap, controller)
 
 }  // namespace tapline::fleet
 
@@ -55,6 +57,21 @@ std::string taps_text(const std::vector<std::int64_t>& taps) {
     return taps.empty() ? "every tap" : fmt::format("taps {}", joined(taps));
 }
 
+std::string shared_taps_text(const std::string& name, const std::vector<fleet::SharedTap>& shared) {
+    std::string text;
+    for (const auto& [tap, controller] : shared) {
+        text += fmt::format("Warning: {} also uses tap {}.\n", controller, tap);
+    }
+    if (!shared.empty()) {
+        text += fmt::format(
+            "Pours with the same tap number get the same price and keg. Unless {} replaces that "
+            "device, correct TAP_ID on it and assign it that number.\n",
+            name
+        );
+    }
+    return text;
+}
+
 /// The root that agents shall pin: the one that central sends along with its certificate.
 pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
     const TlsSettings tls = context.settings().tls;
@@ -77,20 +94,23 @@ void enroll(const Context& context, const ControllerFlags& flags) {
         session, flags.name, flags.taps, std::chrono::minutes(flags.minutes), revision::who()
     );
     const std::string token = fleet::token_of(root.fingerprint(), made.code);
+    const auto shared = fleet::find_shared_taps(session, flags.name, made.taps);
     print(
         context,
         {{"controller", flags.name},
          {"token", token},
          {"expires_at", made.expires_at},
-         {"taps", made.taps}},
+         {"taps", made.taps},
+         {"shared_taps", shared}},
         fmt::format(
             "{}\n"
             "This token is for {} ({}) and is valid for one use until {}. It isn't shown again.\n"
-            "On the device, run `tapline-agent enroll https://HOST:PORT` and paste the token.\n",
+            "On the device, run `tapline-agent enroll https://HOST:PORT` and paste the token.\n{}",
             token,
             flags.name,
             taps_text(made.taps),
-            made.expires_at
+            made.expires_at,
+            shared_taps_text(flags.name, shared)
         )
     );
 }
@@ -172,15 +192,18 @@ void approve_controller(const Context& context, const ControllerFlags& flags) {
 void set_taps(const Context& context, const ControllerFlags& flags) {
     pg::Session session(context.connect_options());
     fleet::set_taps(session, flags.name, flags.taps, revision::who());
+    const auto shared = fleet::find_shared_taps(session, flags.name, flags.taps);
     print(
         context,
-        {{"controller", flags.name}, {"taps", flags.taps}},
+        {{"controller", flags.name}, {"taps", flags.taps}, {"shared_taps", shared}},
         fmt::format(
-            "{} may report for {}\n"
+            "{} may report for {}\n{}"
             "To settle pours that are in quarantine as tap_not_yours, run `tapline-central "
-            "quarantine retry --all`.\n",
+            "quarantine retry --all`. If they have the wrong number, use `quarantine resolve ID "
+            "--tap N` instead.\n",
             flags.name,
-            taps_text(flags.taps)
+            taps_text(flags.taps),
+            shared_taps_text(flags.name, shared)
         )
     );
 }

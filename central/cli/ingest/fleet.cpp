@@ -1,5 +1,6 @@
 // fleet: the controllers as they last reported, and who a contract would wait for.
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 #include <memory>
 
@@ -18,6 +19,12 @@
 #include "common/json_mapping.hpp"
 #include "common/strings.hpp"
 #include "common/text_table.hpp"
+
+namespace tapline::fleet {
+
+TAPLINE_TO_JSON(WrongClock, controller, offset_ms)
+
+}  // namespace tapline::fleet
 
 namespace tapline::cli {
 
@@ -161,6 +168,21 @@ std::string silence_text(const fleet::Silence& silence) {
     return text;
 }
 
+std::string wrong_clocks_text(const std::vector<fleet::WrongClock>& clocks) {
+    const TextTable table({{"name", 20}, {"offset"}, {"direction"}}, 2);
+    std::string lines;
+    for (const auto& [controller, offset_ms] : clocks) {
+        const std::int64_t minutes = (std::abs(offset_ms / 1'000) + 30) / 60;
+        const std::int64_t hours = (minutes + 30) / 60;
+        const std::string span = hours >= 48      ? counted((hours + 12) / 24, "day")
+                                 : minutes >= 120 ? counted(hours, "hour")
+                                                  : counted(minutes, "minute");
+        lines += table.row(controller, span, offset_ms > 0 ? "ahead of central" : "behind central");
+    }
+    return lines.empty() ? ""
+                         : "\nwrong clock; check the time server with `timedatectl`:\n" + lines;
+}
+
 void list_fleet(const Context& context) {
     pg::Session session(context.connect_options());
     const auto terms = fleet::journal_terms(session);
@@ -203,13 +225,15 @@ void list_fleet(const Context& context) {
             : fmt::format("; the oldest allowed is {}, set by {}", terms.minimum, terms.contract)
     );
     const fleet::Silence silence = fleet::find_silence(session);
-    text += silence_text(silence);
+    const auto clocks = fleet::find_wrong_clocks(session);
+    text += silence_text(silence) + wrong_clocks_text(clocks);
     print(
         context,
         {{"fleet", lines},
          {"journal_revisions", terms.known},
          {"journal_minimum", minimum},
          {"silent", silence_json(silence)},
+         {"wrong_clocks", clocks},
          {"upgrades_readable", silence.history_readable}},
         lines.empty() ? "no controllers\n" : text
     );
@@ -255,6 +279,7 @@ void add_fleet_verbs(Command& app, Context& context) {
         "long it lasts.\n"
         "Controllers that have been silent for 3 minutes are listed below the table.\nIf an "
         "upgrade may explain the silence, the list says so.\n"
+        "Clocks that are off by more than a minute are listed too.\n"
         "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
     );
     const auto options = std::make_shared<CompatOptions>();

@@ -19,6 +19,11 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
 FROM tapline.controller c LEFT JOIN tapline.journal j ON j.controller = c.name
 ORDER BY c.name, j.journal_id
 )sql";
+// Read through JSON, because the column doesn't exist before t0012.
+constexpr std::string_view wrong_clocks_sql = R"sql(
+SELECT c.name, k.clock_offset_ms FROM tapline.controller c, jsonb_to_record(to_jsonb(c)) AS k(clock_offset_ms bigint)
+WHERE abs(k.clock_offset_ms::numeric) > $1 AND c.status NOT IN ('revoked', 'retired') ORDER BY c.name
+)sql";
 constexpr std::string_view known_sql =
     "SELECT r.revision FROM tapline.journal_revision r ORDER BY r.place";
 constexpr std::string_view minimum_sql =
@@ -30,6 +35,10 @@ constexpr std::string_view minimum_sql =
 
 std::vector<FleetLine> overview(pg::Session& session) {
     return pg::decode_all<FleetLine>(session.run(lines_sql));
+}
+
+std::vector<WrongClock> find_wrong_clocks(pg::Session& session) {
+    return pg::decode_all<WrongClock>(session.query(wrong_clocks_sql, wrong_clock_ms));
 }
 
 JournalTerms journal_terms(pg::Session& session) {

@@ -25,6 +25,17 @@ struct FleetLine {
 
 [[nodiscard]] std::vector<FleetLine> overview(pg::Session& session);
 
+/// A slow request also lowers the measured offset, so smaller ones mean nothing.
+inline constexpr std::int64_t wrong_clock_ms = 60'000;
+
+struct WrongClock {
+    std::string controller;
+    std::int64_t offset_ms = 0;  ///< positive if the device is ahead of central
+};
+
+/// Active devices whose clocks were off by more than wrong_clock_ms at their last hello.
+[[nodiscard]] std::vector<WrongClock> find_wrong_clocks(pg::Session& session);
+
 struct JournalTerms {
     std::vector<std::string> known;  ///< journal revisions that central settles, oldest first
     std::string minimum;             ///< what contracts have fixed; empty: nothing
