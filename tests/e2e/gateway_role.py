@@ -50,6 +50,11 @@ REFUSED = [
     "UPDATE tapline.epoch_grant SET granted_by = 'x'",
     "DELETE FROM tapline.epoch_grant",
     "UPDATE tapline.quarantine_decision SET outcome = 'dismissed'",
+    "INSERT INTO tapline.correction (seq) VALUES (1)",
+    "INSERT INTO tapline.write_off (volume_ml) VALUES (1)",
+    "INSERT INTO tapline.flag_seen (seq) VALUES (1)",
+    "UPDATE tapline.evidence_key SET secret = ''",
+    "DELETE FROM tapline.gap",
 ]
 
 
@@ -130,6 +135,16 @@ class GatewayRole(unittest.TestCase):
                 "SELECT a.attrelid::regclass::text FROM pg_attribute a WHERE a.attacl::text LIKE %s",
                 (f"%{ROLE}%", f"%{ROLE}%"))
             self.assertEqual(left, [])
+
+    def test_the_page_reads_names_only_on_request_and_never_the_evidence_key(self):
+        with Stage() as stage:
+            stage.cluster.rows("CREATE ROLE page LOGIN; GRANT SELECT ON guests TO page")
+            readable = ("SELECT has_column_privilege('page', 'guests', 'last_name', 'SELECT'),"
+                        " has_column_privilege('page', 'guests', 'phone_number', 'SELECT'),"
+                        " has_any_column_privilege('page', 'tapline.evidence_key', 'SELECT')")
+            for flags, names in (([], False), (["--guest-names"], True), ([], True), (["--no-guest-names"], False)):
+                stage.verb("grants", "--page-role", "page", *flags)
+                self.assertEqual(stage.cluster.rows(readable), [(names, False, False)], flags)
 
 
 if __name__ == "__main__":

@@ -20,6 +20,7 @@ namespace {
 struct Right {
     const char* table;
     const char* rights;
+    bool is_charge_record = false;  ///< granted only from t0014 onwards
 };
 
 constexpr Right rights[] = {
@@ -49,6 +50,11 @@ constexpr Right rights[] = {
     {"tapline.card_guest_history", "SELECT"},
     {"tapline.price_history", "SELECT"},
     {"tapline.settling_rules", "SELECT (place, name, body)"},
+    {"tapline.evidence_key, tapline.correction", "SELECT", true},
+    {"tapline.flag_seen, tapline.flag_watermark", "SELECT", true},
+    {"tapline.gap, tapline.gap_journal", "SELECT, INSERT, UPDATE", true},
+    {"tapline.backup", "SELECT (begun_at)", true},
+    {"tapline.quarantine", "UPDATE (resend_flags, first_charge)", true},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -68,6 +74,10 @@ constexpr Right page_rights[] = {
     {"tapline.release, tapline.controller_event", "SELECT, INSERT"},
     {"tapline.page_event", "SELECT, INSERT, UPDATE (outcome)"},
     {"tapline.change_copy", "SELECT, INSERT, UPDATE"},
+    {"tapline.correction, tapline.flag_seen, tapline.write_off", "SELECT, INSERT", true},
+    {"tapline.flag_watermark", "SELECT, UPDATE", true},
+    {"tapline.gap", "SELECT, UPDATE (seen_by, seen_at)", true},
+    {"tapline.gap_journal, tapline.accepted_pour", "SELECT", true},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(
@@ -85,6 +95,12 @@ JOIN pg_class s ON d.refclassid = 'pg_class'::regclass AND s.oid = d.refobjid AN
 WHERE a.adrelid = to_regclass($1) ORDER BY 1
 )sql";
 constexpr std::string_view has_page_sql = "SELECT to_regclass('tapline.page_account') IS NOT NULL";
+constexpr std::string_view has_charge_tables_sql =
+    "SELECT to_regclass('tapline.period') IS NOT NULL";
+// $1 role, $2 table, $3 quoted column. A privilege on the whole table isn't one that we gave.
+constexpr std::string_view has_column_grant_sql =
+    "SELECT has_column_privilege($1::name, $2::text, (parse_ident($3))[1], 'SELECT')"
+    " AND NOT has_table_privilege($1::name, $2::text, 'SELECT')";
 constexpr std::string_view version_table_sql =
     "SELECT to_regclass('public.alembic_version') IS NOT NULL";
 // $1 role; whatever rules it was given rights by
@@ -181,12 +197,54 @@ void grant_on_their_table(
     }
 }
 
+bool has_column_grants(
+    pg::Session& session, const std::string& role, const std::vector<bar::Right>& wanted
+) {
+    for (const bar::Right& right : wanted) {
+        for (const std::string& column : bar::parse_right(right).columns) {
+            if (!session.query(has_column_grant_sql, role, right.table, column)[0].boolean(0)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/// The page's rights on the bar's tables.
+std::vector<bar::Right> bar_rights_of_page(
+    pg::Session& session, const bar::Rules& rules, const std::string& role, GuestNames guest_names
+) {
+    std::vector<bar::Right> all = rules.rights;
+    add_rights_to_read(session, rules.pours, all);
+    add_rights_to_read(session, rules.on_tap, all);
+    if (session.run(has_charge_tables_sql)[0].boolean(0)) {
+        all.insert(all.end(), rules.operator_rights.begin(), rules.operator_rights.end());
+        add_rights_to_read(session, rules.search, all);
+        add_rights_to_read(session, rules.kegs, all);
+    }
+    if (guest_names == GuestNames::readable && rules.guests.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "rules_lack_section",
+            fmt::format("the settling rules {} have no section `guests`", rules.name),
+            "`tapline-central rules show bar_0001` has an example"
+        );
+    }
+    std::vector<bar::Right> names;
+    add_rights_to_read(session, rules.guests, names);
+    if (guest_names == GuestNames::readable ||
+        (guest_names == GuestNames::unchanged && has_column_grants(session, role, names))) {
+        all.insert(all.end(), names.begin(), names.end());
+    }
+    return all;
+}
+
 GrantPlan plan_settling_grants(
     pg::Session& session,
     const std::string& role,
     bool revoke,
     std::string_view kind,
-    std::span<const Right> ours
+    GuestNames guest_names
 ) {
     const Names names = check_role(session, role, kind);
     refuse_other_kind(session, role, kind);
@@ -210,11 +268,9 @@ GrantPlan plan_settling_grants(
         return plan;
     }
     const bar::Rules& rules = *bar::choose_rules(session).rules;
-    std::vector<bar::Right> theirs = rules.rights;
-    if (kind == page_kind) {
-        add_rights_to_read(session, rules.pours, theirs);
-        add_rights_to_read(session, rules.on_tap, theirs);
-    }
+    const bool is_page = kind == page_kind;
+    const auto theirs =
+        is_page ? bar_rights_of_page(session, rules, role, guest_names) : rules.rights;
     schemas = {"public", "tapline"};
     for (const auto& [table, right] : theirs) {
         schemas.insert(schema_of(table));
@@ -235,8 +291,12 @@ GrantPlan plan_settling_grants(
     if (session.run(version_table_sql)[0].boolean(0)) {
         out.push_back(fmt::format("GRANT SELECT ON public.alembic_version TO {}", names.role));
     }
-    for (const auto& right : ours) {
-        out.push_back(fmt::format("GRANT {} ON {} TO {}", right.rights, right.table, names.role));
+    const bool has_charge_tables = session.run(has_charge_tables_sql)[0].boolean(0);
+    for (const auto& [table, privileges, is_charge_record] :
+         is_page ? std::span<const Right>(page_rights) : rights) {
+        if (has_charge_tables || !is_charge_record) {
+            out.push_back(fmt::format("GRANT {} ON {} TO {}", privileges, table, names.role));
+        }
     }
     for (const bar::Right& one : theirs) {
         grant_on_their_table(session, names.role, one, out);
@@ -247,11 +307,13 @@ GrantPlan plan_settling_grants(
 }  // namespace
 
 GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, bool revoke) {
-    return plan_settling_grants(session, role, revoke, gateway_kind, rights);
+    return plan_settling_grants(session, role, revoke, gateway_kind, GuestNames::hidden);
 }
 
-GrantPlan plan_page_grants(pg::Session& session, const std::string& role, bool revoke) {
-    GrantPlan plan = plan_settling_grants(session, role, revoke, page_kind, page_rights);
+GrantPlan plan_page_grants(
+    pg::Session& session, const std::string& role, bool revoke, GuestNames guest_names
+) {
+    GrantPlan plan = plan_settling_grants(session, role, revoke, page_kind, guest_names);
     if (!revoke && !session.run(has_page_sql)[0].boolean(0)) {
         throw Error(
             ErrorKind::refused,

@@ -39,10 +39,16 @@ struct GrantPlan {
     pg::Session& session, const std::string& role, bool revoke = false
 );
 
+/// Whether the page may read the columns of the rules' section `guests`.
+enum class GuestNames { unchanged, readable, hidden };
+
 /// The same for the role of the page. Outside a transaction only. Throws Error{refused,
 /// "behind_head"} before t0009_page, and Error{refused, "role_in_use"} for the gateway's role.
 [[nodiscard]] GrantPlan plan_page_grants(
-    pg::Session& session, const std::string& role, bool revoke = false
+    pg::Session& session,
+    const std::string& role,
+    bool revoke = false,
+    GuestNames guest_names = GuestNames::unchanged
 );
 
 /// In one transaction, with a row in tapline.granted_role. Throws Error{refused, "still_creates"}

@@ -152,7 +152,7 @@ void check_roles(pg::Session& session, const Settings& settings) {
     };
     check(settings.app_role, access::plan_app_grants);
     check(settings.gateway_role, access::plan_gateway_grants);
-    check(settings.page_role, access::plan_page_grants);
+    check(settings.page_role, [](auto&&... values) { return access::plan_page_grants(values...); });
 }
 
 /// Whether the bar's own Alembic migrates the bar's tables after this change.
