@@ -10,6 +10,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/carry_adjustments.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "common/strings.hpp"
 
@@ -119,6 +120,7 @@ class Carrying {
         : from_(from),
           to_(to),
           before_(before),
+          corrections_(from, to),
           insert_(pours == Pours::taken ? insert_sql(from, to) : std::string()) {
         for (const auto& [guest_id, cents] : before.paid_in_cents) {
             cents_[guest_id] -= cents;
@@ -133,8 +135,10 @@ class Carrying {
         std::unordered_set<std::string> lacking;
         pg::ArrayBuilder wanted;
         for (const pg::Row row : to_.query(missing_sql, ids)) {
-            lacking.emplace(row.text(0));
-            wanted.text(row.text(0));
+            const std::string& pour_id = *lacking.emplace(row.text(0)).first;
+            if (!corrections_.blocks(pour_id)) {
+                wanted.text(pour_id);
+            }
         }
         if (lacking.empty()) {
             return;
@@ -204,6 +208,13 @@ class Carrying {
     }
 
     Carried finish() {
+        corrections_.carry([this](const CarriedAdjustment& adjustment) {
+            if (adjustment.is_carried) {
+                charge(adjustment.taken, adjustment.at_us);
+            } else {
+                give_back(adjustment.taken);
+            }
+        });
         std::erase_if(cents_, [](const auto& each) { return each.second == 0; });
         std::erase_if(draws_, [](const auto& each) { return each.second.volume_ml == 0; });
         keep_known(
@@ -214,39 +225,49 @@ class Carrying {
         draw_kegs(to_, rules, draws_);
         charge_guests(to_, rules, cents_);
         carried_.again.assign(again_.begin(), again_.end());
+        carry_write_offs(from_, to_, carried_.again, before_.kegs);
         return std::move(carried_);
     }
 
   private:
     void add(const CarriedPourRow& pour) {
-        const auto& [guest_id, keg_id, volume_ml, cents] = pour.sale;
         ++carried_.pours;
-        carried_.charged_cents += cents;
+        carried_.charged_cents += pour.sale.amount_cents;
+        charge(pour.sale, pour.poured_us);
+    }
+
+    void charge(const Sale& sale, std::int64_t at_us) {
+        const auto& [guest_id, keg_id, volume_ml, cents] = sale;
         if (!before_.guests.contains(guest_id)) {
             cents_[guest_id] += cents;
         }
         if (!before_.kegs.contains(keg_id)) {
             Draw& draw = draws_[keg_id];
             draw.volume_ml += volume_ml;
-            draw.last_us = std::max(draw.last_us, pour.poured_us);
+            draw.last_us = std::max(draw.last_us, at_us);
         }
     }
 
     /// Their devices send them again, and they are charged then.
     void give_back(const pg::Result& behind) {
-        for (const auto& [guest_id, keg_id, volume_ml, cents] : pg::decode_all<Sale>(behind)) {
-            if (before_.guests.contains(guest_id)) {
-                cents_[guest_id] -= cents;
-            }
-            if (before_.kegs.contains(keg_id)) {
-                draws_[keg_id].volume_ml -= volume_ml;
-            }
+        for (const Sale& sale : pg::decode_all<Sale>(behind)) {
+            give_back(sale);
+        }
+    }
+
+    void give_back(const Sale& sale) {
+        if (before_.guests.contains(sale.guest_id)) {
+            cents_[sale.guest_id] -= sale.amount_cents;
+        }
+        if (before_.kegs.contains(sale.keg_id)) {
+            draws_[sale.keg_id].volume_ml -= sale.volume_ml;
         }
     }
 
     pg::Session& from_;
     pg::Session& to_;
     const TakenOver& before_;
+    CorrectionCarrier corrections_;
     std::string insert_;
     std::map<std::string, std::int64_t> cents_;
     std::map<std::string, Draw> draws_;

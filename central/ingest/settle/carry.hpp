@@ -39,7 +39,7 @@ void drop_open_pours(pg::Session& session);
 
 /// Pours with their receipts from `from` into `to`, a restored backup of it, and what they did to
 /// guests and kegs. Both are at t0007 or later and in a transaction (central/db/pg/row_copy.hpp);
-/// running it again adds only what came since.
+/// running it again adds only what came since. Corrections and write-offs come along too.
 Carried carry_pours(pg::Session& from, pg::Session& to, const TakenOver& before, Pours pours);
 
 /// What the next pour is charged by, and staff change every day: who has a card and whether it is

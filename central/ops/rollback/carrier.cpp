@@ -27,10 +27,12 @@ constexpr std::string_view paid_in_sql =
     "JOIN public.transactions t ON t.transaction_id = i GROUP BY t.guest_id";
 
 /// Who had a card or a keg when, and how balances became what they are: pours that come late and
-/// `reconcile` go by them.
+/// `reconcile` go by them. Cards come first, because a new card ends the erasure of its guest.
+/// Marks of seen flags are copied in the same way.
 constexpr const char* histories[] = {
-    "tapline.balance_change",
     "tapline.card_guest_history",
+    "tapline.balance_change",
+    "tapline.flag_seen",
     "tapline.price_history",
     "tapline.tap_keg_history"};
 
@@ -258,7 +260,7 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
         }
     }
     for (const char* name : histories) {
-        // A copy from before t0008 keeps no prices.
+        // An older copy lacks some of them.
         if (!in_both(name)) {
             continue;
         }

@@ -11,6 +11,7 @@
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -137,25 +138,36 @@ std::string others_rows(
                : "";
 }
 
-std::string settled_join(const Account& account, bool receipts) {
-    return receipts ? fmt::format(
-                          " LEFT JOIN (SELECT {0}, sum({1}) AS settled FROM tapline.receipt GROUP "
-                          "BY {0}) "
-                          "AS r ON r.{0} = t.{0}",
-                          account.key,
-                          account.receipt_column
-                      )
-                    : " CROSS JOIN (SELECT 0 AS settled) AS r";
+constexpr std::string_view taken_by_receipts_sql =
+    "SELECT guest_id, keg_id, volume_ml, amount FROM tapline.receipt";
+constexpr std::string_view taken_by_adjustments_sql = R"sql(
+UNION ALL SELECT new_guest_id::uuid, new_keg_id::uuid, new_volume_ml, new_amount FROM tapline.correction
+UNION ALL SELECT old_guest_id::uuid, old_keg_id::uuid, -old_volume_ml, -old_amount FROM tapline.correction
+UNION ALL SELECT NULL, keg_id::uuid, volume_ml, 0 FROM tapline.write_off
+)sql";
+
+std::string settled_join(pg::Session& session, const Account& account) {
+    if (!has_receipts(session)) {
+        return " CROSS JOIN (SELECT 0 AS settled) AS r";
+    }
+    return fmt::format(
+        " LEFT JOIN (SELECT {0}, sum({1}) AS settled FROM ({2}{3}) AS taken GROUP BY {0}) AS r ON "
+        "r.{0} = t.{0}",
+        account.key,
+        account.receipt_column,
+        taken_by_receipts_sql,
+        has_table(session, "tapline.write_off") ? taken_by_adjustments_sql : ""
+    );
 }
 
-std::string account_sql(const Account& account, bool receipts) {
+std::string account_sql(pg::Session& session, const Account& account) {
     return fmt::format(
         "SELECT count(*), coalesce(sum(hashtextextended(t.{0}::text || ' ' || (t.{1} + "
         "coalesce(r.settled, 0))::text, 0)), 0) FROM {2} AS t{3}",
         account.key,
         account.column,
         account.table,
-        settled_join(account, receipts)
+        settled_join(session, account)
     );
 }
 
@@ -248,7 +260,7 @@ Fingerprint fingerprint(pg::Session& session, const Columns& base, const Wanted&
         const std::string name = fmt::format("{}.{}", account.table, account.column);
         // The change may have given it another name.
         if (has_account(base, account) && has_account(now, account) && is_wanted(name)) {
-            const pg::Result result = session.run(account_sql(account, receipts));
+            const pg::Result result = session.run(account_sql(session, account));
             found[name] = fmt::format("{}:{}", result[0].text(0), result[0].text(1));
         }
     }
@@ -281,7 +293,7 @@ std::optional<Subject> subject_of(
                     column,
                     "true",
                     "coalesce(r.settled, 0)",
-                    settled_join(account, receipts)};
+                    settled_join(session, account)};
             }
         }
         const bool settled = now.contains("public.visits") && is_booked(column);

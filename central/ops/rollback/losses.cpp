@@ -18,6 +18,22 @@
 
 namespace tapline::change {
 
+namespace {
+
+void print_lost_lines(const std::vector<std::string>& lines, const std::string& table) {
+    constexpr std::size_t most_shown = 10;
+    for (std::size_t i = 0; i < std::min(lines.size(), most_shown); ++i) {
+        std::cerr << fmt::format("  {}\n", printable_message(lines[i]));
+    }
+    if (lines.size() > most_shown) {
+        std::cerr << fmt::format(
+            "  and {} of {}\n", counted(lines.size() - most_shown, "more row"), table
+        );
+    }
+}
+
+}  // namespace
+
 void Losses::resume_from(const std::string& heads) {
     const Json* last = nullptr;
     for (const Event& event : record_.events()) {
@@ -171,8 +187,12 @@ void Losses::check_restored(
     }
     // A key conversion's maps only follow the bar's rows, which are listed themselves.
     std::erase_if(lost, [](const std::string& name) { return name.starts_with("tapline_rekey"); });
-    const auto edited =
-        edited_pours(failed, copy, base, others_since(pours_table), most_lost_rows + 1);
+    const auto decisions = find_lost_decisions(failed, copy);
+    auto edited = edited_pours(failed, copy, base, others_since(pours_table), most_lost_rows + 1);
+    for (const LostDecisions& kind : decisions) {
+        // Saved SQL would rewrite the row of a corrected pour without moving its money.
+        std::erase_if(edited, [&kind](const auto& id) { return has_item(kind.pour_ids, id); });
+    }
     if (!edited.empty()) {
         lost.insert(pours_table);
     }
@@ -193,6 +213,37 @@ void Losses::check_restored(
             all.back().rows->doubt = "these differences include pours, which taps will send again";
         }
     }
+    add_lost_records(failed, copy, all);
+    add_lost_decisions(decisions, all);
+    refuse(all);
+}
+
+void Losses::add_lost_decisions(
+    const std::vector<LostDecisions>& decisions, std::vector<Loss>& all
+) {
+    const bool altered_receipts = std::ranges::any_of(decisions, &LostDecisions::altered_receipts);
+    for (Loss& loss : all) {
+        const bool depends_on_receipts = loss.name == pours_table ||
+                                         loss.name == "public.guests.balance" ||
+                                         loss.name == "public.kegs.current_volume_ml";
+        if (altered_receipts && depends_on_receipts && loss.rows) {
+            loss.rows->doubt =
+                "receipts were archived or erased since the backup, so some of these differences "
+                "aren't real";
+        }
+    }
+    for (const LostDecisions& kind : decisions) {
+        if (shown_.insert(kind.name).second) {
+            print_lost_lines(kind.lines, kind.table);
+        }
+        all.push_back(
+            {kind.name,
+             fmt::format("{} made since the backup would have to be repeated", kind.lines.size())}
+        );
+    }
+}
+
+void Losses::add_lost_records(pg::Session& failed, pg::Session& copy, std::vector<Loss>& all) {
     for (const std::string& each : not_sent_again(failed, copy)) {
         all.push_back({"pours", each});
     }
@@ -213,7 +264,6 @@ void Losses::check_restored(
             {"page", "its accounts and their history, because the backup is older than t0009_page"}
         );
     }
-    refuse(all);
 }
 
 /// The snapshot after which only others wrote there; empty: any row may be theirs.
@@ -244,7 +294,6 @@ LostRows Losses::dropped(pg::Session& session, const std::string& name, const Fi
 
 /// The SQL is on disk before anything is dropped.
 void Losses::show(const Loss& loss) {
-    constexpr std::size_t most_shown = 10;
     if (!loss.rows || !shown_.insert(loss.name + confirmation_token(*loss.rows)).second) {
         return;
     }
@@ -278,14 +327,7 @@ void Losses::show(const Loss& loss) {
         rows.doubt =
             "the change also wrote to this table, so it may have caused some of these differences";
     }
-    for (std::size_t i = 0; i < std::min(lines.size(), most_shown); ++i) {
-        std::cerr << fmt::format("  {}\n", printable_message(lines[i]));
-    }
-    if (lines.size() > most_shown) {
-        std::cerr << fmt::format(
-            "  and {} of {}\n", counted(lines.size() - most_shown, "more row"), loss.name
-        );
-    }
+    print_lost_lines(lines, loss.name);
     if (!rows.doubt.empty()) {
         std::cerr << fmt::format(
             "  {}: {}; the saved SQL is commented out\n", loss.name, rows.doubt

@@ -8,6 +8,7 @@
 
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/lost_decisions.hpp"
 #include "central/ops/rollback/lost_files.hpp"
 
 namespace tapline::change {
@@ -58,6 +59,8 @@ class Losses {
         std::optional<LostRows> rows{};
     };
 
+    static void add_lost_records(pg::Session& failed, pg::Session& copy, std::vector<Loss>& all);
+    void add_lost_decisions(const std::vector<LostDecisions>& decisions, std::vector<Loss>& all);
     void refuse(const std::vector<Loss>& lost);
     [[nodiscard]] std::string others_since(const std::string& name) const;
     [[nodiscard]] LostRows dropped(

@@ -14,10 +14,12 @@
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/carry.hpp"
 #include "central/ingest/hold/hold.hpp"
+#include "central/ingest/settle/gaps.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/carry_page.hpp"
+#include "central/ops/rollback/lost_decisions.hpp"
 #include "central/ops/rollback/swap.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
@@ -164,7 +166,9 @@ class RestoreSequence {
     }
 
     void carry(pg::Session& failed, pg::Session& copy) {
+        refuse_archived_pours(failed, copy);
         fleet::carry_fleet(failed, copy, carrier_->carry(failed, copy));
+        settle::expect_resends(failed, copy, options_.charge_again);
         carry_page(failed, copy);
     }
 
@@ -182,7 +186,10 @@ class RestoreSequence {
 
     Restored swap_once(const pg::ConnectOptions& elsewhere, std::unique_ptr<CopyAtWork> copy) {
         pg::Session failed(connect_);
-        const Columns tables = read_columns(failed);
+        Columns tables = read_columns(failed);
+        for (const std::string& table : decision_tables(failed)) {
+            tables.try_emplace(table);
+        }
         // One snapshot, taken when nobody writes any more: a journal may say hello meanwhile.
         const pg::Transaction writers_wait(
             failed,

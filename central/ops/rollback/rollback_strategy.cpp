@@ -80,6 +80,23 @@ RollbackStrategy choose(pg::Session& session, const Change& change) {
     return {RollbackMethod::downgrade, "proven by the rehearsal on restored rows"};
 }
 
+/// The downgrades of tapline's revisions raise object_in_use rather than drop people's decisions.
+void explain_refused_downgrade(const Error& error, const std::string& change_id) {
+    if (error.sqlstate() == "55006") {
+        throw Error(
+            error.kind(),
+            error.code(),
+            error.what(),
+            fmt::format(
+                "nothing was rolled back; `tapline-central change recover {} --restore` lists what "
+                "would be lost, and lets you accept it",
+                change_id
+            ),
+            error.sqlstate()
+        );
+    }
+}
+
 }  // namespace
 
 std::string newest_begun(const std::string& directory, const Plan& plan) {
@@ -237,7 +254,7 @@ void roll_back_by_downgrade(
     // What is dropped is compared, and signed off where it isn't what the change itself left.
     run.discard_rows = true;
     std::size_t steps = 0;
-    {
+    try {
         pg::Session session(context.connect);
         const pg::Transaction writers_wait(session);
         losses.check_before_step(session);
@@ -247,6 +264,9 @@ void roll_back_by_downgrade(
             });
         losses.evaluate_trial(session, tried.whole);
         steps = tried.steps;
+    } catch (const Error& error) {
+        explain_refused_downgrade(error, change.id);
+        throw;
     }
     run.inside = [&losses, &steps](pg::Session& session, const std::string& step, bool done) {
         if (done) {
