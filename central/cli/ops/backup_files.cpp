@@ -9,6 +9,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/backups.hpp"
+#include "central/ingest/settle/gaps.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/backup/take.hpp"
@@ -134,14 +135,19 @@ void restore(const Context& context, const BackupFileOptions& options) {
     pg::ConnectOptions made = work.connect;
     made.url = pg::with_database(work.connect.url, name);
     change::end_hold(made, std::nullopt);
+    pg::Session restored(made);
+    const bool has_gap = settle::record_restore(restored, manifest.taken_at);
     print(
         context,
-        {{"backup", manifest.id}, {"database", name}},
+        {{"backup", manifest.id}, {"database", name}, {"gap_recorded", has_gap}},
         fmt::format(
             "{} was restored into the database {} and matches the original; nobody uses that "
-            "database yet\n",
+            "database yet\n{}",
             manifest.id,
-            name
+            name,
+            has_gap ? "A gap was recorded in it: top-ups, card handovers and corrections made "
+                      "since the backup must be entered again (docs/runbooks/restore.md).\n"
+                    : ""
         )
     );
 }
