@@ -35,6 +35,31 @@ constexpr std::string_view to_old_sql =
     "(SELECT max(m.old_id)::text FROM {0} m WHERE m.new_key = CASE WHEN length(t.{1}) = 36 THEN "
     "t.{1}::uuid END)";
 
+struct StoredKey {
+    const char* table;
+    const char* column;
+    std::string_view in_rules;  ///< the column of the rules' `pours` that it refers to
+};
+
+constexpr StoredKey stored_keys[] = {
+    {"tapline.receipt", "pour_id", "pour_id"},
+    {"tapline.receipt", "guest_id", "guest_id"},
+    {"tapline.receipt", "keg_id", "keg_id"},
+    {"tapline.correction", "pour_id", "pour_id"},
+    {"tapline.correction", "old_guest_id", "guest_id"},
+    {"tapline.correction", "new_guest_id", "guest_id"},
+    {"tapline.correction", "old_keg_id", "keg_id"},
+    {"tapline.correction", "new_keg_id", "keg_id"},
+    {"tapline.accepted_pour", "guest_id", "guest_id"},
+    {"tapline.accepted_pour", "keg_id", "keg_id"},
+    {"tapline.write_off", "keg_id", "keg_id"},
+};
+
+// The nil uuid stands for an erased guest, and is in no map.
+constexpr std::string_view some_stored_uuid_sql =
+    "SELECT {0} FROM {1} WHERE length({0}) = 36 AND {0} <> '00000000-0000-0000-0000-000000000000' "
+    "LIMIT 1";
+
 const bar::Rules* present_rules(pg::Session& session) {
     const bar::Situation there = bar::inspect_schema(session);
     return bar::readable(there.rules, there.schema);
@@ -129,16 +154,18 @@ std::vector<Translation> receipt_translations(pg::Session& session, const Conver
     };
     std::vector<Translation> all;
     // A uuid is in one map only, which tells us the table that a column of the receipts refers to.
-    for (const char* column : {"pour_id", "guest_id", "keg_id"}) {
-        const std::string in_rules = first(fmt::format(some_key_sql, column, rules->pours.sql));
+    for (const auto& [table, column, rules_column] : stored_keys) {
+        if (session.query("SELECT to_regclass($1)", table)[0].is_null(0)) {
+            continue;
+        }
+        const std::string in_rules =
+            first(fmt::format(some_key_sql, rules_column, rules->pours.sql));
         if (const auto map = map_with(session, conversion, in_rules); !map.empty()) {
-            all.push_back({column, fmt::format(to_new_sql, map, column)});
+            all.push_back({table, column, fmt::format(to_new_sql, map, column)});
         } else if (!in_rules.empty() && in_rules.size() != 36) {
-            const std::string in_receipts = first(fmt::format(
-                "SELECT {0} FROM tapline.receipt WHERE length({0}) = 36 LIMIT 1", column
-            ));
-            if (const auto back = map_with(session, conversion, in_receipts); !back.empty()) {
-                all.push_back({column, fmt::format(to_old_sql, back, column)});
+            const std::string stored = first(fmt::format(some_stored_uuid_sql, column, table));
+            if (const auto back = map_with(session, conversion, stored); !back.empty()) {
+                all.push_back({table, column, fmt::format(to_old_sql, back, column)});
             }
         }
     }

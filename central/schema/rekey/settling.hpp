@@ -22,9 +22,11 @@ namespace tapline::rekey {
 
 /// Receipts keep the bar's keys as the rules gave them. After the rules have moved to the other
 /// key, `reconcile` finds a receipt's pour only if the receipt is translated.
+/// The same goes for corrections, write-offs and accepted differences.
 struct Translation {
-    std::string column;  ///< of tapline.receipt
-    std::string value;   ///< SQL over the receipt `t`; NULL if it needs none
+    std::string table;
+    std::string column;
+    std::string value;  ///< SQL over the table's row `t`; NULL if it needs none
 };
 
 [[nodiscard]] std::vector<Translation> receipt_translations(

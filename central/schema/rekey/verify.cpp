@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -196,8 +197,8 @@ std::vector<Remark> broken_integrity(
 
 std::vector<Remark> untranslated_receipts(pg::Session& session, const Position& position) {
     std::vector<Remark> findings;
-    TableCheck check(session, "tapline.receipt", findings);
     for (const Translation& each : translations_at(session, position)) {
+        TableCheck check(session, each.table, findings);
         check.rows(
             "receipts",
             each.value + " IS NOT NULL",
@@ -270,20 +271,19 @@ void repair_rows(pg::Session& session, const Position& position) {
             });
         }
     }
-    Names values, needed;
-    for (const Translation& each : translations_at(session, position)) {
-        values.push_back(fmt::format("{0} = coalesce({1}, t.{0})", each.column, each.value));
-        needed.push_back(each.value);
+    std::map<std::string, Names> values, needed;
+    for (const auto& [table, column, value] : translations_at(session, position)) {
+        values[table].push_back(fmt::format("{0} = coalesce({1}, t.{0})", column, value));
+        needed[table].push_back(value);
     }
-    if (!values.empty()) {
-        by_blocks(session, "tapline.receipt", [&](const std::string& range) {
-            return fmt::format(
-                "UPDATE tapline.receipt t SET {} WHERE {} AND coalesce({}) IS NOT NULL",
-                joined(values),
-                range,
-                joined(needed)
-            );
-        });
+    for (const auto& [table, assignments] : values) {
+        const std::string update = fmt::format(
+            "UPDATE {} t SET {} WHERE coalesce({}) IS NOT NULL AND ",
+            table,
+            joined(assignments),
+            joined(needed[table])
+        );
+        by_blocks(session, table, [&update](const std::string& range) { return update + range; });
     }
 }
 
