@@ -31,7 +31,9 @@ SettlingFootprint read_footprint(pg::Session& session, sql::EffectResolver& reso
     }
     sql::StatementInfo sections;
     for (const bar::SqlStatement* section : bar::sections_of(*rules)) {
-        sections.add(bar::analysis_of(*section));
+        if (!bar::is_operator_section(*section)) {
+            sections.add(bar::analysis_of(*section));
+        }
     }
     return {true, bar::pour_insert(*rules), resolver.resolve(sections)};
 }

@@ -27,6 +27,9 @@ constexpr std::string_view leave_alembic_sql = "DELETE FROM tapline.setting WHER
 constexpr std::string_view tables_are_sql =
     "SELECT EXISTS (SELECT FROM tapline.setting WHERE key = 'tables' AND value = $1)";
 constexpr std::string_view has_settled_sql = "SELECT EXISTS (SELECT FROM tapline.receipt)";
+constexpr std::string_view has_archive_table_sql =
+    "SELECT to_regclass('tapline.archived_block') IS NOT NULL";
+constexpr std::string_view has_archived_sql = "SELECT EXISTS (SELECT FROM tapline.archived_block)";
 constexpr std::string_view has_bar_tables_sql =
     "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('public.pours')"
     " AND attname = 'client_tx_id' AND NOT attisdropped) AND to_regclass('public.beverages') IS "
@@ -85,7 +88,9 @@ bool has_own_tables(pg::Session& session) {
 }
 
 bool is_being_connected(pg::Session& session) {
-    return has_own_tables(session) && !session.run(has_settled_sql)[0].boolean(0);
+    const auto holds = [&session](std::string_view sql) { return session.run(sql)[0].boolean(0); };
+    return has_own_tables(session) && !holds(has_settled_sql) &&
+           !(holds(has_archive_table_sql) && holds(has_archived_sql));
 }
 
 bool has_standard_tables(pg::Session& session) {

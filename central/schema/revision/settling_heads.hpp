@@ -1,20 +1,34 @@
 // At which revisions this program settles, for `serve` and for a rehearsal's replay.
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace tapline::revision {
 
-/// heads: of the lineage's files. t0009_page has only what the page needs, which asks for it
-/// itself, and t0010_triggers only changes how the same histories are written.
+/// Settling needs only the first of these. Whatever needs a later one checks for it itself.
+inline constexpr std::array<std::string_view, 7> settling_revisions{
+    "t0008_rules",
+    "t0009_page",
+    "t0010_triggers",
+    "t0011_pour_time",
+    "t0012_gaps",
+    "t0013_corrections",
+    "t0014_periods"};
+
+/// heads: of the lineage's files.
 [[nodiscard]] inline bool suffices_for_settling(
     const std::vector<std::string>& applied, const std::vector<std::string>& heads
 ) {
-    using Ids = std::vector<std::string>;
-    const bool head_is_optional = heads == Ids{"t0009_page"} || heads == Ids{"t0010_triggers"};
-    return applied == heads ||
-           (head_is_optional && (applied == Ids{"t0008_rules"} || applied == Ids{"t0009_page"}));
+    if (applied.size() != 1 || heads.size() != 1 || applied == heads) {
+        return applied == heads;
+    }
+    const auto* head = std::ranges::find(settling_revisions, heads.front());
+    return head != settling_revisions.end() &&
+           std::ranges::find(settling_revisions, applied.front()) < head;
 }
 
 }  // namespace tapline::revision
