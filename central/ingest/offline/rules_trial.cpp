@@ -12,6 +12,7 @@
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/text.hpp"
+#include "central/ingest/pours/correction.hpp"
 #include "central/ingest/reconcile/books.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -389,6 +390,53 @@ void check_pours_section(
     }
 }
 
+/// Voids the first pour. Rules that can't do so may still settle, so that is only a note. A void
+/// that succeeds without a refund is a fault. `probe` is a pour that hasn't been settled.
+void check_voiding(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const SettleRow& row,
+    const SettleRow& probe,
+    Trial& trial
+) {
+    if (!rules.has_charge_records || !bar::built_in_text(rules.name).empty()) {
+        return;
+    }
+    const auto balance_cents = [&] {
+        return settle::find_facts(session, {probe})
+            .facts.front()
+            .holder.value_or(settle::Holder())
+            .balance_cents;
+    };
+    pours::CorrectionRequest request;
+    request.id = pours::to_string(pours::ReceiptId{*row.journal_id, row.epoch, row.raw->seq});
+    request.kind = pours::CorrectionKind::void_pour;
+    request.reason = "trial";
+    const pg::Savepoint savepoint(session);
+    try {
+        const std::int64_t before_cents = balance_cents();
+        const auto effect = pours::apply_correction(pours::Store(session, rules), request);
+        const std::int64_t refund_cents = balance_cents() - before_cents;
+        const std::string text = "voiding the first pour refunds " + money_text(refund_cents);
+        if (refund_cents == effect.pour.charge.amount_cents) {
+            trial.seen.push_back(text);
+        } else {
+            trial.faults.push_back(
+                text + ", not its amount: `charge` must accept a negative amount"
+            );
+        }
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        if (error.code() != "hold" && error.code() != "missing_grants") {
+            trial.seen.push_back(
+                fmt::format("note: `pours void` won't work (docs/pours.md): {}", error.what())
+            );
+        }
+    }
+}
+
 bool all_charged(const std::vector<SettleRow>& rows, Trial& trial) {
     for (const SettleRow& row : rows) {
         if (const auto* rejection = std::get_if<Rejection>(&*row.decision)) {
@@ -443,6 +491,7 @@ void settle_twice(
     }
     if (trial.faults.empty() && reads) {
         show_row(session, rules_used, std::get<CleanPour>(*rows[0].pour), trial);
+        check_voiding(session, rules_used, rows[0], all.back(), trial);
     }
     if (trial.faults.empty()) {
         check_empty_keg(session, rules_used, *before.keg, trial);

@@ -1,0 +1,122 @@
+#include "central/ingest/pours/accounts.hpp"
+
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/decode.hpp"
+#include "central/ingest/pours/names.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::pours {
+
+namespace {
+
+constexpr int facts_guest_column = 7;
+
+template <typename State, typename... Args>
+std::optional<State> read_by_key(
+    const Store& store, const bar::SqlStatement& section, Args&&... args
+) {
+    if (section.empty()) {
+        return std::nullopt;
+    }
+    const pg::Result rows =
+        query_or_empty(store.session(), section.sql, std::forward<Args>(args)...);
+    if (rows.empty()) {
+        return std::nullopt;
+    }
+    if (rows.columns() != pg::column_count<State>) {
+        bar::refuse_text(section, "it gives another number of columns");
+    }
+    return pg::decode<State>(rows[0]);
+}
+
+}  // namespace
+
+std::optional<PayerState> read_payer(const Store& store, const std::string& guest_id) {
+    return read_by_key<PayerState>(store, store.rules().payer, guest_id, "", "{NULL}");
+}
+
+std::optional<KegState> read_keg(
+    const Store& store, const std::string& keg_id, std::int64_t time_us
+) {
+    pg::ArrayBuilder time;
+    time.timestamp_us(time_us);
+    return read_by_key<KegState>(store, store.rules().keg, keg_id, time);
+}
+
+std::string identify_guest(const Store& store, const std::string& text) {
+    if (store.rules().guests.empty()) {
+        store.require(store.rules().payer, "payer", "name a guest by key instead of by card");
+    }
+    if (const auto payer = read_payer(store, text)) {
+        return payer->guest_id;
+    }
+    const NamesByKey guests = find_guests(store.session(), store.rules(), text);
+    if (guests.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_guest",
+            fmt::format("no guest '{}' was found", printable(text, 100)),
+            "give the guest's key or card"
+        );
+    }
+    if (guests.size() > 1) {
+        std::vector<std::string> choices;
+        for (const auto& [key, name] : guests) {
+            choices.push_back(printable(fmt::format("{} ({})", key, name)));
+        }
+        throw Error(
+            ErrorKind::usage,
+            "ambiguous_guest",
+            fmt::format("{} guests match '{}'", guests.size(), printable(text, 100)),
+            "give the key of one: " + first_few(choices, 5)
+        );
+    }
+    return guests.begin()->first;
+}
+
+std::string identify_holder(const Store& store, const std::string& card, const SettledPour& pour) {
+    auto spellings = stored_spellings(store.session(), store.rules(), card);
+    if (spellings.empty()) {
+        spellings = usual_spellings(card);
+    }
+    for (const std::string& spelling : spellings) {
+        pg::ArrayBuilder ids, cards, taps, times;
+        ids.null();
+        cards.text(spelling);
+        taps.integer(pour.tap_id);
+        times.timestamp_us(pour.time_us);
+        const pg::Result facts =
+            query_or_empty(store.session(), store.rules().facts.sql, ids, cards, taps, times);
+        if (!facts.empty() && !facts[0].is_null(facts_guest_column)) {
+            return std::string(facts[0].text(facts_guest_column));
+        }
+    }
+    throw Error(
+        ErrorKind::usage,
+        "unknown_guest",
+        fmt::format("nobody had the card {} at the time of this pour", printable(card, 100)),
+        "check the card's number, or give the guest's key"
+    );
+}
+
+KegState identify_keg(const Store& store, const std::string& keg_id, std::int64_t time_us) {
+    store.require(store.rules().keg, "keg", "name another keg");
+    auto keg = read_keg(store, keg_id, time_us);
+    if (!keg) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_keg",
+            fmt::format("there is no keg '{}'", printable(keg_id, 100)),
+            "give the keg's key as in its table"
+        );
+    }
+    return std::move(*keg);
+}
+
+}  // namespace tapline::pours

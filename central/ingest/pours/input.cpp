@@ -1,0 +1,115 @@
+#include "central/ingest/pours/input.hpp"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/decode.hpp"
+#include "central/ingest/pours/store.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/pour.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::pours {
+
+namespace {
+
+// $1 a date or NULL for today, $2 days before it, $3 the ISO weekday to go back to or NULL
+constexpr std::string_view day_range_sql = R"sql(
+SELECT (extract(epoch FROM d.day::timestamptz) * 1000000)::bigint, (extract(epoch FROM (d.day + 1)::timestamptz) * 1000000)::bigint
+FROM (SELECT coalesce($1::date, current_date) - $2::int AS day) s,
+    LATERAL (SELECT s.day - coalesce((extract(isodow FROM s.day)::int - $3::int + 7) % 7, 0) AS day) d
+)sql";
+
+// The pattern keeps out the rest of what PostgreSQL reads, such as "UTC+1", which is west of UTC.
+constexpr std::string_view iso_time_sql = R"sql(
+SELECT (extract(epoch FROM $1::text::timestamptz) * 1000000)::bigint
+WHERE $1::text ~* '^\d{4}-\d\d-\d\d[ T]\d\d?:\d\d(:\d\d(\.\d+)?)? ?(Z|[+-]\d\d(:?\d\d)?)?$'
+)sql";
+
+constexpr std::array<std::string_view, 7> weekday_names{
+    "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
+
+bool is_digits(std::string_view text) {
+    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
+}
+
+bool is_iso_date(std::string_view text) {
+    const auto parts = split_at(text, '-');
+    return parts.size() == 3 && parts[0].size() == 4 && std::ranges::all_of(parts, is_digits);
+}
+
+[[noreturn]] void throw_bad_day(std::string_view text) {
+    throw Error(
+        ErrorKind::usage,
+        "bad_day",
+        fmt::format("'{}' isn't a valid day", printable(std::string(text), 40)),
+        "write it as 2026-11-20, today, yesterday or 'last friday'"
+    );
+}
+
+}  // namespace
+
+TimeRange parse_day(pg::Session& session, std::string_view text) {
+    const std::string lower = lower_case(trimmed(text));
+    std::string_view word = lower;
+    const int days_back = take_prefix(word, "last ") || lower == "yesterday" ? 1 : 0;
+    const auto* const name = std::ranges::find(weekday_names, trimmed(word));
+    std::optional<int> weekday;
+    std::optional<std::string> date;
+    if (name != weekday_names.end()) {
+        weekday = static_cast<int>(name - weekday_names.begin()) + 1;
+    } else if (is_iso_date(lower)) {
+        date = lower;
+    } else if (lower != "today" && lower != "yesterday") {
+        throw_bad_day(text);
+    }
+    const pg::Result range = query_or_empty(session, day_range_sql, date, days_back, weekday);
+    if (range.empty()) {
+        throw_bad_day(text);
+    }
+    return pg::decode<TimeRange>(range[0]);
+}
+
+std::int64_t parse_time_us(pg::Session& session, std::string_view text) {
+    if (text.find(':') == std::string_view::npos) {
+        return parse_day(session, text).from_us;
+    }
+    const pg::Result time = query_or_empty(session, iso_time_sql, trimmed(text));
+    if (time.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_time",
+            fmt::format("'{}' isn't a valid time", printable(std::string(text), 40)),
+            "write it as '2026-11-20 21:30' or 2026-11-20T21:30:00+01:00"
+        );
+    }
+    return time[0].integer(0);
+}
+
+std::int64_t parse_cents(std::string_view text) {
+    text = trimmed(text);
+    const auto mark = text.find_first_of(".,");
+    const std::string whole(text.substr(0, mark));
+    std::string fraction(mark == std::string_view::npos ? "0" : text.substr(mark + 1));
+    if (!is_digits(whole) || whole.size() > 8 || !is_digits(fraction) || fraction.size() > 2) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_amount",
+            fmt::format("'{}' isn't a valid amount", printable(std::string(text), 40)),
+            "write it as 86.40, between 0 and 99999999.99"
+        );
+    }
+    fraction.resize(2, '0');
+    return std::stoll(whole + fraction);
+}
+
+bool is_storable(std::string_view text) {
+    return is_valid_utf8(text) && text.find('\0') == std::string_view::npos;
+}
+
+}  // namespace tapline::pours

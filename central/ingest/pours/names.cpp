@@ -1,0 +1,118 @@
+#include "central/ingest/pours/names.hpp"
+
+#include <fmt/format.h>
+
+#include "central/ingest/pours/store.hpp"
+#include "common/card_uid.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::pours {
+
+namespace {
+
+// $1 the words, $2 the limit
+constexpr std::string_view guests_by_name_sql = R"sql(
+SELECT n.key, n.name FROM {}
+WHERE lower(n.name) LIKE ALL (ARRAY(
+    SELECT '%' || regexp_replace(lower(w), '([\\%_])', '\\\1', 'g') || '%' FROM string_to_table($1::text, ' ') AS w))
+LIMIT $2::int
+)sql";
+
+std::string names_relation(const bar::SqlStatement& section) {
+    return fmt::format("({}\n) AS n (key, name)", section.sql);
+}
+
+NamesByKey to_names(const pg::Result& rows) {
+    NamesByKey names;
+    for (const pg::Row row : rows) {
+        names.emplace(row.text(0), row.text(1));
+    }
+    return names;
+}
+
+NamesByKey read_names(
+    pg::Session& session, const bar::SqlStatement& section, const std::vector<std::string>& keys
+) {
+    if (section.empty() || keys.empty()) {
+        return {};
+    }
+    pg::ArrayBuilder array;
+    for (const std::string& key : keys) {
+        array.text(key);
+    }
+    const std::string relation = names_relation(section);
+    const std::string sql = fmt::format(
+        "SELECT n.key, n.name FROM unnest($1::text[]) AS i(key) JOIN {} ON {}",
+        relation,
+        key_equals("n.key", column_type(session, relation, "n.key"), "i.key")
+    );
+    return to_names(session.query(sql, array));
+}
+
+}  // namespace
+
+NamesByKey guest_names(
+    pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& guest_ids
+) {
+    return read_names(session, rules.guests, guest_ids);
+}
+
+NamesByKey beer_names(
+    pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& keg_ids
+) {
+    return read_names(session, rules.kegs, keg_ids);
+}
+
+NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std::string& text) {
+    NamesByKey guests = guest_names(session, rules, {text});
+    if (!guests.empty() || rules.guests.empty() || trimmed(text).empty()) {
+        return guests;
+    }
+    const pg::Result rows = session.query(
+        fmt::format(guests_by_name_sql, names_relation(rules.guests)), text, max_matching_guests + 1
+    );
+    if (rows.rows() > max_matching_guests) {
+        throw Error(
+            ErrorKind::usage,
+            "too_many_guests",
+            fmt::format(
+                "more than {} guests match '{}'", max_matching_guests, printable(text, 100)
+            ),
+            "give more of the name, or the guest's key or card"
+        );
+    }
+    return to_names(rows);
+}
+
+std::vector<std::string> usual_spellings(const std::string& card) {
+    const std::string digits = normalised_card(card);
+    std::vector<std::string> bytes;
+    for (std::size_t i = 0; i < digits.size(); i += 2) {
+        bytes.push_back(digits.substr(i, 2));
+    }
+    std::vector<std::string> spellings{card};
+    for (const std::string_view separator : {"", " ", ":", "-"}) {
+        spellings.push_back(joined(bytes, separator));
+        spellings.push_back(upper_case(spellings.back()));
+    }
+    return spellings;
+}
+
+std::vector<std::string> stored_spellings(
+    pg::Session& session, const bar::Rules& rules, const std::string& card
+) {
+    std::vector<std::string> spellings;
+    if (rules.spellings.empty()) {
+        return spellings;
+    }
+    pg::ArrayBuilder cards;
+    cards.text(normalised_card(card));
+    for (const pg::Row row : bar::ask(session, rules.spellings, 2, cards)) {
+        spellings.emplace_back(row.text(1));
+    }
+    return spellings;
+}
+
+}  // namespace tapline::pours

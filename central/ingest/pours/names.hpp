@@ -1,0 +1,42 @@
+// The names of guests and beers, and the spellings of cards. Names are empty if the rules lack the
+// section `guests` or `kegs`, or if the role may not read it. These functions need none of
+// tapline's tables.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/settling_rules/rules.hpp"
+
+namespace tapline::pours {
+
+inline constexpr std::int64_t max_matching_guests = 200;
+
+using NamesByKey = std::map<std::string, std::string>;
+
+[[nodiscard]] NamesByKey guest_names(
+    pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& guest_ids
+);
+
+[[nodiscard]] NamesByKey beer_names(
+    pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& keg_ids
+);
+
+/// Returns the guest with this key, or else those whose names contain every word of `text` in any
+/// case. Throws Error{usage, "too_many_guests"} above max_matching_guests.
+[[nodiscard]] NamesByKey find_guests(
+    pg::Session& session, const bar::Rules& rules, const std::string& text
+);
+
+/// Returns the usual spellings of a card: in either case, and with or without separators.
+[[nodiscard]] std::vector<std::string> usual_spellings(const std::string& card);
+
+/// Returns the card as the bar's table spells it, or nothing. It reads all cards.
+[[nodiscard]] std::vector<std::string> stored_spellings(
+    pg::Session& session, const bar::Rules& rules, const std::string& card
+);
+
+}  // namespace tapline::pours

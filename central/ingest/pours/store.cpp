@@ -1,0 +1,157 @@
+#include "central/ingest/pours/store.hpp"
+
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/statements.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::pours {
+
+namespace {
+
+constexpr const char* grants_hint =
+    "connect as the database's owner, or have the owner run `tapline-central grants --page-role "
+    "ROLE`";
+
+const bar::Rules& readable_rules(pg::Session& session) {
+    require_charge_records(session);
+    const bar::Situation situation = bar::inspect_schema(session);
+    const bar::Rules* rules = bar::readable(situation.rules, situation.schema);
+    if (rules == nullptr) {
+        throw Error(
+            ErrorKind::refused,
+            "unknown_schema",
+            "no settling rules fit the tables of this database",
+            "`tapline-central rules list` says why; check which database DATABASE_URL names"
+        );
+    }
+    return *rules;
+}
+
+}  // namespace
+
+Store::Store(pg::Session& session) : Store(session, readable_rules(session)) {}
+
+Store::Store(pg::Session& session, const bar::Rules& rules) : session_(&session), rules_(&rules) {
+    if (!rules.has_charge_records) {
+        require_charge_records(session);
+    }
+}
+
+void Store::require_allowed(std::string_view section) const {
+    if (has_item(rules_->denied_operator_sections, section) ||
+        has_item(rules_->denied_sections, section)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            fmt::format(
+                "this role lacks the privileges for the section `{}` of the settling rules", section
+            ),
+            section == "guests" ? "give the guest's key or card instead of the name" : grants_hint
+        );
+    }
+}
+
+void Store::require(
+    const bar::SqlStatement& statement, std::string_view section, std::string_view purpose
+) const {
+    require_allowed(section);
+    if (statement.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "rules_lack_section",
+            fmt::format(
+                "the settling rules {} have no section `{}` for these tables, which is needed to "
+                "{}",
+                rules_->name,
+                section,
+                purpose
+            ),
+            fmt::format(
+                "add `-- tapline: {}` to the rules (docs/pours.md); `tapline-central rules show "
+                "bar_0001` has an example. Settling goes on without it",
+                section
+            )
+        );
+    }
+}
+
+void require_charge_records(pg::Session& session) {
+    if (bar::has_charge_records(session)) {
+        return;
+    }
+    if (session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            "this role has no privileges on the tables of corrections and gaps",
+            "as the database's owner, repeat `tapline-central grants` for this role"
+        );
+    }
+    throw Error(
+        ErrorKind::refused,
+        "behind_head",
+        "this command needs the revision t0014_periods, which this database lacks",
+        "run `tapline-central upgrade`, on production in a change (`tapline-central change plan`)"
+    );
+}
+
+Scope::Scope(pg::Session& session) {
+    if (session.in_transaction()) {
+        savepoint_.emplace(session);
+    } else {
+        transaction_.emplace(session);
+    }
+}
+
+void Scope::commit() {
+    if (savepoint_) {
+        savepoint_->release();
+    } else {
+        transaction_->commit();
+    }
+}
+
+void begin_writing(pg::Session& session) {
+    const pg::Result begun = session.exec(settle::sql::begin, "10s");
+    const auto reason = begun[0].optional_text(1);
+    if (reason || !begun[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "hold",
+            fmt::format("central is on hold: {}", reason.value_or("it is being changed")),
+            "try again when the hold is over"
+        );
+    }
+}
+
+std::string column_type(pg::Session& session, std::string_view relation, std::string_view column) {
+    const pg::Result type =
+        session.query(fmt::format("SELECT pg_typeof((SELECT {} FROM {} LIMIT 0))", column, relation)
+        );
+    return std::string(type[0].text(0));
+}
+
+std::string key_equals(std::string_view column, std::string_view type, std::string_view value) {
+    if (type == "uuid") {
+        return fmt::format(
+            "{0} = CASE WHEN translate(lower({1}), '123456789abcdef', '000000000000000')"
+            " = '00000000-0000-0000-0000-000000000000' THEN ({1})::uuid END",
+            column,
+            value
+        );
+    }
+    if (type == "smallint" || type == "integer" || type == "bigint") {
+        return fmt::format(
+            "{0} = CASE WHEN {1} !~ '^-?[0-9]{{1,19}}$' THEN NULL"
+            " WHEN abs(({1})::numeric) <= 9223372036854775807 THEN ({1})::bigint END",
+            column,
+            value
+        );
+    }
+    return fmt::format("{}::text = {}", column, value);
+}
+
+}  // namespace tapline::pours
