@@ -49,6 +49,13 @@ class Decisions(CarryCase):
     def accept(self, losses, *options):
         self.good(*BACK, *options, *(word for name in losses for word in ("--lose", name)))
 
+    def archive(self):
+        """A receipt stays if it has an unseen flag, or if its pour is dated after the period."""
+        self.good("pours", "seen", "--all")
+        wait_until(lambda: self.stage.cluster.one("SELECT max(poured_at) < now() FROM pours"), 60, "the pours are past")
+        self.good("archive", "--before", self.now(), *WHY)
+        self.assertEqual(self.stage.cluster.one("SELECT count(*) FROM tapline.receipt"), 0)
+
     def now(self):
         return self.stage.cluster.one("SELECT now()::text")
 
@@ -92,17 +99,18 @@ class Decisions(CarryCase):
         self.assertIn("--restore", error["hint"])
         self.assertEqual(self.rows(), before)
         self.check_decisions_are_lost()
-        self.assertEqual(self.stage.cluster.one("SELECT current_volume_ml FROM kegs WHERE keg_id = %s", (self.keg,)), 9000)
+        left_ml = self.stage.cluster.one("SELECT current_volume_ml FROM kegs WHERE keg_id = %s", (self.keg,))
+        self.assertEqual(left_ml, 9000)
 
     @only_long(SHORTER)
     @begins_with(CarryCase.more_is_done)
     def test_an_archive_is_listed_unless_it_holds_pours_that_the_backup_lacks(self):
-        self.good("archive", "--before", self.now(), *WHY)
+        self.archive()
         _, said, errors = self.verb(*BACK)
         self.assertIn("--lose periods --lose archives", said["error"]["hint"])
         self.assertRegex(errors, "guests.balance: receipts were archived .* commented out")
-        self.pour(2)  # an archive keeps the last receipt of each journal
-        self.good("archive", "--before", self.now(), *WHY)
+        self.pour(1)
+        self.archive()
         self.refused("archived_since_backup", *BACK)
 
 
