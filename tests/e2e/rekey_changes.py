@@ -146,9 +146,11 @@ class Changes(RekeyCase):
         refused = self.verb("change", "status", "c0001")[1]
         self.assertEqual((refused["rollback_unfinished"], "receipts" in refused["rollback_refused"]), (False, True))
         erased = "00000000-0000-0000-0000-000000000000"
-        self.rows("INSERT INTO tapline.correction (journal_id, epoch, seq, number, pour_id, kind, old_guest_id, old_keg_id,"
-                  " old_volume_ml, old_amount, new_guest_id, new_keg_id, new_volume_ml, new_amount, price_per_liter, who, reason)"
-                  f" SELECT journal_id, epoch, seq, n, pour_id, 'amend', guest_id, keg_id, 1, 1, (ARRAY['{erased}', guest_id])[n],"
+        self.rows("INSERT INTO tapline.correction (journal_id, epoch, seq, number, pour_id, kind, old_guest_id,"
+                  " old_keg_id, old_volume_ml, old_amount, new_guest_id, new_keg_id, new_volume_ml, new_amount,"
+                  " price_per_liter, who, reason)"
+                  " SELECT journal_id, epoch, seq, n, pour_id, 'amend', guest_id, keg_id, 1, 1,"
+                  f" (ARRAY['{erased}', guest_id])[n],"
                   " keg_id, 1, 1, 1, 'anna', 'test' FROM tapline.receipt, generate_series(1, 2) n WHERE seq = 1")
         self.good("rekey", "repair", "--rows", "--confirm", WORD)
         guest = self.one("SELECT guest_id::int::text FROM tapline.receipt WHERE seq = 1")
