@@ -11,6 +11,7 @@
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/problems.hpp"
 #include "central/ingest/fleet/sides.hpp"
+#include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/rows.hpp"
@@ -50,25 +51,37 @@ constexpr pg::Statement find_open_grant{
     " AND g.controller = $4::text AND g.taken_at IS NULL AND c.closed_at IS NULL"
     " AND c.cursor = c.start_seq ORDER BY g.epoch DESC LIMIT 1"};
 
-// The highest of the asker's places that some epoch of this journal has settled: a cursor, the
-// beginning of an epoch, a receipt, a row that waits or waited in quarantine.
-constexpr pg::Statement find_common{
-    "epoch_common",
-    "SELECT i.seq, i.hash, k.epoch, least(k.prunable_through, i.seq)"
-    " FROM unnest($2::bigint[], $3::bytea[]) AS i(seq, hash)"
-    " JOIN LATERAL (SELECT c.epoch, c.prunable_through FROM tapline.cursor c"
-    "  WHERE c.journal_id = $1::uuid AND c.cursor >= i.seq AND ("
-    "   (c.cursor = i.seq AND c.hash = i.hash)"
-    "   OR EXISTS (SELECT FROM tapline.epoch_grant g WHERE g.journal_id = c.journal_id"
-    "    AND g.epoch = c.epoch AND g.start_seq = i.seq AND g.start_hash = i.hash)"
-    "   OR EXISTS (SELECT FROM tapline.receipt r WHERE r.journal_id = c.journal_id"
-    "    AND r.epoch = c.epoch AND r.seq = i.seq AND r.row_hash = i.hash)"
-    "   OR EXISTS (SELECT FROM tapline.quarantine q WHERE q.journal_id = c.journal_id"
-    "    AND q.row_hash = i.hash AND q.epoch = c.epoch AND q.seq = i.seq)"
-    "   OR EXISTS (SELECT FROM tapline.quarantine_decision d WHERE d.journal_id = c.journal_id"
-    "    AND d.row_hash = i.hash AND d.epoch = c.epoch AND d.seq = i.seq))"
-    "  ORDER BY c.prunable_through DESC, c.epoch LIMIT 1) k ON true"
-    " ORDER BY i.seq DESC LIMIT 1"};
+// $1 journal_id, $2 and $3 the asker's points, $4 its epoch, $5 the last seq that it has as
+// acknowledged. {archived} says whether the archived receipt at point i of epoch c has that hash,
+// and is NULL if there is none.
+//
+// Returns the highest point that some epoch has settled. If somebody has deleted all receipts up to
+// the acknowledged point, the asker is believed unless a record contradicts it: the cursor has
+// passed those rows, and nothing else would keep them from being charged again.
+constexpr std::string_view common_point_sql = R"sql(
+WITH point AS MATERIALIZED (
+    SELECT i.seq, i.hash, c.epoch, c.prunable_through, c.start_seq, coalesce(
+        CASE WHEN c.cursor = i.seq THEN c.hash = i.hash END,
+        (SELECT g.start_hash = i.hash FROM tapline.epoch_grant g
+            WHERE g.journal_id = c.journal_id AND g.epoch = c.epoch AND g.start_seq = i.seq),
+        (SELECT r.row_hash = i.hash FROM tapline.receipt r
+            WHERE r.journal_id = c.journal_id AND r.epoch = c.epoch AND r.seq = i.seq),
+        (SELECT bool_or(q.row_hash = i.hash) FROM tapline.quarantine q
+            WHERE q.journal_id = c.journal_id AND q.epoch = c.epoch AND q.seq = i.seq),
+        (SELECT bool_or(true) FROM tapline.quarantine_decision d
+            WHERE d.journal_id = c.journal_id AND d.row_hash = i.hash AND d.epoch = c.epoch AND d.seq = i.seq),
+        {archived}) AS matches
+    FROM unnest($2::bigint[], $3::bytea[]) AS i(seq, hash)
+    JOIN tapline.cursor c ON c.journal_id = $1::uuid AND i.seq BETWEEN c.start_seq AND c.cursor)
+SELECT p.seq, p.hash, p.epoch, least(p.prunable_through, p.seq) FROM point p
+WHERE p.matches OR (p.epoch = $4::bigint AND p.seq = $5::bigint AND p.seq > p.start_seq
+    AND NOT EXISTS (SELECT FROM point o WHERE o.epoch = p.epoch AND o.seq <= p.seq AND NOT o.matches)
+    AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.journal_id = $1::uuid AND r.epoch = $4::bigint AND r.seq <= $5::bigint))
+ORDER BY p.seq DESC, p.prunable_through DESC, p.epoch LIMIT 1
+)sql";
+
+constexpr std::string_view archived_point_sql =
+    "tapline.archived_hash_prefix(c.journal_id, c.epoch, i.seq) = tapline.hash_prefix(i.hash)";
 
 constexpr pg::Statement count_recent{
     "epoch_recent",
@@ -141,7 +154,11 @@ Start find_start(
         hashes.bytes(settle::hash_bytes(point.hash));
     }
     Start start;
-    for (const auto row : session.exec(find_common, journal_id, seqs, hashes)) {
+    const std::string_view archived = settle::has_periods(session) ? archived_point_sql : "NULL";
+    const std::string sql =
+        fmt::format(fmt::runtime(common_point_sql), fmt::arg("archived", archived));
+    for (const auto row :
+         session.query(sql, journal_id, seqs, hashes, request.epoch, request.last_common_seq)) {
         wire::EpochGrant& grant = start.grant;
         pg::decode_into(row, grant.cursor, grant.hash, start.parent_epoch, grant.prunable_through);
     }

@@ -1,11 +1,27 @@
 #include "central/ingest/settle/other_epochs.hpp"
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/statements.hpp"
 
 namespace tapline::settle {
 
 namespace {
+
+// $1 journal_id, $2 seq, $3 row_hash -> ordinals of the rows whose receipts were archived
+constexpr pg::Statement find_archived_rows{"settle_archived", R"sql(
+SELECT i.ord FROM unnest($1::uuid[], $2::bigint[], $3::bytea[]) WITH ORDINALITY AS i(journal_id, seq, row_hash, ord)
+WHERE (SELECT l.closed_through FROM tapline.retention_limits() l) IS NOT NULL
+AND EXISTS (SELECT FROM tapline.cursor c WHERE c.journal_id = i.journal_id
+    AND i.seq > c.start_seq AND i.seq <= c.cursor
+    AND tapline.archived_hash_prefix(c.journal_id, c.epoch, i.seq) = tapline.hash_prefix(i.row_hash))
+)sql"};
+
+// $1 journal_id, $2 epoch, $3 seq, $4 row_hash
+constexpr pg::Statement find_first_mismatch{"settle_archived_mismatch", R"sql(
+SELECT min(i.seq) FROM unnest($3::bigint[], $4::bytea[]) AS i(seq, row_hash)
+WHERE tapline.archived_hash_prefix($1::uuid, $2::bigint, i.seq) <> tapline.hash_prefix(i.row_hash)
+)sql"};
 
 struct EarlierOutcomeRow {
     std::size_t ordinal = 0;
@@ -45,7 +61,28 @@ std::vector<std::optional<Decision>> find_settled_before(
                 Rejection{std::string(*earlier.quarantine_code), std::string(earlier.detail)};
         }
     }
+    // Receipts are read first, so one that is archived meanwhile is found in either place.
+    if (has_periods(session)) {
+        for (const auto row : session.exec(find_archived_rows, journals, seqs, hashes)) {
+            known[places[pg::decode<std::size_t>(row) - 1]] = Duplicate{};
+        }
+    }
     return known;
+}
+
+std::optional<Seq> find_archived_mismatch(pg::Session& session, const wire::Batch& batch) {
+    if (!has_periods(session)) {
+        return std::nullopt;
+    }
+    pg::ArrayBuilder seqs, hashes;
+    RowHash hash = batch.prev_hash;
+    for (const RawPour& row : batch.rows) {
+        hash = batch.truncated ? batch.hash : next_hash(hash, row);
+        seqs.integer(row.seq);
+        hashes.bytes(hash_bytes(hash));
+    }
+    return session.exec(find_first_mismatch, batch.journal_id, batch.epoch, seqs, hashes)[0]
+        .optional_integer(0);
 }
 
 }  // namespace tapline::settle
