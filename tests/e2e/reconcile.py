@@ -1,9 +1,12 @@
 """reconcile as an operator runs it: words, JSON, exit codes; openings of a bar that was there before."""
 
 import json
+import pathlib
+import re
 import unittest
 
 from lab import Cluster, run_command
+from lab.programs import ROOT
 
 GUEST = "00000000-0000-4000-8001-000000000001"
 KEG = "00000000-0000-4000-8002-000000000001"
@@ -68,8 +71,8 @@ class Reconcile(unittest.TestCase):
         self.assertEqual(out.count("\n"), 1, "one JSON document on one line")
         return json.loads(out)
 
-    def test_what_cost_a_wrong_price_is_shown_and_then_booked_once(self):
-        self.verb("upgrade")
+    def bar_with_three_pours(self, *revision):
+        self.verb("upgrade", *revision)
         self.run_sql(BAR)
         self.run_sql("INSERT INTO tapline.controller (name, status) VALUES ('t', 'loopback');"
                      f"INSERT INTO tapline.journal (journal_id, controller) VALUES ('{JOURNAL}', 't');"
@@ -78,6 +81,28 @@ class Reconcile(unittest.TestCase):
             self.run_sql(SETTLE, pour=f"00000000-0000-7000-8005-00000000000{seq}", seq=seq)
         self.run_sql("UPDATE tapline.receipt SET corrected_at = '2026-11-20 18:00:00+00';"
                      "UPDATE tapline.receipt SET corrected_at = '2026-11-21 18:00:00+00' WHERE seq = 3;")
+
+    def test_a_price_is_corrected_only_if_it_held_throughout_the_pours_interval(self):
+        self.bar_with_three_pours()
+        self.run_sql("UPDATE beverages SET sell_price_per_liter = 5; UPDATE tapline.revision_log SET finished_at = '2026-11-01'")
+        # The price was raised at noon. Two pours are at 18:00, and the third is a day later.
+        for visible_at, earliest_at, wrong in [(None, "17:59", 0), ("19:00", "17:59", 1), ("12:00", "11:00", 1), ("12:00", "17:59", 3)]:
+            self.run_sql("SET LOCAL timezone = UTC; UPDATE tapline.price_history"
+                         " SET changed_at = '2026-11-20 12:00', visible_at = date '2026-11-20' + %(visible)s::time;"
+                         "UPDATE tapline.receipt SET earliest_at = corrected_at::date + %(earliest)s::time, latest_at = corrected_at",
+                         visible=visible_at, earliest=earliest_at)
+            self.assertEqual(len(self.json_of("--correct", code=int(wrong > 0))["pours"]), wrong, (visible_at, earliest_at))
+        self.assertTrue(self.json_of("--correct", "--reason", "raised")["booked"])
+        self.assertEqual(self.json_of("--correct", "--reason", "again")["pours"], [])
+        self.assertEqual(self.cluster.rows("SELECT kind, new_amount::text FROM tapline.correction"), [("price", "5.00")] * 3)
+        guest, = self.json_of("--guest", GUEST)["guests"]["listed"]
+        self.assertEqual((guest["corrections"], guest["correction_count"], guest["actual"]), (-150, 3, 8500))
+        self.verb("reconcile")
+        self.verb("reconcile", "--day", "2026-11-20")
+
+    def test_what_cost_a_wrong_price_is_shown_and_then_booked_once(self):
+        self.bar_with_three_pours("t0008_rules")
+        self.assertEqual(self.json_of("--accept", "--reason", "x", code=3)["error"]["kind"], "behind_head")
         self.assertIn("Every pour cost", self.verb("reconcile", "--correct"))
         known = ("--correct", "--beverage", "beer", "--price", "450.00", "--until", "2026-11-21")
         self.assertIn("guests owe 891.00", self.verb("reconcile", *known, code=1))
@@ -93,6 +118,8 @@ class Reconcile(unittest.TestCase):
         self.assertEqual(self.json_of(*known, "--reason", "again")["pours"], [])
         self.assertEqual(self.verb("reconcile", "--correct"), self.verb("reconcile", "--correct", "--guest", GUEST))
         self.verb("reconcile")
+        self.verb("upgrade")
+        self.assertEqual(self.json_of(*known, "--reason", "after the upgrade")["pours"], [])
         # A price that was changed since is known without being told.
         self.run_sql("UPDATE beverages SET sell_price_per_liter = 5; UPDATE tapline.price_history"
                      " SET old_price_per_liter = 4.40, changed_at = '2026-11-22'")
@@ -107,6 +134,21 @@ class Reconcile(unittest.TestCase):
                      "UPDATE pours SET pour_id = '00000000-0000-7000-8005-000000000003'"
                      " WHERE pour_id = '00000000-0000-4000-8005-000000000003'")
         self.assertIn("guests get back 0.10", self.verb("reconcile", "--correct", code=1))
+        self.verb("pours", "void", f"{JOURNAL}.1.1", "--reason", "foam")
+        self.assertEqual(self.cluster.one("SELECT balance::text FROM guests"), "-354.50")
+        self.run_sql("UPDATE guests SET balance = balance - 1")
+        guest, = self.json_of(code=1)["guests"]["listed"]
+        self.assertEqual([cause["amount"] for cause in guest["causes"]], [-100])
+
+    def test_stored_rules_without_amend_book_with_their_section_correct(self):
+        self.bar_with_three_pours()
+        rules = pathlib.Path(ROOT, "migrations/postgres/rules/bar_0001.sql").read_text().replace("Rules: bar_0001", "Rules: mine")
+        self.run_sql("INSERT INTO tapline.settling_rules (name, body) VALUES ('mine', %(body)s)",
+                     body=re.sub(r"^-- tapline: amend\n.*?(?=^-- tapline: |\Z)", "", rules, flags=re.S | re.M))
+        known = ("--correct", "--beverage", "beer", "--price", "4.00", "--until", "2026-11-21", "--reason", "happy hour")
+        self.assertEqual([self.json_of(*known)["difference_cents"] for _ in range(2)], [100, 0])
+        self.assertEqual(self.cluster.one("SELECT count(*) FROM transactions"), 2)
+        self.verb("reconcile")
 
     def run_sql(self, text, **values):
         connection = self.cluster.connect("bar")
@@ -176,6 +218,14 @@ class Reconcile(unittest.TestCase):
         self.assertEqual((journal["complete_through"], journal["rows"], journal["volume_ml"]), (1, 1, 1000))
         day = self.json_of("--tap", "1", "--day", "2026-11-20")["taps"][0]
         self.assertEqual((day["rows"], day["receipts"]["volume_ml"], day["balanced"]), (1, 1000, True))
+        self.run_sql("INSERT INTO tapline.gap (lost_from, lost_until, noticed_at) SELECT t, t, t"
+                     " FROM (SELECT now() - interval '1 hour') AS past (t)")
+        # Only a pour that was resent (4096) without evidence (8192) makes a gap a difference.
+        for flags, listed, code in [(4096, 0, 0), (8192, 1, 0), (4096 + 8192, 1, 1)]:
+            self.run_sql("UPDATE tapline.receipt SET flags = %(flags)s", flags=flags)
+            self.assertEqual(len(self.json_of(code=code)["gaps"][0]["pours"]), listed)
+        self.verb("pours", "seen", "--gap", "1")
+        self.assertEqual(self.json_of()["gaps"], [])
         self.run_sql("DELETE FROM pours")
         self.assertEqual(self.json_of("--journal", "all", code=1)["journals"][0]["differences"][0]["code"], "pour_gone")
         for wrong in (["--tap", "1"], ["--guest", GUEST, "--keg", KEG], ["--guest", "Ada"],

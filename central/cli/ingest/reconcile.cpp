@@ -9,9 +9,11 @@
 #include "central/cli/ingest/reconcile_output.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/json_text.hpp"
@@ -30,6 +32,7 @@ struct ReconcileOptions {
     std::int64_t tap_id = 0;
     reconcile::ReportRequest request;
     bool correct = false;
+    bool accept = false;
     std::string reason;
     reconcile::KnownPrice price;
 };
@@ -47,8 +50,11 @@ void check(const ReconcileOptions& options) {
     }
     const auto& price = options.price;
     const bool has_price = !price.per_liter.empty();
-    if (!options.correct && (has_price || !options.reason.empty())) {
-        usage("--price and --reason require --correct");
+    if (!options.correct && (has_price || (!options.accept && !options.reason.empty()))) {
+        usage("--price requires --correct, and --reason requires --correct or --accept");
+    }
+    if (options.accept && (options.correct || !options.request.day.empty())) {
+        usage("--accept can't be combined with --correct or --day");
     }
     if (options.correct && subjects > static_cast<int>(!options.guest.empty())) {
         usage("--correct applies to every guest, or to one --guest");
@@ -106,17 +112,42 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     } else if (pours.empty()) {
         std::cout << "Every pour cost the price that was in effect when it was poured.\n";
     } else {
+        const char* booked =
+            reconcile::appends_corrections(books)
+                ? "booked: `tapline-central pours show` lists each pour's correction\n"
+                : "booked: each guest has a `correction` row in the table transactions\n";
         std::cout << mispriced_pours_text(pours, options.request.limit)
-                  << (book ? "booked: each guest has a `correction` row in the table transactions\n"
+                  << (book ? booked
                            : "nothing was booked; add --reason 'WHY' to book these corrections\n");
     }
     context.exit_code = pours.empty() || book ? 0 : 1;
+}
+
+void accept_repairs(const Context& context, const ReconcileOptions& options) {
+    pg::Session session(context.connect_options());
+    const auto request = to_request(options);
+    const auto accepted =
+        reconcile::accept_differences(session, request, {revision::who(), options.reason});
+    auto json = reconcile_json(accepted.before, request);
+    json["accepted"] = {
+        {"guests", accepted.guests}, {"kegs", accepted.kegs}, {"pours", accepted.pours}};
+    const std::string summary = fmt::format(
+        "accepted the differences of {}, {} and {}\n",
+        counted(accepted.guests, "guest"),
+        counted(accepted.kegs, "keg"),
+        counted(accepted.pours, "pour")
+    );
+    print(context, json, reconcile_text(accepted.before, request) + summary);
 }
 
 void reconcile_all(Context& context, const ReconcileOptions& options) {
     check(options);
     if (options.correct) {
         correct_prices(context, options);
+        return;
+    }
+    if (options.accept) {
+        accept_repairs(context, options);
         return;
     }
     pg::Session session(context.connect_options());
@@ -152,8 +183,9 @@ void add_reconcile_verb(Command& app, Context& context) {
     verb->add_flag(
         "--correct", options->correct, "find pours not charged at the price in effect when poured"
     );
+    verb->add_flag("--accept", options->accept, "accept the differences of a deliberate repair");
     verb->add_option(
-            "--reason", options->reason, "with --correct: book the differences with this reason"
+            "--reason", options->reason, "with --correct or --accept: book it with this reason"
     )
         ->type_name("WHY");
     verb->add_option("--beverage", options->price.beverage, "the beverage that --price applies to")
@@ -175,6 +207,7 @@ void add_reconcile_verb(Command& app, Context& context) {
         "  tapline-central reconcile --tap 3 --day 2026-11-20 --zone Europe/Berlin\n"
         "  tapline-central reconcile --journal all --json\n"
         "  tapline-central reconcile --correct --reason 'charged after the change of price'\n"
+        "  tapline-central reconcile --accept --keg all --reason 'the kegs were weighed'\n"
         "By default every guest, keg and journal is checked. docs/reconcile.md explains the terms."
     );
     add_common_options(*verb, context);

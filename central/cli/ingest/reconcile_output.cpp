@@ -6,6 +6,7 @@
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::reconcile {
 
@@ -155,6 +156,26 @@ Json cause_json(const Cause& cause) {
     return json;
 }
 
+std::string adjustments_text(const reconcile::Account& account) {
+    const auto line = [&account](std::int64_t effect, const std::string& label) {
+        return fmt::format(
+            "  {:>12}  {}\n", (effect < 0 ? "" : "+") + value_text(account.subject, effect), label
+        );
+    };
+    std::string text;
+    if (account.correction_count > 0) {
+        text +=
+            line(account.corrections, fmt::format("corrections ({})", account.correction_count));
+    }
+    if (account.written_off != 0) {
+        text += line(-account.written_off, "written off");
+    }
+    if (!account.accepted_at.empty()) {
+        text += line(account.accepted, "accepted differences, the last at " + account.accepted_at);
+    }
+    return text;
+}
+
 std::string account_text(const AccountReport& report) {
     const auto& account = report.account;
     const auto value = [&](std::int64_t number) { return value_text(account.subject, number); };
@@ -168,7 +189,8 @@ std::string account_text(const AccountReport& report) {
     );
     if (!account.opening) {
         return text +
-               "  the opening value is unknown: the row was inserted while triggers were off\n";
+               "  the opening value is unknown: the row was inserted while triggers were off, or "
+               "an erased guest has come back\n";
     }
     text +=
         fmt::format("  {:>12}  opening value at {}\n", value(*account.opening), account.opened_at);
@@ -188,6 +210,7 @@ std::string account_text(const AccountReport& report) {
         "-" + value(account.own_pours),
         account.own_pour_count
     );
+    text += adjustments_text(account);
     if (account.balanced()) {
         return text + "  balanced\n";
     }
@@ -216,6 +239,10 @@ Json account_json(const AccountReport& report) {
         {"receipt_count", account.receipt_count},
         {"own_pours", account.own_pours},
         {"own_pour_count", account.own_pour_count},
+        {"corrections", account.corrections},
+        {"correction_count", account.correction_count},
+        {"written_off", account.written_off},
+        {"accepted", account.accepted},
         {"expected", account.expected()},
         {"actual", account.actual},
         {"difference", account.difference()},
@@ -350,6 +377,12 @@ std::string accounts_text(
         const std::string checked = counted(summary.checked, to_string(summary.subject));
         text += fmt::format("{}, {} with a difference\n", checked, summary.differing);
     }
+    if (summary.erased > 0) {
+        text += fmt::format(
+            "not checked: {} that the bar's tables still have\n",
+            counted(summary.erased, "erased guest")
+        );
+    }
     return text;
 }
 
@@ -381,12 +414,112 @@ std::string late_pours_text(const reconcile::LatePours& late, std::int64_t limit
     return text;
 }
 
+std::string reconcile_flags_text(const pours::UnseenFlags& flags) {
+    if (flags.pours == 0) {
+        return {};
+    }
+    std::string text = fmt::format(
+        "{} that nobody has marked as seen (`tapline-central pours list --unseen`):\n",
+        counted(flags.pours, "flagged pour")
+    );
+    for (const pours::FlagCount& count : flags.by_flag) {
+        if (count.pours > 0) {
+            text += fmt::format(
+                "  {:>6}  {}: {}\n", count.pours, count.name, pours::flag_meaning(count.flag)
+            );
+        }
+    }
+    return text;
+}
+
+Json reconcile_flags_json(const pours::UnseenFlags& flags) {
+    Json by_flag = Json::object();
+    for (const pours::FlagCount& count : flags.by_flag) {
+        by_flag[count.name] = count.pours;
+    }
+    return {{"pours", flags.pours}, {"by_flag", by_flag}};
+}
+
+std::string gap_report_text(const reconcile::GapReport& report) {
+    const settle::Gap& gap = report.gap;
+    std::string text = fmt::format(
+        "gap {}: {}\n  {} of {} resent so far\n",
+        gap.id,
+        settle::describe_gap(gap),
+        gap.missing_rows - gap.outstanding_rows,
+        counted(gap.missing_rows, "missing row")
+    );
+    for (const settle::GapPour& pour : report.pours.first) {
+        text += fmt::format(
+            "  check pour {}, {} to guest {}: {}\n",
+            printable(pour.pour_id),
+            settle::money_text(pour.amount_cents),
+            printable(pour.guest_id),
+            pour.resent ? "resent without evidence of its first charge"
+                        : "charged while data was missing"
+        );
+    }
+    if (report.pours.total > std::ssize(report.pours.first)) {
+        text += fmt::format("  ({} in all; --limit N shows more)\n", report.pours.total);
+    }
+    return text +
+           fmt::format(
+               "  enter the missing data, then run `tapline-central pours seen --gap {}`\n", gap.id
+           );
+}
+
+Json gap_report_json(const reconcile::GapReport& report) {
+    const auto pour_json = [](const settle::GapPour& pour) {
+        return Json{
+            {"pour_id", pour.pour_id},
+            {"journal_id", pour.journal_id},
+            {"epoch", pour.epoch},
+            {"seq", pour.seq},
+            {"guest_id", pour.guest_id},
+            {"amount_cents", pour.amount_cents},
+            {"resent", pour.resent}};
+    };
+    return {
+        {"id", report.gap.id},
+        {"cause", report.gap.cause},
+        {"lost_from", report.gap.lost_from},
+        {"lost_until", report.gap.lost_until},
+        {"missing_rows", report.gap.missing_rows},
+        {"outstanding_rows", report.gap.outstanding_rows},
+        {"pour_count", report.pours.total},
+        {"pours", json_array_of(report.pours.first, pour_json)}};
+}
+
+/// Says what the report doesn't cover.
+std::string coverage_text(
+    const reconcile::Report& report, const reconcile::ReportRequest& request
+) {
+    std::string text;
+    if (!report.unreadable_tables.empty()) {
+        text += fmt::format(
+            "Differences may be false, because this role lacks SELECT on these tables of schema "
+            "tapline: {}\n",
+            joined(report.unreadable_tables)
+        );
+    }
+    if (report.closed_through && !report.taps) {
+        text += fmt::format(
+            "Checked since {}, the end of the last closed period\n", *report.closed_through
+        );
+    } else if (report.closed_through && request.day <= *report.closed_through) {
+        text +=
+            "This day is in a closed period. Pours may have been deleted, and those with an "
+            "archived receipt count as the bar's own\n";
+    }
+    return text;
+}
+
 }  // namespace
 
 std::string reconcile_text(
     const reconcile::Report& report, const reconcile::ReportRequest& request
 ) {
-    std::string text;
+    std::string text = coverage_text(report, request);
     if (request.scope == reconcile::Scope::everything && report.accounts.empty()) {
         text += "Guests and kegs: not compared, because this database has tables of its own\n";
     }
@@ -407,6 +540,14 @@ std::string reconcile_text(
         }
         text += report.taps->empty() ? "No pour on that day.\n" : "";
     }
+    if (report.gaps) {
+        for (const auto& gap : *report.gaps) {
+            text += gap_report_text(gap);
+        }
+    }
+    if (report.unseen_flags) {
+        text += reconcile_flags_text(*report.unseen_flags);
+    }
     return text;
 }
 
@@ -417,6 +558,9 @@ Json reconcile_json(const reconcile::Report& report, const reconcile::ReportRequ
             {"checked", summary.checked},
             {"differing", summary.differing},
             {"listed", json_array_of(summary.listed, account_json)}};
+        if (summary.erased > 0) {
+            json["guests"]["erased"] = summary.erased;
+        }
     }
     if (report.journals) {
         json["journals"] = json_array_of(*report.journals, journal_json);
@@ -428,6 +572,18 @@ Json reconcile_json(const reconcile::Report& report, const reconcile::ReportRequ
         json["day"] = request.day;
         json["zone"] = request.zone;
         json["taps"] = json_array_of(*report.taps, day_json);
+    }
+    if (report.gaps) {
+        json["gaps"] = json_array_of(*report.gaps, gap_report_json);
+    }
+    if (report.unseen_flags) {
+        json["unseen_flags"] = reconcile_flags_json(*report.unseen_flags);
+    }
+    if (report.closed_through) {
+        json["closed_through"] = *report.closed_through;
+    }
+    if (!report.unreadable_tables.empty()) {
+        json["unreadable_tables"] = report.unreadable_tables;
     }
     return json;
 }

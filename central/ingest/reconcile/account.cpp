@@ -175,13 +175,16 @@ std::vector<Cause> explain(const Account& account, const Trail& trail) {
     std::vector<bool> named(trail.receipts.size());
     std::string before = account.opened_at;
     for (const Open& one : open) {
-        if (one.left != 0) {
+        if (one.left != 0 && one.update->changed_at > account.accepted_at) {
             causes.push_back(cause_of(one, before, trail, named));
             sum += one.left;
         }
         before = one.update->changed_at;
     }
     for (const Document* document : loose) {
+        if (document->created_at <= account.accepted_at) {
+            continue;
+        }
         Cause cause;
         cause.kind = Cause::Kind::ineffective;
         cause.amount = -document->effect;

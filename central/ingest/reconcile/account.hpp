@@ -37,9 +37,16 @@ struct Account {
     std::int64_t own_pour_count = 0;
     std::int64_t actual = 0;
     std::int64_t never_there = 0;  ///< see flow_beyond
+    std::int64_t corrections = 0;  ///< > 0: given back
+    std::int64_t correction_count = 0;
+    std::int64_t written_off = 0;
+    std::int64_t accepted = 0;  ///< differences that somebody has accepted
+    std::string accepted_at;    ///< of the last one; empty if there is none
+    bool erased = false;        ///< the bar still has this guest, but tapline has no records
 
     [[nodiscard]] std::int64_t expected() const {
-        return opening.value_or(0) + changes - receipts - own_pours + never_there;
+        return opening.value_or(0) + changes - receipts - own_pours + never_there + corrections -
+               written_off + accepted;
     }
 
     /// > 0: there is more than there should be.
@@ -104,7 +111,8 @@ struct Cause {
     std::vector<ReceiptLine> receipts;
 };
 
-/// The causes' amounts add up to the account's difference; none when it is 0.
+/// The causes' amounts add up to the account's difference; none when it is 0. Causes that
+/// were accepted are left out.
 [[nodiscard]] std::vector<Cause> explain(const Account& account, const Trail& trail);
 
 }  // namespace tapline::reconcile

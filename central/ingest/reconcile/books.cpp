@@ -1,8 +1,11 @@
 #include "central/ingest/reconcile/books.hpp"
 
+#include <map>
+
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/pours/settled_pour.hpp"
 #include "common/error.hpp"
 
 namespace tapline::reconcile {
@@ -40,6 +43,62 @@ constexpr Table tables[] = {
      "f.a::text, f.b::timestamptz, f.c::timestamptz, f.d::timestamptz "
      "FROM ({section}\n) AS f (a, b, c, d)"},
 };
+
+struct LaterTable {
+    std::string_view name;
+    std::string_view columns;  ///< those that are read, for the empty stand-in
+};
+
+constexpr LaterTable later_tables[] = {
+    {"correction",
+     "journal_id uuid, epoch bigint, seq bigint, number int, pour_id text, old_guest_id text, "
+     "old_keg_id text, "
+     "old_volume_ml int, old_amount numeric, new_guest_id text, new_keg_id text, "
+     "new_volume_ml int, new_amount numeric, created_at timestamptz"},
+    {"write_off", "keg_id text, volume_ml int, written_off_at timestamptz"},
+    {"accepted_balance",
+     "subject text, subject_id text, difference bigint, accepted_at timestamptz"},
+    {"accepted_pour",
+     "journal_id uuid, epoch bigint, seq bigint, code text, guest_id text, keg_id text, "
+     "volume_ml int, amount numeric, accepted_at timestamptz"},
+    {"period", "period_id int, ends_at timestamptz"},
+    {"period_balance", "period_id int, subject text, subject_id text, value bigint"},
+    {"period_journal",
+     "journal_id uuid, epoch bigint, last_seq bigint, receipts bigint, volume_ml bigint, "
+     "amount numeric"},
+    {"erasure", "guest_digest bytea"},
+    {"erased_pour",
+     "pour_id text, keg_id text, volume_ml int, poured_at timestamptz, created_at timestamptz"},
+};
+
+constexpr std::string_view readable_tables_sql =
+    "SELECT c.relname, has_table_privilege(c.oid, 'SELECT') FROM pg_class c"
+    " WHERE c.relnamespace = 'tapline'::regnamespace AND c.relkind = 'r'";
+
+constexpr std::string_view closed_through_sql = R"sql(
+SELECT to_char(max(p.ends_at) AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') FROM tapline.period p
+)sql";
+
+// A pending row from a closed period may be booked by hand later, which sets its poured_at.
+constexpr std::string_view derived_tables_sql = R"sql(,
+charges AS NOT MATERIALIZED (
+    SELECT r.pour_id, r.journal_id, r.epoch, r.seq, r.time_quality, r.recorded_at, r.corrected_at, r.settled_at,
+        coalesce(c.new_guest_id::{key}, r.guest_id) AS guest_id, coalesce(c.new_keg_id::{key}, r.keg_id) AS keg_id,
+        coalesce(c.new_volume_ml, r.volume_ml) AS volume_ml, coalesce(c.new_amount, r.amount) AS amount
+    FROM tapline.receipt r LEFT JOIN (
+        SELECT DISTINCT ON (k.journal_id, k.epoch, k.seq) k.* FROM correction k
+        ORDER BY k.journal_id, k.epoch, k.seq, k.number DESC) c USING (journal_id, epoch, seq)),
+own_pours AS NOT MATERIALIZED (
+    SELECT p.pour_id, p.guest_id, p.keg_id, p.volume_ml, p.amount,
+        CASE WHEN p.created_at <= {closed} THEN p.poured_at ELSE p.created_at END AS created_at
+    FROM (
+        SELECT b.pour_id, b.guest_id, b.keg_id, b.volume_ml, b.amount, b.poured_at, b.created_at FROM bar_pours b
+        WHERE NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = b.pour_id)
+        UNION ALL
+        SELECT e.pour_id::{key}, NULL, e.keg_id::{key}, e.volume_ml, 0, e.poured_at, e.created_at FROM erased_pour e
+        WHERE NOT EXISTS (SELECT FROM bar_pours b WHERE b.pour_id = e.pour_id::{key})) p
+    WHERE p.created_at > {closed} OR p.poured_at > {closed})
+)sql";
 
 const bar::Rules& rules_of(pg::Session& session) {
     const bar::Situation database = bar::inspect_schema(session);
@@ -88,6 +147,28 @@ Books::Books(pg::Session& session)
             );
         }
     }
+    add_later_tables();
+    tables_ += expand(derived_tables_sql);
+}
+
+void Books::add_later_tables() {
+    std::map<std::string_view, bool> readable;
+    const pg::Result existing = session_->run(readable_tables_sql);
+    for (const pg::Row row : existing) {
+        readable[row.text(0)] = row.boolean(1);
+    }
+    for (const auto& [name, columns] : later_tables) {
+        if (readable.contains(name) && !readable[name]) {
+            unreadable_.emplace_back(name);
+        }
+        const std::string source =
+            readable[name] ? fmt::format("tapline.{}", name)
+                           : fmt::format("json_to_recordset('[]') AS t ({}) WHERE false", columns);
+        tables_ += fmt::format(",\n{} AS NOT MATERIALIZED (SELECT * FROM {})", name, source);
+    }
+    if (readable["period"]) {
+        closed_through_ = session_->run(closed_through_sql)[0].optional_text(0);
+    }
 }
 
 void Books::require_accounts(std::string_view what) const {
@@ -106,7 +187,17 @@ void Books::require_accounts(std::string_view what) const {
 }
 
 std::string Books::expand(std::string_view sql) const {
-    return fmt::format(fmt::runtime(sql), fmt::arg("bar", tables_), fmt::arg("key", key_));
+    // PostgreSQL formatted this time. As a constant, it lets the planner skip older receipts.
+    const std::string closed =
+        fmt::format("'{}'::timestamptz", closed_through_.value_or("-infinity"));
+    return fmt::format(
+        fmt::runtime(sql),
+        fmt::arg("bar", tables_),
+        fmt::arg("key", key_),
+        fmt::arg("closed", closed),
+        fmt::arg("open", closed_through_ ? "r.settled_at > " + closed : "true"),
+        fmt::arg("erased", fmt::format("'{}'", pours::erased_guest_id))
+    );
 }
 
 }  // namespace tapline::reconcile

@@ -8,13 +8,22 @@
 //     bar_beers    (keg_id, beverage_id, name, price_per_liter)
 //     bar_shifts   (shift_id, opened_at, closed_at, reported_at)    closed ones; time of Z report
 //
+// tapline's later tables appear without their schema (correction, write_off, …), and are empty in a
+// database that doesn't have them yet. Two more are derived:
+//
+//     charges      receipts with their last correction applied
+//     own_pours    (pour_id, guest_id, keg_id, volume_ml, amount, created_at)    without a receipt
+//
 // A query is a format string. `WITH {bar}` defines these tables, and `$1::{key}` casts to the type
-// of the bar's keys.
+// of the bar's keys. {closed} is the end of the last closed period or -infinity, {open} tests
+// whether receipt `r` was settled after it, and {erased} is pours::erased_guest_id.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
@@ -38,11 +47,22 @@ class Books {
     /// Throws Error{refused, "own_tables"} unless has_accounts(). `what` begins the message.
     void require_accounts(std::string_view what) const;
 
+    /// The end of the last closed period when this object was made; ISO 8601, UTC.
+    [[nodiscard]] const std::optional<std::string>& closed_through() const noexcept {
+        return closed_through_;
+    }
+
+    /// tapline's tables that count as empty only because the role may not read them.
+    [[nodiscard]] const std::vector<std::string>& unreadable() const noexcept {
+        return unreadable_;
+    }
+
     [[nodiscard]] const bar::Rules& rules() const noexcept { return *rules_; }
 
     [[nodiscard]] pg::Session& session() const noexcept { return *session_; }
 
   private:
+    void add_later_tables();
     [[nodiscard]] std::string expand(std::string_view sql) const;
 
     pg::Session* session_;
@@ -50,6 +70,8 @@ class Books {
     std::string key_;     ///< "uuid"
     std::string tables_;  ///< what {bar} stands for
     bool has_accounts_ = false;
+    std::optional<std::string> closed_through_;
+    std::vector<std::string> unreadable_;
 };
 
 }  // namespace tapline::reconcile

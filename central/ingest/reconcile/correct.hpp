@@ -1,6 +1,5 @@
 // Finds pours that weren't charged at the price in effect when they were poured, and books the
-// difference once: in `transactions` for the guest, and in `audit_logs` with the reason for the
-// owner.
+// difference once.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "central/ingest/pours/settled_pour.hpp"
 #include "central/ingest/reconcile/books.hpp"
 
 namespace tapline::reconcile {
@@ -29,6 +29,8 @@ struct MispricedPour {
     std::int64_t volume_ml = 0;
     std::int64_t charged_cents = 0;
     std::int64_t right_cents = 0;
+    std::int64_t right_price_cents_per_liter = 0;
+    pours::ReceiptId receipt;
 
     /// What the guest gets back; negative: what he owes.
     [[nodiscard]] std::int64_t difference() const noexcept { return charged_cents - right_cents; }
@@ -36,19 +38,23 @@ struct MispricedPour {
 
 /// Returns those that haven't been corrected yet, by guest and time. It checks the pours that
 /// `price` covers, or else all since t0008, and skips those with an authorised price or an
-/// uncertain time. Throws Error{refused, "own_tables" | "behind_head"} and Error{usage,
-/// "no_beverage"}.
+/// uncertain time, and those of closed periods. Throws Error{refused, "own_tables" | "behind_head"}
+/// and Error{usage, "no_beverage"}.
 [[nodiscard]] std::vector<MispricedPour> find_mispriced(
     const Books& books,
     const std::optional<std::string>& guest_id,
     const std::optional<KnownPrice>& price
 );
 
-/// Commits after each guest, because settling waits for that guest's row; a repeated run books the
-/// rest. A guest's transaction fails if somebody else corrects one of the pours at the same moment.
+/// False before t0014 and with rules that have no section `amend`. The section `correct` then books
+/// a row in the bar's `transactions` instead.
+[[nodiscard]] bool appends_corrections(const Books& books) noexcept;
+
+/// Commits in small steps, because settling waits for the guest's row; a repeated run books the
+/// rest. It fails if somebody else corrects one of the pours at the same moment.
 void book_differences(
     const Books& books,
-    const std::vector<MispricedPour>& pours,
+    const std::vector<MispricedPour>& mispriced,
     const std::string& who,
     const std::string& reason
 );

@@ -26,34 +26,42 @@ constexpr std::string_view named_sql =
     "SELECT $1 !~ '[0-9]' OR $1 !~ '[+-]0*[1-9]' AND"
     " EXISTS (SELECT FROM pg_timezone_names WHERE lower(name) = lower($1))";
 
+// Defines `compared`: each pour with what it should be. An accepted edit counts as right.
+constexpr std::string_view compared_pours_sql = R"sql(
+WITH {bar}, compared AS (
+    SELECT p.*, r.pour_id IS NOT NULL AS has_receipt, r.time_quality,
+        coalesce(a.volume_ml, r.volume_ml) AS right_ml, coalesce(a.amount, r.amount) AS right_amount,
+        CASE WHEN a.seq IS NOT NULL OR r.guest_id = {erased} THEN p.guest_id ELSE r.guest_id END AS right_guest
+    FROM bar_pours p LEFT JOIN charges r ON r.pour_id = p.pour_id
+    LEFT JOIN (
+        SELECT DISTINCT ON (d.journal_id, d.epoch, d.seq) d.* FROM accepted_pour d WHERE d.code = 'pour_changed'
+        ORDER BY d.journal_id, d.epoch, d.seq, d.accepted_at DESC) a
+    ON (a.journal_id, a.epoch, a.seq, a.volume_ml, a.amount) = (r.journal_id, r.epoch, r.seq, p.volume_ml, p.amount)
+        AND a.guest_id IN (p.guest_id::text, {erased})
+    WHERE coalesce(r.corrected_at, p.poured_at) >= $1::timestamptz AND coalesce(r.corrected_at, p.poured_at) < $2::timestamptz
+    -- A till may sell other things, too.
+    AND p.tap_id IS NOT NULL AND ($3::int IS NULL OR p.tap_id = $3::int))
+)sql";
+
 // $1 from, $2 to, $3 tap_id or NULL. From 0009 on poured_at is the time of settling; the receipt
 // knows the pour's own.
 constexpr std::string_view sums_sql = R"sql(
-WITH {bar}
 SELECT p.tap_id, count(*), coalesce(sum(p.volume_ml), 0)::bigint, coalesce(sum(p.amount) * 100, 0)::bigint,
-    count(r.pour_id), coalesce(sum(r.volume_ml), 0)::bigint,
-    coalesce(sum(r.amount) * 100, 0)::bigint,
-    count(*) FILTER (WHERE r.time_quality NOT IN ('exact', 'corrected')),
-    coalesce(sum(p.volume_ml) FILTER (WHERE r.pour_id IS NULL), 0)::bigint,
-    coalesce(sum(p.amount) FILTER (WHERE r.pour_id IS NULL) * 100, 0)::bigint
-FROM bar_pours p LEFT JOIN tapline.receipt r ON r.pour_id = p.pour_id
-WHERE coalesce(r.corrected_at, p.poured_at) >= $1::timestamptz AND coalesce(r.corrected_at, p.poured_at) < $2::timestamptz
+    count(*) FILTER (WHERE p.has_receipt), coalesce(sum(p.right_ml), 0)::bigint, coalesce(sum(p.right_amount) * 100, 0)::bigint,
+    count(*) FILTER (WHERE p.time_quality NOT IN ('exact', 'corrected')),
+    coalesce(sum(p.volume_ml) FILTER (WHERE NOT p.has_receipt), 0)::bigint,
+    coalesce(sum(p.amount) FILTER (WHERE NOT p.has_receipt) * 100, 0)::bigint
+FROM compared p
 -- An authorisation that waits for its pour, or never came to one.
-AND (r.pour_id IS NOT NULL OR p.volume_ml <> 0 OR p.amount <> 0)
--- A till may sell other things, too.
-AND p.tap_id IS NOT NULL
-AND ($3::int IS NULL OR p.tap_id = $3::int)
+WHERE p.has_receipt OR p.volume_ml <> 0 OR p.amount <> 0
 GROUP BY p.tap_id ORDER BY p.tap_id
 )sql";
 
 constexpr std::string_view day_faults_sql = R"sql(
-WITH {bar}
 SELECT p.tap_id, p.pour_id, format('the table pours has %s ml, amount %s, guest %s, but the receipt has %s ml, amount %s, guest %s',
-    p.volume_ml, p.amount, p.guest_id, r.volume_ml, r.amount, r.guest_id)
-FROM bar_pours p JOIN tapline.receipt r ON r.pour_id = p.pour_id
-WHERE coalesce(r.corrected_at, p.poured_at) >= $1::timestamptz AND coalesce(r.corrected_at, p.poured_at) < $2::timestamptz
-AND ($3::int IS NULL OR p.tap_id = $3::int)
-AND p.tap_id IS NOT NULL AND (p.volume_ml, p.amount, p.guest_id) IS DISTINCT FROM (r.volume_ml, r.amount, r.guest_id)
+    p.volume_ml, p.amount, p.guest_id, p.right_ml, p.right_amount, p.right_guest)
+FROM compared p
+WHERE p.has_receipt AND (p.volume_ml, p.amount, p.guest_id) IS DISTINCT FROM (p.right_ml, p.right_amount, p.right_guest)
 ORDER BY p.poured_at, p.pour_id LIMIT 20
 )sql";
 
@@ -152,7 +160,8 @@ std::vector<TapDay> read_days(
     if (tap_id) {
         days[*tap_id].tap_id = *tap_id;
     }
-    for (const pg::Row row : books.query(sums_sql, from, to, tap_id)) {
+    const std::string sums = std::string(compared_pours_sql).append(sums_sql);
+    for (const pg::Row row : books.query(sums, from, to, tap_id)) {
         TapDay tap;
         pg::decode_into(
             row,
@@ -170,7 +179,8 @@ std::vector<TapDay> read_days(
         tap.own_rows = tap.rows - tap.receipt_rows;
         days[tap.tap_id] = tap;
     }
-    for (const pg::Row row : books.query(day_faults_sql, from, to, tap_id)) {
+    const std::string faults = std::string(compared_pours_sql).append(day_faults_sql);
+    for (const pg::Row row : books.query(faults, from, to, tap_id)) {
         days[row.integer(0)].faults.push_back({std::string(row.text(1)), std::string(row.text(2))});
     }
     for (const pg::Row row : books.query(waiting_sql, from, to)) {

@@ -13,10 +13,13 @@ namespace {
 // shows it; what a device said before it began anew in a later epoch is over. j.max_seq is only of
 // the last hello, whichever epoch that was.
 constexpr std::string_view journals_sql = R"sql(
-WITH settled AS (
-    SELECT r.journal_id, r.epoch, count(*) AS many, sum(r.volume_ml) AS ml, sum(r.amount) AS amount
-    FROM tapline.receipt r WHERE $1::uuid IS NULL OR r.journal_id = $1::uuid
-    GROUP BY r.journal_id, r.epoch),
+WITH {bar}, settled AS (
+    SELECT t.journal_id, t.epoch, sum(t.many)::bigint AS many, sum(t.ml) AS ml, sum(t.amount) AS amount FROM (
+        SELECT r.journal_id, r.epoch, count(*) AS many, sum(r.volume_ml) AS ml, sum(r.amount) AS amount
+        FROM tapline.receipt r WHERE {open} GROUP BY r.journal_id, r.epoch
+        UNION ALL
+        SELECT p.journal_id, p.epoch, p.receipts, p.volume_ml, p.amount FROM period_journal p) t
+    WHERE $1::uuid IS NULL OR t.journal_id = $1::uuid GROUP BY t.journal_id, t.epoch),
 kept AS (
     SELECT q.journal_id, q.epoch, count(*) FILTER (WHERE q.state = 'waiting') AS waiting,
         count(*) FILTER (WHERE q.state = 'dismissed') AS dismissed
@@ -44,9 +47,11 @@ ORDER BY j.controller, c.journal_id, c.epoch
 // $2 how many to name per epoch. A row that an operator settled from quarantine as a duplicate
 // stands in the decisions only.
 constexpr std::string_view holes_sql = R"sql(
-WITH seen AS (
+WITH {bar}, closed AS (
+    SELECT p.journal_id, p.epoch, max(p.last_seq) AS last_seq FROM period_journal p GROUP BY p.journal_id, p.epoch),
+seen AS (
     SELECT r.journal_id, r.epoch, r.seq FROM tapline.receipt r
-    WHERE $1::uuid IS NULL OR r.journal_id = $1::uuid
+    WHERE {open} AND ($1::uuid IS NULL OR r.journal_id = $1::uuid)
     UNION
     SELECT q.journal_id, q.epoch, q.seq FROM tapline.quarantine q
     WHERE $1::uuid IS NULL OR q.journal_id = $1::uuid
@@ -58,9 +63,10 @@ WITH seen AS (
     WHERE $1::uuid IS NULL OR c.journal_id = $1::uuid),
 step AS (
     SELECT s.journal_id, s.epoch, s.seq,
-        lag(s.seq, 1, c.start_seq) OVER (PARTITION BY s.journal_id, s.epoch ORDER BY s.seq) AS before
+        lag(s.seq, 1, greatest(c.start_seq, p.last_seq)) OVER (PARTITION BY s.journal_id, s.epoch ORDER BY s.seq) AS before
     FROM seen s JOIN tapline.cursor c ON c.journal_id = s.journal_id AND c.epoch = s.epoch
-    WHERE s.seq <= c.cursor + 1),
+    LEFT JOIN closed p ON p.journal_id = s.journal_id AND p.epoch = s.epoch
+    WHERE s.seq <= c.cursor + 1 AND s.seq > coalesce(p.last_seq, 0)),
 hole AS (
     SELECT t.journal_id, t.epoch, t.before + 1 AS first, t.seq - 1 AS last,
         row_number() OVER (PARTITION BY t.journal_id, t.epoch ORDER BY t.seq) AS place,
@@ -70,40 +76,53 @@ SELECT h.journal_id, h.epoch, h.many, h.first, h.last FROM hole h WHERE h.place 
 ORDER BY h.journal_id, h.epoch, h.first
 )sql";
 
-constexpr std::string_view journal_faults_sql = R"sql(
-WITH {bar}, fault AS (
-    SELECT r.journal_id, r.epoch, r.seq, 'pour_gone' AS code, r.pour_id::text AS detail
-    FROM tapline.receipt r
-    WHERE ($1::uuid IS NULL OR r.journal_id = $1::uuid)
-    AND NOT EXISTS (SELECT FROM bar_pours p WHERE p.pour_id = r.pour_id)
-    UNION ALL
-    SELECT r.journal_id, r.epoch, r.seq, 'pour_changed', format(
-        'pour %s: the table pours has %s ml, amount %s, guest %s, keg %s, but the receipt has %s ml, amount %s, guest %s, keg %s',
-        r.pour_id, p.volume_ml, p.amount, p.guest_id, p.keg_id,
-        r.volume_ml, r.amount, r.guest_id, r.keg_id)
-    FROM tapline.receipt r JOIN bar_pours p ON p.pour_id = r.pour_id
-    WHERE ($1::uuid IS NULL OR r.journal_id = $1::uuid)
-    -- Not every bar writes the keg of a pour.
-    AND (p.volume_ml, p.amount, p.guest_id, coalesce(p.keg_id, r.keg_id))
-        IS DISTINCT FROM (r.volume_ml, r.amount, r.guest_id, r.keg_id)
+// Defines `fault`: what differs and wasn't accepted in just this state. The bar may delete the
+// pours of an erased guest, and a pour that is dated in a closed period but was settled after it.
+constexpr std::string_view open_faults_sql = R"sql(
+WITH {bar}, found AS (
+    SELECT r.journal_id, r.epoch, r.seq, CASE WHEN p.pour_id IS NULL THEN 'pour_gone' ELSE 'pour_changed' END AS code,
+        CASE WHEN p.pour_id IS NULL THEN r.pour_id::text ELSE format(
+            'pour %s: the table pours has %s ml, amount %s, guest %s, keg %s, but the receipt has %s ml, amount %s, guest %s, keg %s',
+            r.pour_id, p.volume_ml, p.amount, p.guest_id, p.keg_id, r.volume_ml, r.amount, r.guest_id, r.keg_id) END AS detail,
+        p.guest_id::text, p.keg_id::text, p.volume_ml, p.amount
+    FROM charges r LEFT JOIN bar_pours p ON p.pour_id = r.pour_id
+    WHERE {open} AND r.guest_id <> {erased} AND CASE
+        WHEN p.pour_id IS NULL THEN coalesce(r.corrected_at, r.recorded_at, 'infinity') > {closed}
+        -- Not every bar writes the keg of a pour.
+        ELSE (p.volume_ml, p.amount, p.guest_id, coalesce(p.keg_id, r.keg_id))
+            IS DISTINCT FROM (r.volume_ml, r.amount, r.guest_id, r.keg_id) END
     UNION ALL
     SELECT q.journal_id, q.epoch, q.seq, 'both',
-        format('quarantined pour %s and settled pour %s come from the same journal row', q.quarantine_id, r.pour_id)
+        format('quarantined pour %s and settled pour %s come from the same journal row', q.quarantine_id, r.pour_id),
+        NULL, NULL, NULL, NULL
     FROM tapline.quarantine q
-    JOIN tapline.receipt r ON r.journal_id = q.journal_id AND r.row_hash = q.row_hash
-    WHERE $1::uuid IS NULL OR q.journal_id = $1::uuid
+    JOIN tapline.receipt r ON r.journal_id = q.journal_id AND r.row_hash = q.row_hash WHERE {open}
     UNION ALL
-    SELECT s.journal_id, s.epoch, s.seq, 'beyond_cursor', s.what
-    FROM (SELECT r.journal_id, r.epoch, r.seq, 'settled' AS what FROM tapline.receipt r
+    SELECT s.journal_id, s.epoch, s.seq, 'beyond_cursor', s.what, NULL, NULL, NULL, NULL
+    FROM (SELECT r.journal_id, r.epoch, r.seq, 'settled' AS what FROM tapline.receipt r WHERE {open}
         UNION ALL SELECT q.journal_id, q.epoch, q.seq, 'in quarantine' FROM tapline.quarantine q) s
     LEFT JOIN tapline.cursor c ON c.journal_id = s.journal_id AND c.epoch = s.epoch
-    WHERE ($1::uuid IS NULL OR s.journal_id = $1::uuid) AND s.seq > coalesce(c.cursor, 0)),
-counted AS (
+    WHERE s.seq > coalesce(c.cursor, 0)),
+fault AS (
+    SELECT f.* FROM found f WHERE ($1::uuid IS NULL OR f.journal_id = $1::uuid) AND NOT EXISTS (
+        SELECT FROM accepted_pour a WHERE (a.journal_id, a.epoch, a.seq) = (f.journal_id, f.epoch, f.seq)
+        AND (a.guest_id = {erased} OR (a.code, a.guest_id, a.keg_id, a.volume_ml, a.amount)
+            IS NOT DISTINCT FROM (f.code, f.guest_id, f.keg_id, f.volume_ml, f.amount))))
+)sql";
+
+constexpr std::string_view list_faults_sql = R"sql(
+SELECT n.journal_id, n.epoch, n.many, n.code, n.seq, n.detail FROM (
     SELECT f.*, row_number() OVER (PARTITION BY f.journal_id, f.epoch ORDER BY f.seq, f.code) AS place,
         count(*) OVER (PARTITION BY f.journal_id, f.epoch) AS many
-    FROM fault f)
-SELECT n.journal_id, n.epoch, n.many, n.code, n.seq, n.detail FROM counted n
+    FROM fault f) n
 WHERE n.place <= $2::bigint ORDER BY n.journal_id, n.epoch, n.seq, n.code
+)sql";
+
+// $2 who, $3 reason
+constexpr std::string_view accept_faults_sql = R"sql(
+INSERT INTO tapline.accepted_pour (journal_id, epoch, seq, code, detail, guest_id, keg_id, volume_ml, amount, who, reason)
+SELECT f.journal_id, f.epoch, f.seq, f.code, f.detail, f.guest_id, f.keg_id, f.volume_ml, f.amount, $2::text, $3::text
+FROM fault f ON CONFLICT DO NOTHING
 )sql";
 
 using Key = std::pair<std::string, std::int64_t>;
@@ -149,7 +168,8 @@ std::vector<JournalState> read_journals(
         state.hole_count = row.total;
         state.holes.push_back(row.item);
     }
-    const pg::Result faults = books.query(journal_faults_sql, journal_id, max_named);
+    const pg::Result faults =
+        books.query(std::string(open_faults_sql).append(list_faults_sql), journal_id, max_named);
     for (const auto& row : pg::decode_all<EpochItemRow<JournalFault>>(faults)) {
         const Key key{row.journal_id, row.epoch};
         if (places.try_emplace(key, journals.size()).second) {
@@ -163,6 +183,16 @@ std::vector<JournalState> read_journals(
         state.faults.push_back(row.item);
     }
     return journals;
+}
+
+std::int64_t accept_journal_faults(
+    const Books& books,
+    const std::optional<std::string>& journal_id,
+    const std::string& who,
+    const std::string& reason
+) {
+    const std::string sql = std::string(open_faults_sql).append(accept_faults_sql);
+    return books.query(sql, journal_id, who, reason).affected();
 }
 
 }  // namespace tapline::reconcile

@@ -52,4 +52,12 @@ struct JournalState {
     const Books& books, const std::optional<std::string>& journal_id
 );
 
+/// Records every current fault as accepted, and returns their number.
+std::int64_t accept_journal_faults(
+    const Books& books,
+    const std::optional<std::string>& journal_id,
+    const std::string& who,
+    const std::string& reason
+);
+
 }  // namespace tapline::reconcile

@@ -16,10 +16,14 @@ constexpr std::string_view has_balances_sql =
 // stands now doesn't matter.
 constexpr std::string_view accounts_sql = R"sql(
 WITH {bar}, opening AS (
-    SELECT DISTINCT ON (b.subject_id) b.subject_id, b.new_value, b.began_at
-    FROM tapline.balance_change b
-    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::{key} IS NULL OR b.subject_id = $1::{key})
-    ORDER BY b.subject_id, b.change_id DESC),
+    SELECT DISTINCT ON (o.subject_id) o.subject_id, o.value, o.began_at FROM (
+        SELECT b.subject_id, b.change_id, (b.new_value * CASE $2::text WHEN 'guest' THEN 100 ELSE 1 END)::bigint AS value, b.began_at
+        FROM tapline.balance_change b WHERE b.subject = $2::text AND b.kind = 'opening' AND b.began_at > {closed}
+        UNION ALL
+        SELECT b.subject_id::{key}, 0, b.value, p.ends_at
+        FROM period_balance b JOIN period p USING (period_id) WHERE b.subject = $2::text AND p.ends_at = {closed}) o
+    WHERE $1::{key} IS NULL OR o.subject_id = $1::{key}
+    ORDER BY o.subject_id, o.change_id DESC),
 change AS (
     SELECT c.account, sum(c.effect) AS value, count(*) AS many
     FROM bar_changes c JOIN opening o ON o.subject_id = c.account
@@ -29,24 +33,43 @@ settled AS (
         sum(CASE $2::text WHEN 'guest' THEN r.amount * 100 ELSE r.volume_ml END) AS value
     FROM tapline.receipt r
     JOIN opening o ON o.subject_id = CASE $2::text WHEN 'guest' THEN r.guest_id ELSE r.keg_id END
-    WHERE r.settled_at > o.began_at GROUP BY o.subject_id),
+    WHERE {open} AND r.settled_at > o.began_at GROUP BY o.subject_id),
 own AS (
     SELECT o.subject_id AS account, count(*) AS many,
         sum(CASE $2::text WHEN 'guest' THEN p.amount * 100 ELSE p.volume_ml END) AS value
-    FROM bar_pours p
+    FROM own_pours p
     JOIN opening o ON o.subject_id = CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END
-    WHERE p.created_at > o.began_at AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)
-    GROUP BY o.subject_id)
-SELECT a.id, a.name, (o.new_value * CASE $2::text WHEN 'guest' THEN 100 ELSE 1 END)::bigint,
+    WHERE p.created_at > o.began_at GROUP BY o.subject_id),
+corrected AS (
+    SELECT o.subject_id AS account, sum(e.effect) AS value, count(DISTINCT (k.journal_id, k.epoch, k.seq, k.number)) AS many
+    FROM correction k CROSS JOIN LATERAL (VALUES
+        ('guest', k.old_guest_id, k.old_amount * 100), ('guest', k.new_guest_id, -k.new_amount * 100),
+        ('keg', k.old_keg_id, k.old_volume_ml), ('keg', k.new_keg_id, -k.new_volume_ml)) AS e (subject, account, effect)
+    JOIN opening o ON o.subject_id::text = e.account
+    WHERE e.subject = $2::text AND k.created_at > o.began_at GROUP BY o.subject_id),
+written_off AS (
+    SELECT o.subject_id AS account, sum(f.volume_ml) AS value FROM write_off f JOIN opening o ON o.subject_id::text = f.keg_id
+    WHERE $2::text = 'keg' AND f.written_off_at > o.began_at GROUP BY o.subject_id),
+accepted AS (
+    SELECT o.subject_id AS account, sum(d.difference) AS value, max(d.accepted_at) AS at
+    FROM accepted_balance d JOIN opening o ON o.subject_id::text = d.subject_id
+    WHERE d.subject = $2::text AND d.accepted_at > o.began_at GROUP BY o.subject_id)
+SELECT a.id, a.name, o.value,
     to_char(o.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
     coalesce(c.value, 0)::bigint, coalesce(c.many, 0),
     coalesce(s.value, 0)::bigint, coalesce(s.many, 0),
-    coalesce(w.value, 0)::bigint, coalesce(w.many, 0), a.value
+    coalesce(w.value, 0)::bigint, coalesce(w.many, 0), a.value,
+    coalesce(k.value, 0)::bigint, coalesce(k.many, 0), coalesce(f.value, 0)::bigint, coalesce(d.value, 0)::bigint,
+    to_char(d.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+    o.value IS NULL AND EXISTS (SELECT FROM erasure e WHERE e.guest_digest = sha256(convert_to(a.id::text, 'UTF8')))
 FROM bar_accounts a
 LEFT JOIN opening o ON o.subject_id = a.id
 LEFT JOIN change c ON c.account = a.id
 LEFT JOIN settled s ON s.account = a.id
 LEFT JOIN own w ON w.account = a.id
+LEFT JOIN corrected k ON k.account = a.id
+LEFT JOIN written_off f ON f.account = a.id
+LEFT JOIN accepted d ON d.account = a.id
 WHERE a.subject = $2::text AND ($1::{key} IS NULL OR a.id = $1::{key})
 ORDER BY a.id
 )sql";
@@ -57,7 +80,7 @@ constexpr std::string_view first_documents_sql = R"sql(
 WITH {bar}, opening AS (
     SELECT DISTINCT ON (b.subject_id) b.subject_id, b.change_id, b.new_value, b.began_at
     FROM tapline.balance_change b
-    WHERE b.subject = $2::text AND b.kind = 'opening' AND ($1::{key} IS NULL OR b.subject_id = $1::{key})
+    WHERE b.subject = $2::text AND b.kind = 'opening' AND b.began_at > {closed} AND ($1::{key} IS NULL OR b.subject_id = $1::{key})
     ORDER BY b.subject_id, b.change_id DESC),
 updated AS (
     SELECT o.subject_id, o.began_at, o.new_value, sum(b.new_value - b.old_value) AS moved
@@ -73,9 +96,8 @@ FROM (
     UNION ALL
     SELECT u.subject_id, u.began_at, u.new_value, u.moved, p.pour_id, 'pour',
         CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
-    FROM updated u JOIN bar_pours p
-        ON u.subject_id = CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END AND p.created_at = u.began_at
-    WHERE NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)) AS d,
+    FROM updated u JOIN own_pours p
+        ON u.subject_id = CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END AND p.created_at = u.began_at) AS d,
     (SELECT CASE $2::text WHEN 'guest' THEN 100 ELSE 1 END AS factor) AS unit
 ORDER BY d.subject_id, d.id
 )sql";
@@ -93,8 +115,8 @@ SELECT b.change_id, to_char(b.began_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI
     to_char(b.changed_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
     b.role, b.application, (b.old_value * $2::int)::bigint, (b.new_value * $2::int)::bigint
 FROM tapline.balance_change b
-WHERE b.subject_id = $1::{key} AND b.kind = 'update' AND b.change_id > (
-    SELECT max(o.change_id) FROM tapline.balance_change o
+WHERE b.subject_id = $1::{key} AND b.kind = 'update' AND b.began_at > {closed} AND b.change_id > (
+    SELECT coalesce(max(o.change_id), 0) FROM tapline.balance_change o
     WHERE o.subject_id = $1::{key} AND o.kind = 'opening')
 ORDER BY b.change_id
 )sql";
@@ -106,11 +128,12 @@ SELECT d.id, d.kind, to_char(d.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.U
 FROM (
     SELECT c.id, c.kind, c.changed_at AS at, c.effect FROM bar_changes c
     WHERE c.subject = $2::text AND c.account = $1::{key}
+    -- A correction reversed an earlier refund with this row, and logged no update.
+    AND c.id NOT IN (SELECT md5('tapline reversal of ' || k.pour_id)::{key} FROM correction k)
     UNION ALL
     SELECT p.pour_id, 'pour', p.created_at, CASE $2::text WHEN 'guest' THEN -(p.amount * 100)::bigint ELSE -p.volume_ml END
-    FROM bar_pours p
-    WHERE CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END = $1::{key}
-    AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)) AS d
+    FROM own_pours p
+    WHERE CASE $2::text WHEN 'guest' THEN p.guest_id ELSE p.keg_id END = $1::{key}) AS d
 WHERE d.at > $3::timestamptz ORDER BY d.at, d.id
 )sql";
 
@@ -139,7 +162,13 @@ Account read_account(Subject subject, const pg::Row& row) {
         account.receipt_count,
         account.own_pours,
         account.own_pour_count,
-        account.actual
+        account.actual,
+        account.corrections,
+        account.correction_count,
+        account.written_off,
+        account.accepted,
+        account.accepted_at,
+        account.erased
     );
     return account;
 }
@@ -227,6 +256,18 @@ std::vector<Account> read_accounts(
         Account& account = accounts.emplace_back(read_account(subject, row));
         for (const Document& document : first[account.id].booked()) {
             add_document(account, document);
+        }
+    }
+    return accounts;
+}
+
+std::vector<Account> read_checked_accounts(
+    const Books& books, Subject subject, const std::optional<std::string>& id
+) {
+    std::vector<Account> accounts = read_accounts(books, subject, id);
+    for (Account& account : accounts) {
+        if (subject == Subject::keg && account.difference() > 0 && account.changes < 0) {
+            account.never_there = flow_beyond(account, read_trail(books, account));
         }
     }
     return accounts;

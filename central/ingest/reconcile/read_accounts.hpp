@@ -14,9 +14,14 @@ namespace tapline::reconcile {
 void must_have_balances(pg::Session& session);
 
 /// All of one kind, or the one with this id (empty when there is none); books must have accounts.
-/// Reads every receipt once: there is no index by guest or keg, which settling would have to fill
-/// for every pour.
+/// Reads the open period's receipts once: there is no index by guest or keg, which settling would
+/// have to fill for every pour.
 [[nodiscard]] std::vector<Account> read_accounts(
+    const Books& books, Subject subject, const std::optional<std::string>& id
+);
+
+/// The same, with `never_there` filled in for the kegs that need it.
+[[nodiscard]] std::vector<Account> read_checked_accounts(
     const Books& books, Subject subject, const std::optional<std::string>& id
 );
 

@@ -22,14 +22,16 @@ namespace {
 
 AccountSummary check_accounts(const Books& books, Subject subject, const ReportRequest& request) {
     books.require_accounts("guests and kegs can't be compared");
-    auto accounts = read_accounts(books, subject, request.id);
+    auto accounts = read_checked_accounts(books, subject, request.id);
     if (request.id && accounts.empty()) {
         throw_not_found(to_string(subject), *request.id);
     }
     AccountSummary summary{subject, accounts.size()};
-    for (Account& account : accounts) {
-        if (subject == Subject::keg && account.difference() > 0 && account.changes < 0) {
-            account.never_there = flow_beyond(account, read_trail(books, account));
+    for (const Account& account : accounts) {
+        if (account.erased) {
+            --summary.checked;
+            ++summary.erased;
+            continue;
         }
         summary.differing += account.balanced() ? 0 : 1;
         if ((account.balanced() && !request.id) || summary.differing > request.limit) {
@@ -43,6 +45,19 @@ AccountSummary check_accounts(const Books& books, Subject subject, const ReportR
     return summary;
 }
 
+std::vector<GapReport> read_unseen_gaps(pg::Session& session, std::int64_t limit) {
+    // The verdict must not depend on how many pours are listed.
+    constexpr std::int64_t max_examined = 100'000;
+    std::vector<GapReport> reports;
+    for (const settle::Gap& gap : settle::list_gaps(session, settle::GapFilter::unseen)) {
+        reports.push_back({gap, settle::list_gap_pours(session, gap.id, max_examined)});
+        auto& listed = reports.back().pours.first;
+        reports.back().has_unproven_resends = std::ranges::any_of(listed, &settle::GapPour::resent);
+        listed.resize(std::min(listed.size(), static_cast<std::size_t>(limit)));
+    }
+    return reports;
+}
+
 }  // namespace
 
 bool Report::balanced() const {
@@ -51,6 +66,7 @@ bool Report::balanced() const {
     return std::ranges::none_of(accounts, differs) &&
            (!journals || std::ranges::none_of(*journals, has_faults)) &&
            (!late_pours || late_pours->recent == 0) &&
+           (!gaps || std::ranges::none_of(*gaps, &GapReport::has_unproven_resends)) &&
            (!taps || std::ranges::all_of(*taps, &TapDay::balanced));
 }
 
@@ -58,11 +74,16 @@ Report build_report(pg::Session& session, const ReportRequest& request) {
     must_have_balances(session);
     // All figures must be of one moment, whatever settles meanwhile.
     const pg::Transaction snapshot(
-        session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY"
+        session, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; SET LOCAL jit = off"
     );
-    const Books books(session);
+    return build_report(Books(session), request);
+}
+
+Report build_report(const Books& books, const ReportRequest& request) {
     const bool everything = request.scope == Scope::everything;
     Report report;
+    report.closed_through = books.closed_through();
+    report.unreadable_tables = books.unreadable();
     if (request.scope == Scope::guests || (everything && books.has_accounts())) {
         report.accounts.push_back(check_accounts(books, Subject::guest, request));
     }
@@ -80,6 +101,10 @@ Report build_report(pg::Session& session, const ReportRequest& request) {
     }
     if (request.scope == Scope::day) {
         report.taps = read_days(books, request.tap_id, request.day, request.zone);
+    }
+    if (everything && books.rules().has_charge_records) {
+        report.unseen_flags = pours::count_unseen(books.session());
+        report.gaps = read_unseen_gaps(books.session(), request.limit);
     }
     return report;
 }

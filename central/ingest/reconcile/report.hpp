@@ -6,10 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "central/ingest/pours/flags.hpp"
 #include "central/ingest/reconcile/account.hpp"
 #include "central/ingest/reconcile/days.hpp"
 #include "central/ingest/reconcile/journals.hpp"
 #include "central/ingest/reconcile/late_pours.hpp"
+#include "central/ingest/settle/gaps.hpp"
 
 namespace tapline::reconcile {
 
@@ -35,6 +37,14 @@ struct AccountSummary {
     std::size_t checked = 0;
     std::int64_t differing = 0;
     std::vector<AccountReport> listed{};  ///< the first that differ, or the requested account
+    std::int64_t erased = 0;              ///< guests that the bar still has; they aren't checked
+};
+
+/// A gap that nobody has marked as seen, with the charges that may be wrong because of it.
+struct GapReport {
+    settle::Gap gap;
+    settle::GapPours pours;
+    bool has_unproven_resends = false;  ///< pours were charged again without evidence
 };
 
 /// A part that wasn't checked is absent.
@@ -43,6 +53,10 @@ struct Report {
     std::optional<std::vector<JournalState>> journals;
     std::optional<LatePours> late_pours;
     std::optional<std::vector<TapDay>> taps;
+    std::optional<pours::UnseenFlags> unseen_flags;
+    std::optional<std::vector<GapReport>> gaps;
+    std::optional<std::string> closed_through;
+    std::vector<std::string> unreadable_tables;
 
     [[nodiscard]] bool balanced() const;
 };
@@ -50,5 +64,8 @@ struct Report {
 /// Throws Error{usage, "not_there"} for an unknown id, and what must_have_balances, Books and
 /// read_days throw.
 [[nodiscard]] Report build_report(pg::Session& session, const ReportRequest& request);
+
+/// The same in the caller's REPEATABLE READ transaction.
+[[nodiscard]] Report build_report(const Books& books, const ReportRequest& request);
 
 }  // namespace tapline::reconcile

@@ -1,0 +1,53 @@
+#include "central/ingest/reconcile/write_transaction.hpp"
+
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "central/ingest/pours/store.hpp"
+#include "central/ingest/settle/statements.hpp"
+#include "common/error.hpp"
+
+namespace tapline::reconcile {
+
+namespace {
+
+// LOCK takes no snapshot, so the transaction sees what the previous holder has written.
+constexpr std::string_view begin_write_sql =
+    "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET LOCAL synchronous_commit = on;"
+    " SET LOCAL jit = off; SET LOCAL lock_timeout = '30s';"
+    " LOCK TABLE tapline.period, tapline.correction IN SHARE ROW EXCLUSIVE MODE";
+
+constexpr std::string_view share_hold_lock_sql =
+    "SELECT pg_try_advisory_xact_lock_shared($1::bigint), tapline.hold_reason()";
+
+}  // namespace
+
+void Justification::validate() const {
+    if (reason.find_first_not_of(" \t\r\n") == std::string::npos ||
+        reason.size() > max_justification_bytes) {
+        throw Error(
+            ErrorKind::usage,
+            "no_reason",
+            fmt::format("this needs a reason of at most {} bytes", max_justification_bytes),
+            "nothing was changed; add --reason 'WHY'"
+        );
+    }
+}
+
+WriteTransaction::WriteTransaction(pg::Session& session) {
+    pours::require_charge_records(session);
+    transaction_.emplace(session, begin_write_sql);
+    const pg::Result hold = session.query(share_hold_lock_sql, settle::sql::hold_lock_key);
+    const auto reason = hold[0].optional_text(1);
+    if (reason || !hold[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "hold",
+            fmt::format("central is on hold: {}", reason.value_or("it is being changed")),
+            "try again when the hold is over"
+        );
+    }
+}
+
+}  // namespace tapline::reconcile
