@@ -46,11 +46,12 @@ WHERE q.journal_id = i.journal_id AND q.row_hash = i.row_hash AND q.epoch = i.ep
 
 struct WaitingResend {
     bool has_first_charge = false;
+    bool waits_for_visit = false;
     FirstCharge first;  ///< its flags are those for the new receipt, and are always set
 };
 
 constexpr pg::Statement find_waiting_resend{"resend_recall", R"sql(
-SELECT q.first_charge IS NOT NULL, c.guest_id, c.keg_id, c.visit_id,
+SELECT q.first_charge IS NOT NULL, q.code = 'unknown_visit', c.guest_id, c.keg_id, c.visit_id,
     coalesce(c.volume_ml, 0), coalesce(c.amount_cents, 0), coalesce(c.price_cents_per_liter, 0), q.resend_flags
 FROM tapline.quarantine q
 LEFT JOIN LATERAL jsonb_to_record(q.first_charge)
@@ -210,13 +211,17 @@ void recall_resend(
         return;
     }
     const auto stored = session.exec(find_waiting_resend, *row.journal_id, bytea_of(*row.hash));
-    const auto resend = stored.empty() ? WaitingResend{} : pg::decode<WaitingResend>(stored[0]);
+    auto resend = stored.empty() ? WaitingResend{} : pg::decode<WaitingResend>(stored[0]);
+    const auto periods = pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods));
+    const auto is_open = [](const UnreliablePeriod& period) { return !period.until_us; };
+    // Nobody reopens the visit of a guest who has left, so marking the gap ends the wait for it.
+    if (resend.waits_for_visit && !operator_decided && std::ranges::none_of(periods, is_open)) {
+        resend.first.visit_id.clear();
+    }
     Flags flags = resend.first.flags;
     if (resend.has_first_charge) {
         prescribe_first_charge(row, resend.first, operator_decided, parts);
     } else {
-        const auto periods =
-            pg::decode_all<UnreliablePeriod>(session.exec(find_unreliable_periods));
         flags |= may_fall_within(*row.time, periods) ? flag_history_lost : 0;
     }
     // An operator who resolves a pour sees its charge, so no flag needs to point it out.

@@ -185,7 +185,7 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour waits for its guest and keg", "[
     }
 }
 
-TEST_CASE_METHOD(RestoreFixture, "A resent pour waits until its visit is reopened", "[resend]") {
+TEST_CASE_METHOD(RestoreFixture, "A resent pour waits for its visit or the mark", "[resend]") {
     add_guest_and_keg();
     raise_bar(session, "0016");
     LaterBar later(session);
@@ -197,10 +197,16 @@ TEST_CASE_METHOD(RestoreFixture, "A resent pour waits until its visit is reopene
     restore();
     CHECK(ack(deliver(batch)).quarantined.at(0).code == "unknown_visit");
     session.run("UPDATE visits SET status = 'closed', closed_at = now()");
-    later.visit(3, 2, "8c5efc0c", "now");
+    CHECK(retry().code == "unknown_visit");
+    const bool reopened = GENERATE(true, false);
+    if (reopened) {
+        later.visit(3, 2, "8c5efc0c", "now");
+    } else {
+        settle::mark_gap_seen(session, gaps().at(0).id, "anna");
+    }
     CHECK(retry().outcome == "settled");
     CHECK(bar.balance_cents(2) == 9'550);
-    CHECK(bar.text("SELECT visit_id FROM pours") == visit_id(3));
+    CHECK(bar.text("SELECT visit_id FROM pours") == (reopened ? visit_id(3) : std::string()));
 }
 
 TEST_CASE_METHOD(RestoreFixture, "A resolved pour gets evidence with its release", "[resend]") {
