@@ -25,11 +25,13 @@ namespace {
 
 using Texts = std::vector<std::string>;
 
-/// A card or guest with more pours than this fills a page sooner by time.
-constexpr std::size_t max_candidate_keys = 10'000;
-/// The limit if recent windows had no match, because looking up every older pour costs even more.
-constexpr std::size_t max_retired_keys = 200'000;
-constexpr std::size_t recent_windows = 5;  // about three days
+/// With more matches than these, a page fills sooner by time. A card's limit is higher, because
+/// testing a receipt for it takes a lookup in the bar's table.
+constexpr std::int64_t max_candidate_keys = 2'000;
+constexpr std::int64_t max_card_keys = 4'000;
+/// The limit if recent windows had no match, because testing every older pour costs even more.
+constexpr std::int64_t max_retired_keys = 200'000;
+constexpr std::size_t recent_windows = 6;  // ten days
 constexpr std::int64_t first_window_us = 3'600'000'000;
 /// The years 1 and 9999, which leave a window open at that end.
 constexpr std::int64_t min_time_us = -62'000'000'000'000'000;
@@ -42,6 +44,7 @@ constexpr std::string_view pour_time_sql =
 // The planner underrates block range indexes, and a short query doesn't repay JIT or workers.
 constexpr std::string_view search_settings_sql =
     "SET LOCAL enable_seqscan = off; SET LOCAL jit = off;"
+    " SET LOCAL work_mem = '32MB';"
     " SET LOCAL max_parallel_workers_per_gather = 0; SET LOCAL plan_cache_mode = force_custom_plan;"
     " SELECT set_config('statement_timeout', '60s', true)"
     " WHERE current_setting('statement_timeout') = '0'";
@@ -178,11 +181,28 @@ class Search {
     }
 
   private:
-    Texts read_keys(
-        const std::string& sql, const std::string& parameter, std::size_t limit = max_candidate_keys
+    /// Counts up to limit + 1. It needs only an index, so it is much cheaper than read_keys.
+    std::int64_t count_keys(
+        const std::string& sql, const std::string& parameter, std::int64_t limit
     ) {
-        const std::string limited = fmt::format("{} LIMIT {}", sql, limit + 1);
+        const std::string counting =
+            fmt::format("SELECT count(*) FROM (SELECT FROM ({}) k LIMIT {}) n", sql, limit + 1);
+        return session_.query(counting, parameter)[0].integer(0);
+    }
+
+    Texts read_keys(const std::string& sql, const std::string& parameter) {
+        const std::string limited = fmt::format("{} LIMIT {}", sql, max_retired_keys + 1);
         return pg::decode_all<std::string>(session_.query(limited, parameter));
+    }
+
+    /// Restricts the search to the keys that `sql` returns, if they are few.
+    bool try_restricting(const std::string& sql, const std::string& parameter, std::int64_t limit) {
+        if (is_narrow_ || count_keys(sql, parameter, limit) > limit) {
+            broad_queries_.emplace_back(sql, parameter);
+            return false;
+        }
+        restrict_to(read_keys(sql, parameter));
+        return true;
     }
 
     void restrict_to(const Texts& keys) {
@@ -198,8 +218,7 @@ class Search {
             return false;
         }
         const auto& [sql, parameter] = broad_queries_.front();
-        if (const Texts keys = read_keys(sql, parameter, max_retired_keys);
-            keys.size() <= max_retired_keys) {
+        if (const Texts keys = read_keys(sql, parameter); std::ssize(keys) <= max_retired_keys) {
             restrict_to(keys);
         }
         return is_narrow_;
@@ -266,11 +285,7 @@ class Search {
             bar_,
             key_equals("b.payer", column_type(session_, bar_, "b.payer"), "i.key")
         );
-        if (const Texts keys = read_keys(sql, guests); keys.size() <= max_candidate_keys) {
-            restrict_to(keys);
-        } else {
-            broad_queries_.emplace_back(sql, guests);
-        }
+        try_restricting(sql, guests, max_candidate_keys);
     }
 
     void match_card(const std::string& card) {
@@ -284,16 +299,12 @@ class Search {
             bar_
         );
         std::string cards = array_literal(usual_spellings(card));
-        Texts keys = read_keys(sql, cards);
-        if (keys.empty()) {
+        if (count_keys(sql, cards, 0) == 0) {
             cards = array_literal(stored_spellings(session_, store_.rules(), card));
-            keys = read_keys(sql, cards);
         }
-        if (!is_narrow_ && keys.size() <= max_candidate_keys) {
-            restrict_to(keys);
+        if (try_restricting(sql, cards, max_card_keys)) {
             return;
         }
-        broad_queries_.emplace_back(sql, cards);
         const std::string any_card = fmt::format("ANY ({}::text[])", where_.bind(cards));
         where_.on_bar_row.push_back(fmt::format(
             "(b.card::text = {} OR {})", any_card, has_correction("k.card_uid = " + any_card)
@@ -333,8 +344,13 @@ class Search {
         } else if (filter.flags != 0) {
             conditions.push_back(fmt::format("r.flags & {} <> 0", where_.bind(filter.flags)));
             if ((filter.flags & ~reported_flags) == 0) {
-                // This lets the planner use receipt_flagged_idx.
-                conditions.push_back(fmt::format("r.flags & {} <> 0", reported_flags));
+                // The first condition is that of receipt_flagged_idx.
+                const std::string sql = fmt::format(
+                    "SELECT r.pour_id FROM tapline.receipt r"
+                    " WHERE r.flags & {} <> 0 AND r.flags & $1::int <> 0",
+                    reported_flags
+                );
+                try_restricting(sql, std::to_string(filter.flags), max_candidate_keys);
             }
         }
         if (filter.corrected) {
