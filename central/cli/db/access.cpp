@@ -32,6 +32,8 @@ struct AccessOptions {
     std::string reason;
     bool dry_run = false;
     bool revoke = false;
+    bool guest_names = false;
+    bool no_guest_names = false;
 };
 
 Json list_json(const access::MaintainerList& list) {
@@ -115,6 +117,10 @@ std::string instead_of_grants(pg::Session& session, const AccessOptions& options
         return "Remove the role from [change] in central.toml, put the SQL that --dry-run prints "
                "into a revision, and plan it with `tapline-central change plan`";
     }
+    if (options.guest_names || options.no_guest_names) {
+        return "GRANT or REVOKE the SELECT on the names' columns yourself; --guest-names --dry-run "
+               "prints it last. Later changes keep that choice";
+    }
     if (!options.page_role.empty()) {
         return fmt::format(
             "Set page_role = {} under [change] in central.toml, then {}",
@@ -136,8 +142,11 @@ void grant_roles(const Context& context, const AccessOptions& options) {
     pg::Session session(context.connect_options());
     const bool gateway = !options.gateway_role.empty();
     const bool for_page = !options.page_role.empty();
+    const auto names = options.guest_names      ? access::GuestNames::readable
+                       : options.no_guest_names ? access::GuestNames::hidden
+                                                : access::GuestNames::unchanged;
     const access::GrantPlan plan =
-        for_page  ? access::plan_page_grants(session, options.page_role, options.revoke)
+        for_page  ? access::plan_page_grants(session, options.page_role, options.revoke, names)
         : gateway ? access::plan_gateway_grants(session, options.gateway_role, options.revoke)
                   : access::plan_app_grants(session, options.role, options.revoke);
     std::string text;
@@ -213,8 +222,20 @@ void add_grants_verb(Command& app, Context& context) {
     which
         ->add_option("--gateway-role", options->gateway_role, "the role with which `serve` logs in")
         ->type_name("ROLE");
-    which->add_option("--page-role", options->page_role, "the role with which the page logs in")
-        ->type_name("ROLE");
+    const Option* page_role =
+        which->add_option("--page-role", options->page_role, "the role with which the page logs in")
+            ->type_name("ROLE");
+    verb->add_flag(
+            "--guest-names",
+            options->guest_names,
+            "from now on, let the page read the guests' names"
+    )
+        ->needs(page_role);
+    verb->add_flag(
+            "--no-guest-names", options->no_guest_names, "hide the names from the page again"
+    )
+        ->needs(page_role)
+        ->excludes("--guest-names");
     verb->add_flag("--dry-run,--sql", options->dry_run, "print the SQL without running it");
     verb->add_flag("--revoke", options->revoke, "revoke the privileges that this command grants");
     verb->footer(

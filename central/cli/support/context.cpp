@@ -213,6 +213,7 @@ Settings read_settings(const std::string& path, bool required) {
     settings.metrics = file.text("metrics").value_or("");
     settings.log_level = file.text("log_level").value_or(settings.log_level);
     const std::string price = file.text("settle.price").value_or("beverage");
+    const std::string uncertain = file.text("settle.uncertain_pours").value_or("wait");
     settings.tls = read_tls(file);
     settings.heartbeat_s = file.integer("fleet.heartbeat_s", 5, 60).value_or(settings.heartbeat_s);
     settings.journals_per_s =
@@ -226,6 +227,10 @@ Settings read_settings(const std::string& path, bool required) {
         bad_word(path, "settle.price", "beverage, journal");
     }
     settings.price_from_journal = price == "journal";
+    if (uncertain != "wait" && uncertain != "guess") {
+        bad_word(path, "settle.uncertain_pours", "wait, guess");
+    }
+    settings.guess_uncertain = uncertain == "guess";
     const std::string& level = settings.log_level;
     if (level != "debug" && level != "info" && level != "warn" && level != "error") {
         bad_word(path, "log_level", "debug, info, warn, error");

@@ -48,6 +48,7 @@ struct Settings {
     std::string metrics;       ///< "HOST:PORT"; empty: no /metrics
     std::string log_level = "info";
     bool price_from_journal = false;  ///< settle.price = "journal"; default "beverage"
+    bool guess_uncertain = false;     ///< settle.uncertain_pours = "guess"; default "wait"
     TlsSettings tls;
     std::int64_t heartbeat_s =
         60;  ///< fleet.heartbeat_s; forks are told by who is heard in 3 of them
