@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/ingest/pours.hpp"
+#include "central/cli/ingest/retention.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
 #include "central/cli/support/context.hpp"
@@ -42,7 +44,8 @@ struct VerbGroup {
 };
 
 constexpr VerbGroup verb_groups[] = {
-    {"Commands to receive and check pours", " serve quarantine reconcile import people "},
+    {"Commands to receive and check pours", " serve pours quarantine reconcile import people "},
+    {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls controllers fleet hold "},
     {"Commands to connect an existing database",
      " setup recognise stamp accepted rules environment maintainers grants import-alembic "
@@ -142,8 +145,10 @@ int run_program(int argc, char** argv) {
     add_serve_verb(app, context);
     add_revision_verbs(app, context);
     add_catalog_verbs(app, context);
+    add_pours_commands(app, context);
     add_quarantine_verbs(app, context);
     add_reconcile_verb(app, context);
+    add_retention_commands(app, context);
     add_lint_verb(app, context);
     add_verify_verb(app, context);
     add_import_verb(app, context);

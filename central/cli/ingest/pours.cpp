@@ -1,0 +1,377 @@
+#include "central/cli/ingest/pours.hpp"
+
+#include <iostream>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/cli/ingest/pours_output.hpp"
+#include "central/cli/support/operator_name.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/ingest/pours/input.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/pour.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+constexpr const char* pour_id_help =
+    "the pour's id from `pours list`, the tap's id for it, or its short id";
+
+// PostgreSQL reads a name with an offset by POSIX, where UTC+1 is west of UTC.
+constexpr std::string_view set_named_zone_sql =
+    "SELECT set_config('TimeZone', $1, false) WHERE $1 ~ '^[A-Za-z_/-]+$'";
+
+struct PourListOptions {
+    pours::Filter filter;
+    std::string zone;
+    std::string day;
+    std::string from;
+    std::string until;
+    std::string amount;
+    std::string min_amount;
+    std::string max_amount;
+    std::vector<std::string> flags;
+};
+
+struct PourShowOptions {
+    std::string id;
+    std::string zone;
+};
+
+struct PourCorrectionOptions {
+    pours::CorrectionRequest request;
+    std::string zone;
+    std::string amount;
+    bool dry_run = false;
+    bool yes = false;
+};
+
+struct PoursSeenOptions {
+    std::string id;
+    std::vector<std::string> flags;
+    bool all = false;
+    std::optional<std::int64_t> gap_id;
+};
+
+/// An unset shell variable must not widen a search or drop a part of a correction.
+Option* add_nonblank_option(
+    Command& command, const char* name, std::string& value, const char* help
+) {
+    return command.add_option(name, value, help)->check([](const std::string& text) {
+        return std::string(trimmed(text).empty() ? "the value is empty" : "");
+    });
+}
+
+void add_pours_zone_option(Command& command, std::string& zone) {
+    command.add_option("--zone", zone, "the time zone; by default `zone` in [page], or UTC")
+        ->type_name("NAME");
+}
+
+pg::Session connect_in_zone(const Context& context, const std::string& option) {
+    pg::Session session(context.connect_options());
+    const std::string& zone = option.empty() ? context.settings().page.zone : option;
+    if (pours::query_or_empty(session, set_named_zone_sql, zone).empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_zone",
+            fmt::format("'{}' isn't the name of a time zone", printable(zone, 40)),
+            "give --zone a name such as Europe/Berlin"
+        );
+    }
+    // The check above was rolled back.
+    session.query(set_named_zone_sql, zone);
+    return session;
+}
+
+std::optional<std::int64_t> parse_amount_option(const std::string& text) {
+    return text.empty() ? std::nullopt : std::optional(pours::parse_cents(text));
+}
+
+settle::Flags parse_flag_options(const std::vector<std::string>& names) {
+    settle::Flags flags = 0;
+    for (const std::string& name : names) {
+        flags |= pours::parse_flag(name);
+    }
+    return flags;
+}
+
+void list_settled_pours(const Context& context, const PourListOptions& options) {
+    pours::Filter filter = options.filter;
+    filter.flags = parse_flag_options(options.flags);
+    filter.min_cents =
+        parse_amount_option(options.amount.empty() ? options.min_amount : options.amount);
+    filter.max_cents =
+        parse_amount_option(options.amount.empty() ? options.max_amount : options.amount);
+    pg::Session session = connect_in_zone(context, options.zone);
+    if (!options.day.empty()) {
+        const pours::TimeRange day = pours::parse_day(session, options.day);
+        filter.from_us = day.from_us;
+        filter.until_us = day.until_us;
+    }
+    if (!options.from.empty()) {
+        filter.from_us = pours::parse_time_us(session, options.from);
+    }
+    if (!options.until.empty()) {
+        filter.until_us = pours::parse_time_us(session, options.until);
+    }
+    const pours::SearchPage page = pours::search(pours::Store(session), filter);
+    print(
+        context,
+        pours_output::page_json(page),
+        context.json ? "" : pours_output::page_text(session, page)
+    );
+}
+
+void show_settled_pour(const Context& context, const PourShowOptions& options) {
+    pg::Session session = connect_in_zone(context, options.zone);
+    const pours::Explanation explanation = pours::explain(pours::Store(session), options.id);
+    print(
+        context,
+        pours_output::explanation_json(explanation),
+        pours_output::explanation_text(session, explanation)
+    );
+}
+
+void confirm_pour_correction() {
+    std::cout << "Apply this correction? [y/N] " << std::flush;
+    std::string answer;
+    std::getline(std::cin, answer);
+    answer = lower_case(trimmed(answer));
+    if (answer != "y" && answer != "yes") {
+        throw Error(
+            ErrorKind::refused,
+            "not_confirmed",
+            "the correction was not confirmed",
+            "nothing was done"
+        );
+    }
+}
+
+void correct_settled_pour(const Context& context, const PourCorrectionOptions& options) {
+    pours::CorrectionRequest request = options.request;
+    request.amount_cents = parse_amount_option(options.amount);
+    request.who = operator_name();
+    pg::Session session = connect_in_zone(context, options.zone);
+    const pours::Store store(session);
+    pours::Effect effect = pours::preview_correction(store, request);
+    if (!context.json) {
+        std::cout << pours_output::effect_text(session, effect) << std::flush;
+    }
+    std::string outcome = fmt::format(
+        "Nothing was done. To apply exactly this, replace --dry-run with --expect {}\n",
+        effect.token
+    );
+    if (effect.changed && !options.dry_run) {
+        const bool at_terminal = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
+        if (at_terminal && !context.json && !options.yes && !trimmed(request.reason).empty()) {
+            confirm_pour_correction();
+        }
+        request.token = effect.token;
+        effect = pours::apply_correction(store, request);
+        outcome = "The pour is corrected.\n";
+    }
+    if (!effect.changed) {
+        outcome = "The pour has these values already, so nothing was done.\n";
+    }
+    print(context, pours_output::effect_json(effect, !options.dry_run), outcome);
+}
+
+void mark_pours_seen(const Context& context, const PoursSeenOptions& options) {
+    pours::SeenRequest request;
+    request.who = operator_name();
+    if (!options.flags.empty()) {
+        request.flags = parse_flag_options(options.flags);
+    }
+    pg::Session session(context.connect_options());
+    pours::require_charge_records(session);
+    std::int64_t marked = 0;
+    std::string text;
+    if (options.gap_id) {
+        pg::Transaction transaction(session);
+        pours::begin_writing(session);
+        marked = settle::mark_gap_seen(session, *options.gap_id, request.who) ? 1 : 0;
+        transaction.commit();
+        text = fmt::format("Marked {} as seen.\n", counted(marked, "gap"));
+    } else if (options.all || !options.flags.empty() || !options.id.empty()) {
+        if (!options.id.empty()) {
+            request.receipt = pours::find_pour(pours::Store(session), options.id).receipt;
+        }
+        marked = pours::mark_seen(session, request);
+        text = fmt::format("Marked {} as seen.\n", counted(marked, "pour"));
+    }
+    const auto flags = pours::count_unseen(session).value_or(pours::UnseenFlags());
+    const auto gaps = settle::list_gaps(session, settle::GapFilter::unseen);
+    auto json = pours_output::unseen_json(flags, gaps);
+    json["marked"] = marked;
+    print(context, json, text + pours_output::unseen_text(flags, gaps));
+}
+
+void add_pours_list(Command& family, Context& context) {
+    const auto options = std::make_shared<PourListOptions>();
+    pours::Filter& filter = options->filter;
+    Command& command = *add_verb(
+        family,
+        context,
+        "list",
+        "search the settled pours, newest first",
+        "Examples:\n"
+        "  tapline-central pours list --card '8C 5E FC 0C' --day 'last friday'\n"
+        "  tapline-central pours list --guest Ivanova --min-amount 50\n"
+        "  tapline-central pours list --unseen"
+    );
+    add_nonblank_option(command, "--id", filter.id, pour_id_help);
+    add_nonblank_option(command, "--card", filter.card, "a card's number, in any spelling");
+    add_nonblank_option(command, "--guest", filter.guest, "a guest's key, or parts of the name");
+    command.add_option("--tap", filter.tap_id, "a tap's number")->in_range(0, 2147483647);
+    add_nonblank_option(
+        command, "--day", options->day, "a date, today, yesterday or 'last friday'"
+    );
+    add_nonblank_option(command, "--from", options->from, "from this day or time on")
+        ->excludes("--day");
+    add_nonblank_option(command, "--until", options->until, "before this day or time")
+        ->excludes("--day");
+    add_pours_zone_option(command, options->zone);
+    add_nonblank_option(command, "--amount", options->amount, "exactly this amount, such as 86.40");
+    add_nonblank_option(command, "--min-amount", options->min_amount, "at least this amount")
+        ->excludes("--amount");
+    add_nonblank_option(command, "--max-amount", options->max_amount, "at most this amount")
+        ->excludes("--amount");
+    command.add_option("--flag", options->flags, "any of these flags, such as overdrawn")
+        ->delimiter(',');
+    command.add_flag("--unseen", filter.unseen, "only pours with a flag that nobody has seen");
+    command.add_flag("--corrected", filter.corrected, "only voided and amended pours");
+    command.add_option("--limit", filter.limit, "show at most N pours")
+        ->in_range(std::int64_t{1}, pours::max_page_size)
+        ->type_name("N")
+        ->capture_default_str();
+    command.add_option("--after", filter.after, "continue where the previous page ended");
+    command.callback([&context, options] { list_settled_pours(context, *options); });
+}
+
+void add_pours_show(Command& family, Context& context) {
+    const auto options = std::make_shared<PourShowOptions>();
+    Command& command = *add_verb(
+        family,
+        context,
+        "show",
+        "explain a charge: its device, time, guest, keg, price and corrections",
+        "Example:\n  tapline-central pours show 3F9A1C07"
+    );
+    command.add_option("id", options->id, pour_id_help)->required();
+    add_pours_zone_option(command, options->zone);
+    command.callback([&context, options] { show_settled_pour(context, *options); });
+}
+
+void add_pour_correction_options(
+    Command& command, Context& context, const std::shared_ptr<PourCorrectionOptions>& options
+) {
+    command.add_option("id", options->request.id, pour_id_help)->required();
+    command.add_option(
+        "--reason", options->request.reason, "the reason to record; required except with --dry-run"
+    );
+    command.add_flag("--dry-run", options->dry_run, "only show the effect");
+    command.add_flag("--yes", options->yes, "don't ask at the terminal");
+    add_nonblank_option(
+        command,
+        "--expect",
+        options->request.token,
+        "refuse unless the effect is still that of this --dry-run"
+    )
+        ->type_name("TOKEN");
+    add_pours_zone_option(command, options->zone);
+    command.callback([&context, options] { correct_settled_pour(context, *options); });
+}
+
+void add_pours_void(Command& family, Context& context) {
+    const auto options = std::make_shared<PourCorrectionOptions>();
+    options->request.kind = pours::CorrectionKind::void_pour;
+    Command& command = *add_verb(
+        family,
+        context,
+        "void",
+        "refund a pour and put its volume back into the keg",
+        "Example:\n  tapline-central pours void 3F9A1C07 --reason 'the meter counted gas'\n"
+        "To refund beer that did leave the keg, use `pours amend --amount 0`."
+    );
+    add_pour_correction_options(command, context, options);
+}
+
+void add_pours_amend(Command& family, Context& context) {
+    const auto options = std::make_shared<PourCorrectionOptions>();
+    pours::CorrectionRequest& request = options->request;
+    Command& command = *add_verb(
+        family,
+        context,
+        "amend",
+        "change a pour's guest, keg, volume or amount",
+        "Examples:\n"
+        "  tapline-central pours amend 3F9A1C07 --guest Petrov --reason 'cards were mixed up'\n"
+        "  tapline-central pours amend 3F9A1C07 --volume 300 --dry-run\n"
+        "Another volume or keg changes the amount too, unless you give --amount."
+    );
+    add_nonblank_option(command, "--guest", request.guest, "the key or name of the guest who pays");
+    add_nonblank_option(command, "--card", request.card, "charge whoever had this card at the time")
+        ->excludes("--guest");
+    add_nonblank_option(command, "--keg", request.keg_id, "the key of the keg that it came from");
+    command.add_option("--volume", request.volume_ml, "the volume poured, in whole millilitres")
+        ->in_range(std::int64_t{0}, max_volume_ml)
+        ->type_name("ML");
+    add_nonblank_option(command, "--amount", options->amount, "what it costs, such as 4.50");
+    add_pour_correction_options(command, context, options);
+}
+
+void add_pours_seen(Command& family, Context& context) {
+    const auto options = std::make_shared<PoursSeenOptions>();
+    Command& command = *add_verb(
+        family,
+        context,
+        "seen",
+        "mark flags or a gap as seen, and show what is still unseen",
+        "Examples:\n"
+        "  tapline-central pours seen\n"
+        "  tapline-central pours seen --flag overdrawn\n"
+        "  tapline-central pours seen --gap 1\n"
+        "Without arguments, it marks nothing."
+    );
+    const Option* id = add_nonblank_option(command, "id", options->id, "only this pour");
+    command.add_option("--flag", options->flags, "only these flags")
+        ->delimiter(',')
+        ->one_value_per_use();
+    command.add_flag("--all", options->all, "the flags of all pours, but no gap")->excludes(id);
+    command.add_option("--gap", options->gap_id, "this gap, once its lost data is entered again")
+        ->in_range(1, 2147483647)
+        ->excludes(id)
+        ->excludes("--flag")
+        ->excludes("--all");
+    command.callback([&context, options] { mark_pours_seen(context, *options); });
+}
+
+}  // namespace
+
+void add_pours_commands(Command& app, Context& context) {
+    Command& family = *app.add_subcommand("pours", "find, explain and correct settled pours");
+    family.footer(
+        "Examples:\n"
+        "  tapline-central pours list --card 8c5efc0c --day 'last friday'\n"
+        "  tapline-central pours void 3F9A1C07 --reason 'the meter counted gas'"
+    );
+    family.require_subcommand();
+    add_pours_list(family, context);
+    add_pours_show(family, context);
+    add_pours_void(family, context);
+    add_pours_amend(family, context);
+    add_pours_seen(family, context);
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,337 @@
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "central/cli/ingest/pours_output.hpp"
+#include "central/ingest/settle/assignment.hpp"
+#include "central/ingest/settle/decide.hpp"
+#include "common/counted.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::cli::pours_output {
+
+namespace {
+
+using pours::Explanation;
+using settle::money_text;
+
+constexpr pg::Statement local_time_sql{
+    "pours_local_time",
+    "SELECT to_char(to_timestamp($1::bigint / 1000000), 'Dy YYYY-MM-DD HH24:MI:SS TZ')"};
+
+std::string local_time(pg::Session& session, std::int64_t time_us) {
+    return std::string(session.exec(local_time_sql, time_us)[0].text(0));
+}
+
+std::string label(const std::string& key, const std::string& name) {
+    if (key == pours::erased_guest_id) {
+        return "(erased)";
+    }
+    return printable(name.empty() ? key : fmt::format("{} ({})", name, key));
+}
+
+std::string label(const std::string& key, const pours::NamesByKey& names) {
+    const auto name = names.find(key);
+    return label(key, name == names.end() ? std::string() : name->second);
+}
+
+std::string tap_text(const pours::SettledPour& pour) {
+    return pour.tap_id ? std::to_string(*pour.tap_id) : "?";
+}
+
+std::string card_text(const pours::SettledPour& pour) {
+    return pour.card_uid.empty() ? "?" : printable(pour.card_uid, 50);
+}
+
+std::string headline(pg::Session& session, const pours::SettledPour& pour) {
+    return fmt::format(
+        "Pour {} at tap {} with card {}, {}\n",
+        printable(pour.pour_id),
+        tap_text(pour),
+        card_text(pour),
+        local_time(session, pour.time_us)
+    );
+}
+
+std::string charge_text(const pours::ChargeValues& charge, const Explanation& explanation) {
+    return fmt::format(
+        "{} to guest {} for {} ml from keg {}",
+        money_text(charge.amount_cents),
+        label(charge.guest_id, explanation.guest_names),
+        charge.volume_ml,
+        label(charge.keg_id, explanation.beer_names)
+    );
+}
+
+std::string time_sentences(pg::Session& session, const Explanation& explanation) {
+    const std::string& quality = explanation.pour.time_quality;
+    std::string text = "Its time is unknown, so it is listed by the time of settling.\n";
+    if (quality == "exact") {
+        text = "Its time comes from the device's synchronised clock.\n";
+    } else if (quality == "corrected") {
+        text = "Its time was corrected by the measured error of the device's clock.\n";
+    } else if (quality == "bounded") {
+        text = "Its time is an estimate, because the device's clock couldn't be trusted.\n";
+    }
+    if (quality != "exact" && explanation.recorded_us) {
+        text += fmt::format(
+            "The device's clock said {}.\n", local_time(session, *explanation.recorded_us)
+        );
+    }
+    if (explanation.latest_us) {
+        const std::string latest = local_time(session, *explanation.latest_us);
+        if (!explanation.earliest_us) {
+            text += fmt::format("It began no later than {}.\n", latest);
+        } else if (const auto earliest = local_time(session, *explanation.earliest_us);
+                   earliest != latest) {
+            text += fmt::format("It began between {} and {}.\n", earliest, latest);
+        }
+    }
+    return text;
+}
+
+std::string_view basis_sentence(const Explanation& explanation) {
+    const auto basis = settle::parse_basis(explanation.basis);
+    if (!basis) {
+        return "The receipt doesn't record why this guest, keg and price were taken.";
+    }
+    switch (*basis) {
+        case settle::Basis::unchanged:
+            return "This guest had the card, this keg was on the tap and this price applied; no "
+                   "change is recorded for the time in which the pour may have begun.";
+        case settle::Basis::only_candidate:
+            return "Only this guest, keg and price were possible: for the rest of that time, the "
+                   "card had no holder or the tap had no keg.";
+        case settle::Basis::tap_price:
+            return "Something changed around that time, and the amount that the tap recorded fits "
+                   "only this guest, keg and price.";
+        case settle::Basis::authorisation:
+            return "The authorisation at the tap fits only this guest, keg and price.";
+        case settle::Basis::guessed:
+            return "Several guests, kegs or prices were possible, and this one is a guess.";
+        case settle::Basis::by_operator:
+            return "An operator chose the guest, keg or price.";
+        case settle::Basis::first_charge:
+            return "The pour was resent after a restore, and was charged as it had been the first "
+                   "time.";
+    }
+    return {};
+}
+
+std::string tenure_sentence(
+    pg::Session& session, std::string subject, const pours::Tenure& tenure
+) {
+    if (tenure.since_us) {
+        subject += " from " + local_time(session, *tenure.since_us);
+    }
+    if (tenure.until_us) {
+        subject += " until " + local_time(session, *tenure.until_us);
+    }
+    return tenure.since_us || tenure.until_us ? subject + ".\n" : "";
+}
+
+std::string price_sentence(const Explanation& explanation) {
+    const pours::ChargeValues& first = explanation.first_charge;
+    const std::int64_t price = explanation.first_price_cents_per_liter;
+    const std::int64_t computed = settle::amount_cents(first.volume_ml, price);
+    return fmt::format(
+        "At {} a litre, {} ml cost {}{}.\n",
+        money_text(price),
+        first.volume_ml,
+        money_text(computed),
+        computed == first.amount_cents ? "" : "; the tap or an operator set the amount instead"
+    );
+}
+
+std::string flag_sentences(pg::Session& session, const Explanation& explanation) {
+    std::string text;
+    for (const std::string& name : pours::flag_names(explanation.pour.flags)) {
+        const settle::Flags flag = pours::parse_flag(name);
+        text += fmt::format("Flag {}: {}.", name, pours::flag_meaning(flag));
+        const auto mark = std::ranges::find(explanation.seen, flag, &pours::SeenMark::flag);
+        if (mark != explanation.seen.end()) {
+            text += fmt::format(
+                " Seen by {} on {}.", printable(mark->who), local_time(session, mark->at_us)
+            );
+        } else if ((explanation.pour.unseen_flags & flag) != 0) {
+            text += " Nobody has marked it as seen.";
+        }
+        text += '\n';
+    }
+    return text;
+}
+
+std::string history_sentences(pg::Session& session, const Explanation& explanation) {
+    std::string text;
+    if (const auto& decision = explanation.resolution) {
+        text += fmt::format(
+            "It waited in quarantine as {} until {} settled it on {}: {}\n",
+            decision->code,
+            printable(decision->who),
+            local_time(session, decision->at_us),
+            printable(decision->reason, pours::max_reason_bytes)
+        );
+    }
+    for (const pours::PastCorrection& correction : explanation.corrections) {
+        text += fmt::format(
+            "On {}, {} {}: {}\n",
+            local_time(session, correction.at_us),
+            printable(correction.who),
+            correction.kind == "void"
+                ? "voided it"
+                : "made the charge " + charge_text(correction.after, explanation),
+            printable(correction.reason, pours::max_reason_bytes)
+        );
+    }
+    return text;
+}
+
+std::string remarks(const pours::SettledPour& pour) {
+    std::vector<std::string> notes;
+    if (pour.corrections > 0) {
+        notes.emplace_back(pour.voided ? "voided" : "amended");
+    }
+    if (pour.time_quality != "exact" && pour.time_quality != "corrected") {
+        notes.push_back("time " + pour.time_quality);
+    }
+    for (const std::string& name : pours::flag_names(pour.flags & pours::reported_flags)) {
+        notes.push_back(
+            (pour.unseen_flags & pours::parse_flag(name)) != 0 ? name + " (unseen)" : name
+        );
+    }
+    return notes.empty() ? "" : fmt::format("  [{}]", joined(notes));
+}
+
+}  // namespace
+
+std::string page_text(pg::Session& session, const pours::SearchPage& page) {
+    if (page.pours.empty()) {
+        return "No settled pour matches.\n";
+    }
+    const TextTable table(
+        {{"ID", std::max<std::size_t>(page.pours.front().pour_id.size(), 2), TextTable::left, 2},
+         {"TIME", 28},
+         {"TAP", 3, TextTable::right, 2},
+         {"CARD", 14},
+         {"ML", 5, TextTable::right},
+         {"AMOUNT", 8, TextTable::right, 2},
+         {"GUEST"}}
+    );
+    std::string text = table.header();
+    for (const pours::SettledPour& pour : page.pours) {
+        const std::string guest = pour.guest_name.empty()
+                                      ? label(pour.charge.guest_id, pour.guest_name)
+                                      : printable(pour.guest_name);
+        text += table.row(
+            printable(pour.pour_id),
+            local_time(session, pour.time_us),
+            tap_text(pour),
+            card_text(pour),
+            pour.charge.volume_ml,
+            money_text(pour.charge.amount_cents),
+            guest + remarks(pour)
+        );
+    }
+    return page.next.empty() ? text
+                             : fmt::format("{}For older pours, add --after {}\n", text, page.next);
+}
+
+std::string explanation_text(pg::Session& session, const Explanation& explanation) {
+    const pours::SettledPour& pour = explanation.pour;
+    std::string text = headline(session, pour);
+    if (pour.voided) {
+        text += "It is void, so nobody pays for it.\n";
+    } else if (pour.corrections > 0) {
+        text += fmt::format("The charge is now {}.\n", charge_text(pour.charge, explanation));
+    }
+    text += fmt::format(
+        "\nThe device {} recorded it{} (receipt {}).\n",
+        printable(pour.controller),
+        pour.client_tx_id.empty() ? "" : " as " + printable(pour.client_tx_id),
+        pours::to_string(pour.receipt)
+    );
+    text += time_sentences(session, explanation);
+    text += fmt::format(
+        "\nCentral charged {}{}.\n{}\n",
+        charge_text(explanation.first_charge, explanation),
+        explanation.settled_us ? " on " + local_time(session, *explanation.settled_us) : "",
+        basis_sentence(explanation)
+    );
+    text += tenure_sentence(session, "The guest had the card", explanation.card_tenure);
+    text += tenure_sentence(session, "The keg was on the tap", explanation.keg_tenure);
+    text += price_sentence(explanation);
+    const std::string rest =
+        flag_sentences(session, explanation) + history_sentences(session, explanation);
+    return rest.empty() ? text : text + '\n' + rest;
+}
+
+std::string effect_text(pg::Session& session, const pours::Effect& effect) {
+    std::string text = headline(session, effect.pour);
+    if (!effect.changed) {
+        return text;
+    }
+    const pours::ChargeValues& before = effect.pour.charge;
+    text += fmt::format(
+        "  Before: {} ml for {}. After: {} ml for {}.\n",
+        before.volume_ml,
+        money_text(before.amount_cents),
+        effect.after.volume_ml,
+        money_text(effect.after.amount_cents)
+    );
+    for (const pours::BalanceEffect& guest : effect.balances) {
+        text += fmt::format(
+            "  Guest {} {} {}{}.\n",
+            label(guest.guest_id, guest.name),
+            guest.change_cents > 0 ? "gets back" : "pays",
+            money_text(std::abs(guest.change_cents)),
+            guest.balance_cents ? "; the balance becomes " + money_text(*guest.balance_cents) : ""
+        );
+    }
+    for (const pours::KegEffect& keg : effect.kegs) {
+        text += fmt::format(
+            "  Keg {} {} {} ml{}.{}\n",
+            label(keg.keg_id, keg.name),
+            keg.change_ml > 0 ? "gets back" : "loses",
+            std::abs(keg.change_ml),
+            keg.left_ml ? fmt::format(" and then holds {} ml", *keg.left_ml) : "",
+            keg.marked_empty ? " It is marked as empty; staff must reopen it if it isn't." : ""
+        );
+    }
+    if (effect.earlier_refund_cents != 0) {
+        text += fmt::format(
+            "  This allows for an earlier refund of {} by `reconcile --correct`.\n",
+            money_text(effect.earlier_refund_cents)
+        );
+    }
+    if (effect.in_z_report) {
+        text += "  The Z report of that shift has been made, and keeps its totals.\n";
+    }
+    return text;
+}
+
+std::string unseen_text(const pours::UnseenFlags& flags, const std::vector<settle::Gap>& gaps) {
+    std::string text;
+    for (const pours::FlagCount& count : flags.by_flag) {
+        if (count.pours > 0) {
+            text += fmt::format(
+                "  {}, {}: {}\n",
+                count.name,
+                counted(count.pours, "pour"),
+                pours::flag_meaning(count.flag)
+            );
+        }
+    }
+    if (!text.empty()) {
+        text = "Unseen flags (`pours list --unseen` lists their pours):\n" + text;
+    }
+    for (const settle::Gap& gap : gaps) {
+        text += fmt::format("Gap {}: {}\n", gap.id, settle::describe_gap(gap));
+    }
+    return text.empty() ? "All flags and gaps have been seen.\n" : text;
+}
+
+}  // namespace tapline::cli::pours_output
