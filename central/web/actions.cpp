@@ -6,6 +6,7 @@
 #include "central/ingest/fleet/controllers.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/web/changes.hpp"
+#include "central/web/charge_actions.hpp"
 #include "central/web/quarantine_actions.hpp"
 #include "central/web/read.hpp"
 #include "central/web/views.hpp"
@@ -68,12 +69,13 @@ http::Response make_token(Action& action) {
     const bool taken = std::ranges::any_of(namesakes, [](const Device& device) {
         return device.status != "pending" && device.status != "revoked";
     });
+    const auto shared_taps = fleet::find_shared_taps(action.session, name, taps);
     const auto made = fleet::invite(
         action.session, name, taps, std::chrono::minutes(token_minutes), action.who()
     );
     return answer_with(
         action.context,
-        token_page(action.context.view, name, fleet::token_of(*root, made.code), taken)
+        token_page(action.context.view, name, fleet::token_of(*root, made.code), taken, shared_taps)
     );
 }
 
@@ -95,11 +97,18 @@ constexpr Route routes[] = {
     {"/quarantine/retry", Role::settle, decide_on_pours},
     {"/quarantine/resolve", Role::settle, decide_on_pours},
     {"/quarantine/dismiss", Role::settle, decide_on_pours},
+    {"/quarantine/write-off", Role::settle, decide_on_pours},
+    {"/charge/void", Role::settle, void_charge},
+    {"/charge/amend", Role::settle, amend_charge},
+    {"/charge/seen", Role::settle, mark_charge_seen},
+    {"/pours/seen", Role::settle, mark_listed_pours_seen},
+    {"/gap/seen", Role::settle, mark_gap_seen},
+    {"/device/clock-seen", Role::settle, mark_clock_seen},
     {"/change/approve", Role::approve, approve_change},
     {"/enrol", Role::approve, make_token},
 };
 
-/// Only fields that are named here, so that no secret gets into the record.
+/// Only fields that are named here, so that no secret and no guest's name gets into the record.
 std::string recorded_fields(const Fields& fields) {
     std::vector<std::string> parts;
     for (const std::string name :
@@ -114,6 +123,9 @@ std::string recorded_fields(const Fields& fields) {
           "tap",
           "keg",
           "volume",
+          "price",
+          "amount",
+          "flag",
           "reason"}) {
         if (const std::string value = fields.text(name); !value.empty()) {
             parts.push_back(joined({name, value}, ": "));

@@ -1,6 +1,7 @@
 #include "central/web/alerts.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "central/web/web.hpp"
 #include "common/system/shell.hpp"
@@ -42,6 +43,19 @@ void add_beer_alerts(const DashboardData& dashboard, std::vector<Alert>& alerts)
             alerts.push_back({"altered", {}, std::to_string(takings.altered), "", command, "", name}
             );
         }
+    }
+}
+
+void add_unseen_alerts(const DashboardData& dashboard, std::vector<Alert>& alerts) {
+    for (const UnseenGap& gap : dashboard.gaps) {
+        const std::string link = "/gap?id=" + std::to_string(gap.id);
+        alerts.push_back(
+            {"gap", gap.from, gap.from.local(), link, "", next_minute(gap.until).local()}
+        );
+    }
+    for (const UnseenFlag& flag : dashboard.flags) {
+        const std::string link = "/pours?show=unseen&flag=" + url_encoded(flag.name);
+        alerts.push_back({"flagged", flag.since, std::to_string(flag.pours), link, "", flag.name});
     }
 }
 
@@ -175,6 +189,10 @@ std::vector<Alert> alerts_of(const Device& device, When now, bool held) {
         add("certificate", {}, "tapline-agent doctor", device.certificate_ends.day());
         alerts.back().margin = device.certificate_ends.utc_s;
     }
+    if (device.clock_offset_s != 0 && !device.clock_accepted) {
+        add("clock", {}, "timedatectl");
+        alerts.back().margin = -std::abs(device.clock_offset_s);
+    }
     return alerts;
 }
 
@@ -210,6 +228,7 @@ Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h) {
             bars[keg.bar].empty_kegs.push_back(i);
         }
     }
+    add_unseen_alerts(dashboard, all);
     add_beer_alerts(dashboard, all);
     Findings findings;
     keep_oldest(std::move(all), findings);

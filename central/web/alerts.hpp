@@ -46,8 +46,8 @@ inline constexpr std::size_t dashboard_devices_per_bar = 3;
 [[nodiscard]] std::string free_space_level(std::int64_t free_bytes);
 
 /// What a device can need, the gravest first. With the first five, its pours aren't charged.
-inline constexpr std::array<std::string_view, 8> device_alert_kinds{
-    "fork", "pending", "stuck", "silent", "unheard", "finding", "room", "certificate"};
+inline constexpr std::array<std::string_view, 9> device_alert_kinds{
+    "fork", "pending", "stuck", "silent", "unheard", "finding", "room", "certificate", "clock"};
 
 /// Of a need of a device. The least is the most urgent: by kind, then by age, then by margin.
 using Urgency = std::array<std::int64_t, 3>;

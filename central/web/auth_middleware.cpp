@@ -55,8 +55,12 @@ bool is_on_this_machine(const RequestContext& context) {
 
 int status_of(const Error& error) {
     const std::string& code = error.code();
-    if (code == "not_found" || code == "not_in_quarantine" || code == "unknown_change") {
+    if (code == "not_found" || code == "not_in_quarantine" || code == "unknown_change" ||
+        code == "no_such_pour" || code == "unknown_gap") {
         return 404;
+    }
+    if (code == "pour_gone" || code == "pour_changed" || code == "out_of_range") {
+        return 409;
     }
     if (code == "too_many_attempts") {
         return 429;

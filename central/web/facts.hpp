@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ops/plan/lock_warnings.hpp"
 #include "central/web/when.hpp"
 
@@ -38,6 +39,10 @@ struct Device {
     std::string fork;             ///< a state of fleet::ListedFork; empty: none
     When fork_since;
     std::vector<DeviceFinding> findings;  ///< in a list of devices, only the gravest
+    /// The device's clock minus central's. It is 0 unless the clock is wrong.
+    std::int64_t clock_offset_s = 0;
+    /// Somebody has marked the wrong clock as seen, or the device is known to lack a time server.
+    bool clock_accepted = false;
 };
 
 /// For how many seconds a device can keep pours, by its name.
@@ -54,6 +59,7 @@ struct PourLine {
     std::string volume_ml;  ///< in quarantine it may be anything
     std::int64_t cents = 0;
     std::string code;
+    std::string receipt;  ///< the id of its own page; empty if it has none
 };
 
 /// What a pour from quarantine has cost whom, by its receipt.
@@ -62,6 +68,7 @@ struct Charge {
     std::string card;   ///< as the tap wrote it; a receipt names no card
     std::int64_t volume_ml = 0;
     std::int64_t cents = 0;
+    std::string receipt;  ///< the id of its own page; empty if it has none
 };
 
 /// By the id in quarantine.
@@ -84,6 +91,7 @@ struct DeviceDetails {
     KeepTimes keeps;
     std::vector<JournalLine> journals;
     std::vector<PourLine> pours;
+    std::vector<fleet::SharedTap> shared_taps;
 };
 
 struct QuarantineKind {
@@ -91,6 +99,23 @@ struct QuarantineKind {
     std::int64_t pours = 0;
     When since;
     std::int64_t newest_id = 0;
+};
+
+struct UnseenFlag {
+    std::string name;
+    std::int64_t pours = 0;
+    When since;
+};
+
+/// Times are shown without seconds, so the end of a period must be rounded up.
+[[nodiscard]] inline When next_minute(When when) {
+    return {when.utc_s + 60, when.offset_s};
+}
+
+struct UnseenGap {
+    std::int64_t id = 0;
+    When from;
+    When until;
 };
 
 /// A keg that will be empty sooner than this needs somebody.
@@ -117,11 +142,13 @@ struct Keg {
 
 /// Yesterday's pours of the taps of one bar.
 struct Takings {
-    std::int64_t drawn_ml = 0;    ///< by the receipts
+    std::int64_t drawn_ml = 0;    ///< by the receipts and their corrections
     std::int64_t charged_ml = 0;  ///< by the bar's own rows of these pours
     std::int64_t charged_cents = 0;
     std::int64_t quarantined_ml = 0;  ///< waiting, not dismissed
     std::int64_t altered = 0;         ///< pours whose row is gone or differs from its receipt
+    std::int64_t corrected = 0;       ///< pours that were voided or amended
+    std::int64_t written_off_ml = 0;
 
     [[nodiscard]] std::int64_t poured_ml() const { return drawn_ml + quarantined_ml; }
 
@@ -178,6 +205,8 @@ struct DashboardData {
     std::vector<Device> devices;
     KeepTimes keeps;
     std::vector<QuarantineKind> quarantine;
+    std::vector<UnseenFlag> flags;
+    std::vector<UnseenGap> gaps;
     std::optional<std::int64_t> kegs_on_tap;  ///< nullopt: the rules don't tell
     std::vector<Keg> kegs;                    ///< those that are empty soonest
     std::int64_t empty_kegs = 0;              ///< of all kegs on tap, also those not listed

@@ -1,11 +1,14 @@
 #include "central/web/pages.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 #include "central/db/access/environment.hpp"
 #include "central/web/changes.hpp"
+#include "central/web/charge_pages.hpp"
 #include "central/web/exports.hpp"
 #include "central/web/read.hpp"
+#include "central/web/read_labels.hpp"
 #include "central/web/views.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
@@ -23,7 +26,26 @@ constexpr std::chrono::milliseconds longest_cache{60'000};
 /// Below so many devices a reading is too short to be worth a second connection.
 constexpr std::size_t large_fleet = 1'000;
 
-Page read_pour_page(const View& view, pg::Session& session) {
+Labels labels_of(const View& view, pg::Session& session, const PourStory& story) {
+    std::vector<std::string> guests;
+    std::vector<std::string> kegs;
+    std::vector<std::optional<std::int64_t>> times;
+    for (const settle::Candidate& candidate : story.candidates) {
+        guests.push_back(candidate.guest_id);
+        kegs.push_back(candidate.keg_id);
+        times.insert(times.end(), {candidate.from_us, candidate.until_us});
+    }
+    for (const auto& [id, charge] : story.charges) {
+        guests.push_back(charge.guest);
+    }
+    Labels labels = read_labels(view, session, guests, kegs);
+    // A write-off may have to name a keg that is no longer on its tap.
+    labels.kegs_on_tap.insert(labels.beers.begin(), labels.beers.end());
+    labels.times = read_local_times(view, session, times);
+    return labels;
+}
+
+Page read_pour_page(const View& view, pg::Session& session, const Options& options) {
     const auto item = settle::find_quarantined(session, view.query.number("id").value_or(0));
     PourLine line = line_of(item.raw);
     line.arrived = when_of(in_zone(session, item.created_at));
@@ -36,7 +58,18 @@ Page read_pour_page(const View& view, pg::Session& session) {
         past.decided_at = in_zone(session, past.decided_at);
     }
     const Charges charges = item.state == "settled" ? read_charges(session, {item.id}) : Charges();
-    return pour_page(view, {item, line, decisions, charges}, access::is_production(session));
+    PourStory story{item, line, decisions, charges};
+    if (item.state == "waiting" && item.code == settle::assignment_uncertain_code) {
+        story.candidates =
+            settle::candidates_of(session, item.id, {"", "", options.price_from_journal});
+    }
+    if (item.state == "waiting" && item.code == "tap_not_yours") {
+        std::int32_t tap = 0;
+        std::from_chars(line.tap.data(), line.tap.data() + line.tap.size(), tap);
+        story.shared_taps = fleet::find_shared_taps(session, item.controller, {tap});
+    }
+    story.labels = labels_of(view, session, story);
+    return pour_page(view, story, access::is_production(session));
 }
 
 std::vector<std::string> named_in_bars(
@@ -144,10 +177,20 @@ Page Pages::page_for(View& view, pg::Session& session) {
         const auto kinds = read_quarantine_kinds(session);
         const auto pours =
             read_waiting(session, query.text("code"), query.number("after").value_or(0));
-        return quarantine_page(view, kinds, pours, access::is_production(session));
+        const Labels labels = query.has("code") ? read_labels(view, session, {}, {}) : Labels();
+        return quarantine_page(view, kinds, pours, labels, access::is_production(session));
     }
     if (path == "/pour") {
-        return read_pour_page(view, session);
+        return read_pour_page(view, session, options_);
+    }
+    if (path == "/pours") {
+        return read_search_page(view, session);
+    }
+    if (path == "/charge") {
+        return read_charge_page(view, session);
+    }
+    if (path == "/gap") {
+        return read_gap_page(view, session);
     }
     if (path == "/changes") {
         return changes_page(view, read_changes(session, options_.change.directory, max_changes));
@@ -206,7 +249,8 @@ http::Response Pages::answer(RequestContext& context, pg::Session& session) {
             read_change(session, options_.change.directory, view.query.text("id")).second.report
         );
     }
-    return answer_with(context, page_for(view, session));
+    const Page page = page_for(view, session);
+    return answer_with(context, page, page.status);
 }
 
 }  // namespace tapline::page

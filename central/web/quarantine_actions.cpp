@@ -7,6 +7,7 @@
 
 #include "central/schema/revision/own_tables.hpp"
 #include "central/web/read.hpp"
+#include "central/web/read_labels.hpp"
 #include "central/web/views.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
@@ -16,13 +17,36 @@ namespace tapline::page {
 
 namespace {
 
-constexpr std::size_t max_reason_bytes = 1'000;
 constexpr std::chrono::seconds longest_deciding{20};
 /// The confirmation names each of them, and has to fit into a form.
 constexpr std::int64_t max_previewed = 200;
 
-settle::Override values_instead(const Action& action) {
+bool writes_off(const Action& action) {
+    return action.context.request.target.ends_with("write-off");
+}
+
+settle::Assignment chosen_candidate(const Action& action) {
+    const std::int64_t id = action.fields.number("id").value_or(0);
+    const settle::OperatorWord options{"", "", action.context.options.price_from_journal};
+    for (const settle::Candidate& candidate : settle::candidates_of(action.session, id, options)) {
+        if (candidate_key(candidate) == action.fields.text("candidate")) {
+            return candidate.assignment();
+        }
+    }
+    refuse(
+        settle::find_quarantined(action.session, id).state == "waiting" ? "stale_preview"
+                                                                        : "decided"
+    );
+}
+
+settle::Override values_instead(const Action& action, const std::string& guest_id) {
     settle::Override instead;
+    if (action.fields.text("candidate").empty()) {
+        instead.given.guest_id = guest_id;
+        instead.given.price_cents_per_liter = cents_field(action, "price");
+    } else {
+        instead.given = chosen_candidate(action);
+    }
     instead.card_uid = action.fields.trimmed("card");
     instead.tap_id = action.fields.number("tap", INT32_MAX);
     instead.volume_ml = action.fields.number("volume", max_volume_ml);
@@ -41,14 +65,19 @@ std::string compared_value(const std::string& value, std::int64_t id) {
     return blank ? "\n" + std::to_string(id) : value;
 }
 
-/// What the pour has in the places that the person replaces.
+/// What the pour has in the places that the person replaces. A write-off counts as replacing the
+/// card, so that guests' beer isn't written off along with the line cleaner's.
 std::vector<std::string> replaced_values(
-    const settle::QuarantineItem& item, const settle::Override& instead
+    const Action& action, const settle::QuarantineItem& item, const settle::Override& instead
 ) {
     const PourLine line = line_of(item.raw);
+    const bool payer =
+        !instead.card_uid.empty() || !instead.given.guest_id.empty() || writes_off(action);
+    const bool beer =
+        instead.tap_id || !instead.keg_id.empty() || instead.given.price_cents_per_liter;
     return {
-        instead.card_uid.empty() ? "" : compared_value(line.card, item.id),
-        instead.tap_id || !instead.keg_id.empty() ? item.controller + " " + line.tap : "",
+        payer ? compared_value(line.card, item.id) : "",
+        beer ? item.controller + " " + line.tap : "",
         instead.volume_ml ? compared_value(line.volume_ml, item.id) : ""};
 }
 
@@ -68,9 +97,9 @@ std::vector<std::int64_t> chosen_pours(const Action& action, const settle::Overr
         if (item.id <= through && item.code == filter.code) {
             // One guest's new card must not pay for everybody whose card is unknown.
             if (ids.empty()) {
-                of_first = replaced_values(item, instead);
-            } else if (replaced_values(item, instead) != of_first) {
-                refuse("mixed_pours");
+                of_first = replaced_values(action, item, instead);
+            } else if (replaced_values(action, item, instead) != of_first) {
+                refuse(writes_off(action) ? "mixed_write_off" : "mixed_pours");
             }
             ids.push_back(item.id);
         }
@@ -78,27 +107,27 @@ std::vector<std::int64_t> chosen_pours(const Action& action, const settle::Overr
     return ids;
 }
 
-/// Sends the same decision once more, with these fields besides.
-Html same_form(const Action& action, Html fields, const Html& button) {
-    for (const char* name :
-         {"id", "code", "through", "reason", "card", "tap", "keg", "volume", "separate"}) {
-        fields += hidden(name, action.fields.text(name));
-    }
-    return form(action.context.view, action.context.request.target, fields, button);
-}
-
 /// It goes on behind the pours that were tried, which may still wait.
-Html form_for_the_rest(const Action& action, std::int64_t after) {
+Html form_for_the_rest(const Action& action, const settle::Override& instead, std::int64_t after) {
     const auto& translate = action.context.view.translate;
     return paragraph(warning(translate("decide.rest"))) +
-           same_form(action, hidden("after", after), translate("decide.go_on"));
+           repeated_form(
+               action,
+               hidden("guest", instead.given.guest_id) + hidden("after", after),
+               translate("decide.go_on")
+           );
 }
 
 /// Tells one charge from another. It guards against changes, not against the person, who may charge
 /// anyway.
 std::string mark_of(const settle::Preview& one) {
     const std::string charge = fmt::format(
-        "{} {} {} {}", one.result.outcome, one.volume_ml, one.amount_cents, one.guest_id
+        "{} {} {} {} {}",
+        one.result.outcome,
+        one.volume_ml,
+        one.amount_cents,
+        one.guest_id,
+        one.result.keg_id
     );
     return to_hex(sha256(charge)).substr(0, 6);
 }
@@ -115,8 +144,7 @@ std::map<std::int64_t, std::string> shown_charges(const Fields& fields) {
     return marks;
 }
 
-/// A charge can't be undone here, and a mistyped card or volume is easily overlooked. So the person
-/// first sees who would pay how much.
+/// A mistyped card or volume is easily overlooked, so the person first sees who would pay how much.
 http::Response preview_charges(
     Action& action, const settle::Override& instead, const settle::OperatorWord& word
 ) {
@@ -128,7 +156,7 @@ http::Response preview_charges(
     Html rest;
     for (const std::int64_t id : chosen_pours(action, instead)) {
         if (std::ssize(previews) == max_previewed || system_clock().now_mono() > until) {
-            next = form_for_the_rest(action, id - 1);
+            next = form_for_the_rest(action, instead, id - 1);
             rest = hidden("after", id - 1);
             break;
         }
@@ -139,10 +167,21 @@ http::Response preview_charges(
     }
     if (!shown.empty()) {
         next = (rest.empty() ? rest : paragraph(view.translate("preview.rest"))) +
-               same_form(action, rest + hidden("shown", shown), view.translate("preview.confirm"));
+               repeated_form(
+                   action,
+                   rest + hidden("guest", instead.given.guest_id) + hidden("shown", shown),
+                   view.translate("preview.confirm")
+               );
     }
+    std::vector<std::string> guests;
+    std::vector<std::string> kegs;
+    for (const settle::Preview& preview : previews) {
+        guests.push_back(preview.guest_id);
+        kegs.push_back(preview.result.keg_id);
+    }
+    const Labels labels = read_labels(view, action.session, guests, kegs);
     action.outcome = "previewed";
-    return answer_with(action.context, preview_page(view, previews, next));
+    return answer_with(action.context, preview_page(view, previews, labels, next));
 }
 
 /// A price, a card or a keg may have changed since the preview. Then the pour goes on waiting.
@@ -159,6 +198,22 @@ settle::MoveResult charge_as_shown(
     };
     const auto done = settle::resolve_if(action.session, id, instead, word, as_shown);
     return done ? done->result : settle::MoveResult{id, "waiting", "changed", "", ""};
+}
+
+settle::MoveResult decide_without_preview(
+    const Action& action,
+    std::int64_t id,
+    const settle::Override& instead,
+    const settle::OperatorWord& word
+) {
+    if (writes_off(action)) {
+        return settle::write_off_quarantined(
+            action.session, id, word, {instead.tap_id, instead.volume_ml, instead.keg_id}
+        );
+    }
+    return action.context.request.target.ends_with("retry")
+               ? settle::retry_quarantined(action.session, id, word)
+               : settle::dismiss_quarantined(action.session, id, word);
 }
 
 /// card: the one that paid in the place of the pours' own; may be empty.
@@ -193,15 +248,15 @@ Page result_of_deciding(
 http::Response decide_on_pours(Action& action) {
     const View& view = action.context.view;
     const std::string& target = action.context.request.target;
-    const std::string reason = action.fields.trimmed("reason");
-    if (reason.empty() || reason.size() > max_reason_bytes) {
-        refuse("bad_reason");
-    }
+    const Options& options = action.context.options;
     const settle::OperatorWord word{
-        action.who(),
-        printable(reason, max_reason_bytes),
-        action.context.options.price_from_journal};
-    const settle::Override instead = values_instead(action);
+        action.who(), required_reason(action), options.price_from_journal, options.guess_uncertain};
+    const auto guest = choose_guest(action);
+    if (const auto* choice = std::get_if<Page>(&guest)) {
+        action.outcome = "previewed";
+        return answer_with(action.context, *choice);
+    }
+    const settle::Override instead = values_instead(action, std::get<std::string>(guest));
     const bool resolves = target.ends_with("resolve");
     const auto marks = shown_charges(action.fields);
     if (resolves && marks.empty()) {
@@ -214,7 +269,7 @@ http::Response decide_on_pours(Action& action) {
             ids.push_back(id);
         }
         if (const auto after = action.fields.number("after")) {
-            more = form_for_the_rest(action, *after);
+            more = form_for_the_rest(action, instead, *after);
         }
     } else {
         ids = chosen_pours(action, instead);
@@ -223,14 +278,13 @@ http::Response decide_on_pours(Action& action) {
     std::vector<settle::MoveResult> results;
     for (const std::int64_t id : ids) {
         if (std::ssize(results) == max_decided_at_once || system_clock().now_mono() > until) {
-            more = form_for_the_rest(action, id - 1);
+            more = form_for_the_rest(action, instead, id - 1);
             break;
         }
         try {
             results.push_back(
                 resolves ? charge_as_shown(action, id, marks.at(id), instead, word)
-                : target.ends_with("retry") ? settle::retry_quarantined(action.session, id, word)
-                                            : settle::dismiss_quarantined(action.session, id, word)
+                         : decide_without_preview(action, id, instead, word)
             );
         } catch (const Error& error) {
             if (results.empty()) {
@@ -238,7 +292,7 @@ http::Response decide_on_pours(Action& action) {
             }
             // The pours before it are charged, and the person has to see that.
             action.outcome = error.code();
-            more = error_text(view, error) + form_for_the_rest(action, id - 1);
+            more = error_text(view, error) + form_for_the_rest(action, instead, id - 1);
             break;
         }
     }

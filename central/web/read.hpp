@@ -16,6 +16,12 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 /// A time in any form that PostgreSQL reads, as it prints it in the bar's zone. Empty stays empty.
 [[nodiscard]] std::string in_zone(pg::Session& session, const std::string& time);
 
+/// Returns a subquery like tapline.receipt, with each pour's last correction applied. It adds the
+/// column is_corrected. `key_type` is that of keg_id.
+[[nodiscard]] std::string corrected_receipts_sql(
+    bool has_charge_records, std::string_view key_type
+);
+
 /// All but `keeps` and the server's certificate. A part that fails is named in
 /// DashboardData::unread; only a lost connection throws. `second`, unless it is null, reads
 /// yesterday's takings and the hours on another thread meanwhile; in a large chain they are half of

@@ -5,6 +5,9 @@
 
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/pours/flags.hpp"
+#include "central/ingest/pours/store.hpp"
+#include "central/ingest/settle/gaps.hpp"
 #include "central/web/changes.hpp"
 #include "central/web/columns.hpp"
 #include "central/web/read.hpp"
@@ -32,16 +35,36 @@ LEFT JOIN (SELECT (value::json ->> 'from')::timestamptz AS opens, value::json ->
     FROM tapline.setting WHERE key = 'planned_window' OFFSET 0) w ON w.closes IS NULL OR w.closes > now()
 )sql";
 
-// Only settled_at has an index. A pour is settled after it was poured, so each of these statements
-// finds its receipts by that column, with time to spare for clocks. Settling believes an unchecked
-// clock that is up to a day ahead.
+// {0} is join_last_correction, and {1} the type of keys.
+constexpr std::string_view with_corrections_sql = R"sql((
+SELECT r.journal_id, r.epoch, r.seq, r.pour_id, r.guest_id, r.recorded_at, r.corrected_at, r.settled_at,
+    coalesce(c.new_keg_id::{1}, r.keg_id::{1}) AS keg_id, coalesce(c.new_volume_ml, r.volume_ml) AS volume_ml,
+    coalesce(c.new_amount, r.amount) AS amount, c.seq IS NOT NULL AS is_corrected
+FROM tapline.receipt r {0}))sql";
 
-// {0} the rules' `pours`, {1} the type of keys; $1 from, $2 until. The last condition is written so
-// that the planner expects many rows and joins the fleet by hash.
+// An edit by SQL is no problem once `reconcile --accept` has accepted the row as it is now.
+constexpr std::string_view edit_accepted_sql = R"sql(EXISTS (SELECT FROM tapline.accepted_pour a
+    WHERE (a.journal_id, a.epoch, a.seq) = (r.journal_id, r.epoch, r.seq)
+    AND (coalesce(a.volume_ml, 0), coalesce(a.amount, 0)) = (coalesce(p.ml::int, 0), coalesce(p.amount::numeric, 0))))sql";
+
+constexpr std::string_view written_off_sql = R"sql(
+SELECT coalesce(c.bar, ''), sum(w.volume_ml) FROM tapline.write_off w JOIN tapline.quarantine q USING (quarantine_id)
+JOIN tapline.journal j ON j.journal_id = q.journal_id JOIN tapline.controller c ON c.name = j.controller
+WHERE coalesce(q.corrected_at, q.recorded_at, q.created_at) <@ tstzrange($1::timestamptz, $2::timestamptz) GROUP BY 1
+)sql";
+
+// Every revision indexes settled_at. A pour is settled after it was poured, so each of these
+// statements finds its receipts by that column, with time to spare for clocks. Settling believes an
+// unchecked clock that is up to a day ahead.
+
+// {0} the rules' `pours`, {1} the type of keys, {2} the receipts, {3} whether an edit is accepted;
+// $1 from, $2 until. The last condition is written so that the planner expects many rows and joins
+// the fleet by hash.
 constexpr std::string_view takings_sql = R"sql(
 SELECT coalesce(c.bar, ''), sum(r.volume_ml), coalesce(sum(p.ml::int), 0), coalesce(sum(p.amount::numeric) * 100, 0)::bigint,
-    count(*) FILTER (WHERE (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount))
-FROM tapline.receipt r
+    count(*) FILTER (WHERE (p.ml::int, p.amount::numeric) IS DISTINCT FROM (r.volume_ml, r.amount) AND NOT {3}),
+    count(*) FILTER (WHERE r.is_corrected)
+FROM {2} r
 LEFT JOIN ({0}
 ) AS p (id, tap, payer, keg, ml, amount, poured, made) ON p.id::{1} = r.pour_id
 LEFT JOIN tapline.journal j ON j.journal_id = r.journal_id LEFT JOIN tapline.controller c ON c.name = j.controller
@@ -54,8 +77,7 @@ GROUP BY c.bar
 
 /// Stands for `pours` where the rules have no such section.
 constexpr std::string_view receipts_as_pours_sql =
-    "SELECT pour_id, 0, guest_id, keg_id, volume_ml, amount, corrected_at, settled_at FROM "
-    "tapline.receipt";
+    "SELECT pour_id, 0, guest_id, keg_id, volume_ml, amount, corrected_at, settled_at FROM {} r";
 
 constexpr std::string_view quarantined_sql = R"sql(
 SELECT c.bar, q.raw FROM tapline.quarantine q
@@ -64,9 +86,9 @@ WHERE q.state = 'waiting'
 AND coalesce(q.corrected_at, q.recorded_at, q.created_at) <@ tstzrange($1::timestamptz, $2::timestamptz) LIMIT $3
 )sql";
 
-// {0} the rules' `on tap`, {1} the type of keys; $1 now, $2 limit, $3 keg_warning_s. A keg is in
-// the bar that pours it. The pace of a fresh keg is that since it was tapped, over at least an
-// hour.
+// {0} the rules' `on tap`, {1} the type of keys, {2} the receipts; $1 now, $2 limit, $3
+// keg_warning_s. A keg is in the bar that pours it. The pace of a fresh keg is that since it was
+// tapped, over at least an hour.
 constexpr std::string_view kegs_sql = R"sql(
 SELECT left(coalesce(k.name::text, k.tap::text), 100), left(k.beer::text, 100),
     (SELECT c.bar FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller WHERE j.journal_id = k.journal::uuid),
@@ -81,7 +103,7 @@ FROM (SELECT t.tap, t.name, t.keg, t.beer, t.ml, r.day_ml, r.last_pour, r.journa
     ) AS t (tap, name, keg, beer, ml)
     LEFT JOIN (SELECT keg_id, sum(volume_ml) AS day_ml, max(coalesce(corrected_at, settled_at)) AS last_pour,
             min(coalesce(corrected_at, settled_at)) AS first_pour, min(journal_id::text COLLATE "C") AS journal
-        FROM tapline.receipt WHERE settled_at >= $1::timestamptz - interval '25 hours'
+        FROM {2} r WHERE settled_at >= $1::timestamptz - interval '25 hours'
         AND coalesce(corrected_at, recorded_at, settled_at) >= $1::timestamptz - interval '24 hours'
         GROUP BY keg_id) r ON r.keg_id = t.keg::{1}
     LEFT JOIN (SELECT new_keg_id, greatest(3600, date_part('epoch', $1::timestamptz - min(changed_at)))::bigint AS pace_s
@@ -134,6 +156,8 @@ class DashboardReader {
         part("safety", [&] { read_safety(); });
         part("devices", [&] { dashboard_.devices = read_devices(session_, std::nullopt); });
         part("quarantine", [&] { dashboard_.quarantine = read_quarantine_kinds(session_); });
+        part("flags", [&] { read_flags(); });
+        part("gaps", [&] { read_gaps(); });
         part("kegs", [&] { read_kegs(); });
         part("changes", [&] {
             dashboard_.changes = read_changes(session_, changes_directory, recent_changes);
@@ -181,6 +205,43 @@ class DashboardReader {
         return *rules_ == nullptr ? std::string_view() : ((*rules_)->*text).sql;
     }
 
+    bool has_charge_records() {
+        if (!has_charge_records_) {
+            has_charge_records_ = bar::has_charge_records(session_);
+        }
+        return *has_charge_records_;
+    }
+
+    std::string receipts() { return corrected_receipts_sql(has_charge_records(), key_type()); }
+
+    void read_flags() {
+        const auto unseen = pours::count_unseen(session_);
+        if (!unseen) {
+            // An older revision has nothing to show, but forgotten grants must not hide flags.
+            if (session_.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0)) {
+                pours::require_charge_records(session_);
+            }
+            return;
+        }
+        for (const pours::FlagCount& flag : unseen->by_flag) {
+            if (flag.pours > 0) {
+                const pg::Result since =
+                    session_.query("SELECT to_timestamp($1::bigint / 1000000)", flag.oldest_us);
+                dashboard_.flags.push_back({flag.name, flag.pours, when_of(since[0].text(0))});
+            }
+        }
+    }
+
+    void read_gaps() {
+        if (!has_charge_records()) {
+            return;
+        }
+        for (const settle::Gap& gap : settle::list_gaps(session_, settle::GapFilter::unseen)) {
+            const When from = when_of(in_zone(session_, gap.lost_from));
+            dashboard_.gaps.push_back({gap.id, from, when_of(in_zone(session_, gap.lost_until))});
+        }
+    }
+
     void read_safety() {
         pg::decode_into(
             session_.run(safety_sql)[0],
@@ -200,7 +261,7 @@ class DashboardReader {
             return;
         }
         const auto rows = pg::decode_all<KegRow>(session_.query(
-            fmt::format(kegs_sql, on_tap, key_type()), now(), max_kegs, keg_warning_s
+            fmt::format(kegs_sql, on_tap, key_type(), receipts()), now(), max_kegs, keg_warning_s
         ));
         dashboard_.kegs_on_tap = rows.empty() ? 0 : rows[0].on_tap;
         dashboard_.empty_kegs = rows.empty() ? 0 : rows[0].empty;
@@ -234,16 +295,32 @@ class DashboardReader {
 
     void read_takings() {
         const std::string_view pours = section(&bar::Rules::pours);
-        const std::string sql =
-            fmt::format(takings_sql, pours.empty() ? receipts_as_pours_sql : pours, key_type());
+        const std::string sql = fmt::format(
+            takings_sql,
+            pours.empty() ? fmt::format(receipts_as_pours_sql, receipts()) : std::string(pours),
+            key_type(),
+            receipts(),
+            has_charge_records() ? edit_accepted_sql : "false"
+        );
         std::map<std::string, Takings> takings;
         for (const pg::Row row : session_.query(sql, yesterday(), today())) {
             std::string bar;
             Takings sums;
             pg::decode_into(
-                row, bar, sums.drawn_ml, sums.charged_ml, sums.charged_cents, sums.altered
+                row,
+                bar,
+                sums.drawn_ml,
+                sums.charged_ml,
+                sums.charged_cents,
+                sums.altered,
+                sums.corrected
             );
             takings[bar] = sums;
+        }
+        if (has_charge_records()) {
+            for (const pg::Row row : session_.query(written_off_sql, yesterday(), today())) {
+                takings[std::string(row.text(0))].written_off_ml = row.integer(1);
+            }
         }
         const pg::Result rows =
             session_.query(quarantined_sql, yesterday(), today(), max_quarantined_a_day + 1);
@@ -285,10 +362,17 @@ class DashboardReader {
     pg::Session& session_;
     pg::Result calendar_;
     std::optional<const bar::Rules*> rules_;
+    std::optional<bool> has_charge_records_;
     DashboardData dashboard_;
 };
 
 }  // namespace
+
+std::string corrected_receipts_sql(bool has_charge_records, std::string_view key_type) {
+    return has_charge_records
+               ? fmt::format(with_corrections_sql, pours::join_last_correction, key_type)
+               : "(SELECT *, false AS is_corrected FROM tapline.receipt)";
+}
 
 When read_now(pg::Session& session) {
     return when_of(session.run("SELECT now()")[0].text(0));

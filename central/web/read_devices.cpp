@@ -1,7 +1,11 @@
 #include <algorithm>
 
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/forks.hpp"
 #include "central/ingest/hold/hold.hpp"
+#include "central/ingest/pours/settled_pour.hpp"
 #include "central/web/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"
@@ -53,6 +57,14 @@ FROM tapline.controller c, LATERAL (SELECT f FROM jsonb_array_elements(c.finding
 WHERE c.findings IS NOT NULL AND c.examined_at > c.last_seen - interval '1 hour' AND ($1::text IS NULL OR c.name = $1)
 )sql";
 
+// The offset includes the delay of a request, so a minute is allowed. As above, a bar that has no
+// time server isn't asked to do anything.
+constexpr std::string_view wrong_clocks_sql = R"sql(
+SELECT c.name, c.clock_offset_ms / 1000, coalesce(c.findings @> '[{"check": "clock_synchronized"}]', false)
+    OR EXISTS (SELECT FROM tapline.controller_event e WHERE e.controller = c.name AND e.action = 'clock_seen')
+FROM tapline.controller c WHERE c.clock_offset_ms NOT BETWEEN -60000 AND 60000 AND ($1::text IS NULL OR c.name = $1)
+)sql";
+
 constexpr std::string_view device_sql = R"sql(
 SELECT c.agent_version,
     (SELECT string_agg(tap_id::text, ', ' ORDER BY tap_id) FROM tapline.controller_tap WHERE controller = c.name),
@@ -69,8 +81,8 @@ ORDER BY reported_at DESC NULLS LAST LIMIT 50
 )sql";
 
 constexpr std::string_view last_pours_sql = R"sql(
-SELECT r.seq, r.corrected_at, r.settled_at, r.volume_ml, (r.amount * 100)::bigint FROM tapline.journal j,
-LATERAL (SELECT seq, corrected_at, settled_at, volume_ml, amount FROM tapline.receipt
+SELECT j.journal_id, r.epoch, r.seq, r.corrected_at, r.settled_at, r.volume_ml, (r.amount * 100)::bigint FROM tapline.journal j,
+LATERAL (SELECT epoch, seq, corrected_at, settled_at, volume_ml, amount FROM {} r
     WHERE journal_id = j.journal_id ORDER BY epoch DESC, seq DESC LIMIT 10) r
 WHERE j.controller = $1 ORDER BY coalesce(r.corrected_at, r.settled_at) DESC NULLS LAST, r.seq DESC LIMIT 10
 )sql";
@@ -142,6 +154,13 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
                 {std::string(row.text(1)), std::string(row.text(2)), when_of(row.text(3))}
             );
     }
+    if (bar::has_charge_records(session)) {
+        for (const pg::Row row : session.query(wrong_clocks_sql, only)) {
+            Device& device = named(row.text(0));
+            device.clock_offset_s = row.integer(1);
+            device.clock_accepted = row.boolean(2);
+        }
+    }
     for (const fleet::ListedFork& fork : fleet::list_forks(session, false)) {
         Device& device = named(fork.controller);
         device.fork = fork.state;
@@ -185,10 +204,20 @@ DeviceDetails read_device(pg::Session& session, const std::string& name) {
     );
     details.keeps = read_keep_times(session, {name});
     details.journals = pg::decode_all<JournalLine>(session.query(journals_sql, name));
-    for (const pg::Row row : session.query(last_pours_sql, name)) {
+    const bool has_records = bar::has_charge_records(session);
+    const std::string sql =
+        fmt::format(last_pours_sql, corrected_receipts_sql(has_records, "text"));
+    for (const pg::Row row : session.query(sql, name)) {
         PourLine& line = details.pours.emplace_back();
-        pg::decode_into(row, line.id, line.poured, line.arrived, line.volume_ml, line.cents);
+        pours::ReceiptId receipt;
+        pg::decode_into(row, receipt, line.poured, line.arrived, line.volume_ml, line.cents);
+        line.id = receipt.seq;
+        line.receipt = has_records ? pours::to_string(receipt) : "";
     }
+    const auto taps = pg::decode_all<std::int64_t>(
+        session.query("SELECT tap_id FROM tapline.controller_tap WHERE controller = $1", name)
+    );
+    details.shared_taps = fleet::find_shared_taps(session, name, taps);
     return details;
 }
 

@@ -1,5 +1,7 @@
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/pours/settled_pour.hpp"
 #include "central/web/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/log.hpp"
@@ -22,7 +24,7 @@ WHERE q.state = 'waiting' AND $1 IN ('', q.code) AND q.quarantine_id > $2 ORDER 
 )sql";
 
 constexpr std::string_view charges_sql = R"sql(
-SELECT d.quarantine_id, r.guest_id, d.raw, r.volume_ml, (r.amount * 100)::bigint
+SELECT d.quarantine_id, r.guest_id, d.raw, r.volume_ml, (r.amount * 100)::bigint, r.journal_id, r.epoch, r.seq
 FROM tapline.quarantine_decision d JOIN tapline.receipt r USING (journal_id, epoch, seq, row_hash)
 WHERE d.quarantine_id = ANY ($1::bigint[]) AND d.outcome = 'settled'
 )sql";
@@ -68,12 +70,15 @@ std::vector<PourLine> read_waiting(
 
 Charges read_charges(pg::Session& session, const std::vector<std::int64_t>& ids) {
     Charges charges;
+    const bool has_records = bar::has_charge_records(session);
     const std::string array = fmt::format("{{{}}}", joined(ids, ","));
     for (const pg::Row row : session.query(charges_sql, array)) {
         std::int64_t id = 0;
         pg::Bytes raw;
         Charge charge;
-        pg::decode_into(row, id, charge.guest, raw, charge.volume_ml, charge.cents);
+        pours::ReceiptId receipt;
+        pg::decode_into(row, id, charge.guest, raw, charge.volume_ml, charge.cents, receipt);
+        charge.receipt = has_records ? pours::to_string(receipt) : "";
         charge.card = line_of(raw.value).card;
         charges[id] = std::move(charge);
     }

@@ -28,6 +28,7 @@ struct Options {
     std::string proxy_roots;
     bool loopback = false;
     bool price_from_journal = false;
+    bool guess_uncertain = false;
     bool gauges = false;                ///< the figures are read for /metrics, too
     std::optional<RowHash> fleet_root;  ///< for enrolment tokens; absent: the fleet has no TLS
     When fleet_certificate_ends;

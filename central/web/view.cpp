@@ -8,8 +8,9 @@ namespace {
 
 Html navigation(const View& view) {
     Html links;
-    for (const std::string name : {"morning", "devices", "quarantine", "changes", "record"}) {
-        const std::string path = name == "morning" ? "/" : "/" + name;
+    for (const std::string name :
+         {"morning", "search", "devices", "quarantine", "changes", "record"}) {
+        const std::string path = name == "morning" ? "/" : name == "search" ? "/pours" : "/" + name;
         // The answer to a form keeps the default path, and has no time of reading.
         const bool current = view.path == path && view.now.known();
         if (name != "record" || view.may(Role::approve)) {
@@ -55,32 +56,58 @@ Html freshness(const View& view, bool refreshes) {
     return note(line);
 }
 
+/// Returns the translated detail of an alert, and its remedy.
+std::pair<Html, Html> detail_and_help(const View& view, const Alert& alert) {
+    const auto& translate = view.translate;
+    if (alert.kind == "quarantine") {
+        return {code_text(view, "why", alert.detail), code_text(view, "fix", alert.detail)};
+    }
+    const Html help = translate("help." + alert.kind, {alert.advice});
+    if (alert.kind == "flagged") {
+        return {
+            translate.term("flag.", alert.detail),
+            translate.term("advice.", alert.detail) + " " + help};
+    }
+    return {alert.kind == "clock" ? translate.duration(-alert.margin) : Html(alert.detail), help};
+}
+
+/// Returns the address of the list that has all alerts of this kind.
+std::string list_address(const Alert& alert) {
+    if (alert.kind == "flagged") {
+        return "/pours?show=unseen";
+    }
+    // Gaps have no list. The next one appears when one is marked as seen.
+    if (alert.kind == "gap") {
+        return alert.link;
+    }
+    if (alert.link.starts_with("/device")) {
+        return "/devices?need=" + alert.kind;
+    }
+    if (alert.link.starts_with("/change")) {
+        return "/changes";
+    }
+    return alert.link.empty() ? "/bars" : alert.link.substr(0, alert.link.find('?'));
+}
+
 Html alert_line(const View& view, const Alert& alert) {
     const auto& translate = view.translate;
-    const bool quarantine = alert.kind == "quarantine";
+    auto [detail, help] = detail_and_help(view, alert);
     const Html what = translate(
         "need." + alert.kind,
-        {alert.kind == "unread" ? translate("part." + alert.subject) : Html(alert.subject),
-         quarantine ? code_text(view, "why", alert.detail) : Html(alert.detail)}
+        {alert.kind == "unread" ? translate("part." + alert.subject) : Html(alert.subject), detail}
     );
     Html where = alert.bar;
     if (alert.since.known()) {
         where += Html(where.empty() ? "" : " · ") +
                  translate("needs.since", {time_ago(view, alert.since)});
     }
-    Html help = quarantine ? code_text(view, "fix", alert.detail)
-                           : translate("help." + alert.kind, {alert.advice});
     if (!alert.command.empty()) {
         help += html(" <code>{}</code>", {alert.command});
     }
     if (alert.more > 0) {
-        const std::string list = alert.link.starts_with("/device")   ? "/devices?need=" + alert.kind
-                                 : alert.link.starts_with("/change") ? "/changes"
-                                 : alert.link.empty()                ? "/bars"
-                                                      : alert.link.substr(0, alert.link.find('?'));
         help += html(
             "<br><b>{}</b>",
-            {link_to(list, translate("needs.more", {translate.number(alert.more)}))}
+            {link_to(list_address(alert), translate("needs.more", {translate.number(alert.more)}))}
         );
     }
     const bool linked = !alert.link.empty() && view.path == "/";

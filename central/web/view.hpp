@@ -34,6 +34,7 @@ struct Page {
     Html title;
     Html body;
     bool refreshes = false;  ///< never with fields to fill: it would discard what was typed
+    int status = 200;
 };
 
 [[nodiscard]] std::string document(const View& view, const Page& page);

@@ -31,7 +31,8 @@ Html troubles_of(const View& view, const DashboardData& dashboard, const BarStat
         const auto alerts = alerts_of(device, dashboard.now, dashboard.hold_since.known());
         Html line = device_link(device.name) + ": " + troubles_in_short(view, alerts);
         // Beside a certificate's last day alone, the card's time would look like the deadline.
-        if (alerts.front().kind != "certificate" && dashboard.keeps.contains(device.name)) {
+        if (alerts.front().kind != "certificate" && alerts.front().kind != "clock" &&
+            dashboard.keeps.contains(device.name)) {
             line += "; " +
                     view.translate("bars.keeps", {keep_time(view, dashboard.keeps, device.name)});
         }
@@ -133,6 +134,16 @@ void add_takings(const View& view, Table& table, const Html& name, const Takings
     if (one.altered > 0) {
         why += translate("yesterday.altered", {translate.number(one.altered)}) + " ";
     }
+    if (one.corrected > 0) {
+        why += link_to(
+                   "/pours?show=corrected&day=yesterday&end=23%3A59",
+                   translate("yesterday.corrected", {translate.number(one.corrected)})
+               ) +
+               " ";
+    }
+    if (one.written_off_ml > 0) {
+        why += translate("yesterday.written_off", {translate.litres(one.written_off_ml)}) + " ";
+    }
     if (line.behind > 0) {
         why += translate("yesterday.behind", {translate.number(line.behind)});
     }
@@ -171,7 +182,9 @@ Html takings_table(
               &Takings::charged_ml,
               &Takings::charged_cents,
               &Takings::quarantined_ml,
-              &Takings::altered}) {
+              &Takings::altered,
+              &Takings::corrected,
+              &Takings::written_off_ml}) {
             all.takings.*figure += line.takings.*figure;
         }
         all.behind += line.behind;

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "central/web/qr_code.hpp"
@@ -7,26 +8,6 @@
 namespace tapline::page {
 
 namespace {
-
-/// For the letters of the page's languages: ASCII, Latin-1 and Cyrillic, in UTF-8.
-std::string in_lower_case(std::string text) {
-    for (std::size_t at = 0; at < text.size(); ++at) {
-        const auto lead = static_cast<unsigned char>(text[at]);
-        if (lead >= 'A' && lead <= 'Z') {
-            text[at] = static_cast<char>(lead - 'A' + 'a');
-        } else if ((lead == 0xC3 || lead == 0xD0) && at + 1 < text.size()) {
-            int letter = (lead & 0x1F) << 6 | (text[at + 1] & 0x3F);
-            if ((letter >= u'À' && letter <= u'Þ') || (letter >= u'А' && letter <= u'Я')) {
-                letter += u'а' - u'А';
-            } else if (letter >= u'Ѐ' && letter <= u'Џ') {
-                letter += u'ё' - u'Ё';
-            }
-            text[at] = static_cast<char>(0xC0 | letter >> 6);
-            text[++at] = static_cast<char>(0x80 | (letter & 0x3F));
-        }
-    }
-    return text;
-}
 
 Html device_state(const View& view, const Device& device, bool held) {
     const Html troubles = troubles_in_short(view, alerts_of(device, view.now, held));
@@ -64,6 +45,13 @@ Html last_report(const View& view, const DeviceDetails& details) {
         facts += fact(translate("device.room"), room);
         facts += fact(translate("column.keeps"), keep_time(view, details.keeps, device.name));
     }
+    if (const std::int64_t offset_s = device.clock_offset_s; offset_s != 0) {
+        const Html span = translate.duration(std::abs(offset_s));
+        facts += fact(
+            translate("device.clock"),
+            translate(offset_s > 0 ? "clock.ahead" : "clock.behind", {span})
+        );
+    }
     facts += fact(translate("device.examined"), time_ago(view, details.examined));
     return html("<dl>{}</dl>", {facts}) + note(translate(
                                               "device.more",
@@ -99,6 +87,16 @@ Html identity(const View& view, const DeviceDetails& details) {
 
 }  // namespace
 
+Html shared_tap_warnings(const View& view, const std::vector<fleet::SharedTap>& taps) {
+    Html text;
+    for (const auto& [tap, controller] :
+         std::span(taps).first(std::min(taps.size(), rows_per_page))) {
+        text +=
+            paragraph(warning(view.translate("device.tap_in_use", {tap, device_link(controller)})));
+    }
+    return text.empty() ? text : text + paragraph(view.translate("device.shared_tap"));
+}
+
 Html troubles_in_short(const View& view, const std::vector<Alert>& alerts) {
     Html troubles;
     std::string_view last;
@@ -117,14 +115,13 @@ Html troubles_in_short(const View& view, const std::vector<Alert>& alerts) {
 
 std::vector<const Device*> selected_devices(const View& view, const DashboardData& dashboard) {
     const std::string kind = view.query.text("need");
-    const std::string part = in_lower_case(view.query.trimmed("find"));
+    const std::string part = fold_case(view.query.trimmed("find"));
     const auto only_bar =
         view.query.has("bar") ? std::optional(view.query.text("bar")) : std::nullopt;
     std::vector<std::pair<Urgency, const Device*>> ranked;
     for (const Device& device : dashboard.devices) {
-        const bool found = part.empty() ||
-                           in_lower_case(device.name).find(part) != std::string::npos ||
-                           in_lower_case(device.bar).find(part) != std::string::npos;
+        const bool found = part.empty() || fold_case(device.name).find(part) != std::string::npos ||
+                           fold_case(device.bar).find(part) != std::string::npos;
         if (!found || (only_bar && device.bar != *only_bar)) {
             continue;
         }
@@ -205,6 +202,16 @@ Page device_page(const View& view, const DeviceDetails& details) {
     const auto& translate = view.translate;
     const auto alerts = alerts_of(details.device, view.now, details.held);
     Html others;
+    if (std::ranges::count(alerts, "clock", &Alert::kind) > 0) {
+        others += view.may(Role::settle) ? form(
+                                               view,
+                                               "/device/clock-seen",
+                                               hidden("name", details.device.name),
+                                               translate("clock.seen")
+                                           )
+                                         : needs_role(view, Role::settle);
+    }
+    others += shared_tap_warnings(view, details.shared_taps);
     if (const std::string key = "device." + details.device.status;
         translate.has(key) && alerts.empty()) {
         others += paragraph(warning(translate(key)));
@@ -226,7 +233,7 @@ Page device_page(const View& view, const DeviceDetails& details) {
              time_of(pour.arrived),
              pour.volume_ml,
              translate.number(pour.cents, 2),
-             pour.id}
+             pour.receipt.empty() ? Html(pour.id) : link_to(charge_address(pour.receipt), pour.id)}
         );
     }
     Html body = section(
@@ -257,16 +264,23 @@ Page enrol_page(const View& view) {
         )};
 }
 
-Page token_page(const View& view, const std::string& name, const std::string& token, bool taken) {
+Page token_page(
+    const View& view,
+    const std::string& name,
+    const std::string& token,
+    bool taken,
+    const std::vector<fleet::SharedTap>& shared_taps
+) {
     const auto& translate = view.translate;
     return {
         translate("enrol.token", {name}),
         html(
-            "<section>{}<p>{} {}</p>{}<p><code id='token'>{}</code></p><p>{} <code>tapline-agent "
+            "<section>{}{}<p>{} {}</p>{}<p><code id='token'>{}</code></p><p>{} <code>tapline-agent "
             "enroll "
             "https://HOST:PORT</code></p><p>{}</p></section>",
             {taken ? html("<p role='alert'>{}</p>", {warning(translate("enrol.taken", {name}))})
                    : Html(),
+             shared_tap_warnings(view, shared_taps),
              translate("enrol.valid", {token_minutes}),
              translate("enrol.about"),
              qr_code(token, translate("enrol.token", {name})),

@@ -41,7 +41,7 @@ Page record_page(const View& view, const std::vector<AuditEntry>& entries) {
              entry.address,
              entry.action,
              entry.detail,
-             entry.outcome == "done" || entry.outcome == "previewed"
+             entry.outcome == "done" || entry.outcome == "previewed" || entry.outcome == "unchanged"
                  ? view.translate("outcome." + entry.outcome)
                  : warning(entry.outcome)}
         );
@@ -66,8 +66,10 @@ Html error_text(const View& view, const Error& error) {
                    : "error.failed"
     );
     // What PostgreSQL says names hosts and roles, which are nothing for strangers.
-    const Html details =
-        view.admitted && !translated ? verbatim(error.what() + ("\n" + error.hint())) : Html();
+    // The message of keg_uncertain names the kegs to choose from.
+    const Html details = view.admitted && (!translated || error.code() == "keg_uncertain")
+                             ? verbatim(error.what() + ("\n" + error.hint()))
+                             : Html();
     return html(
         "<p role='alert'>{} <code id='error'>{}</code></p>{}",
         {warning(sentence), error.code(), details}

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "central/ingest/settle/quarantine.hpp"
+#include "central/web/labels.hpp"
 #include "central/web/view.hpp"
 #include "common/error.hpp"
 
@@ -21,6 +22,7 @@ inline constexpr std::int64_t token_minutes = 60;
 [[nodiscard]] Page kegs_page(const View& view, const DashboardData& dashboard);
 
 // view_devices.cpp
+[[nodiscard]] Html shared_tap_warnings(const View& view, const std::vector<fleet::SharedTap>& taps);
 /// The needs of one device, for a cell of a table.
 [[nodiscard]] Html troubles_in_short(const View& view, const std::vector<Alert>& alerts);
 /// Those that the fields `bar`, `need` and `find` of the query select; the most urgent first.
@@ -38,7 +40,11 @@ inline constexpr std::int64_t token_minutes = 60;
 [[nodiscard]] Page enrol_page(const View& view);
 /// taken: a device works under this name now.
 [[nodiscard]] Page token_page(
-    const View& view, const std::string& name, const std::string& token, bool taken
+    const View& view,
+    const std::string& name,
+    const std::string& token,
+    bool taken,
+    const std::vector<fleet::SharedTap>& shared_taps
 );
 
 // view_quarantine.cpp
@@ -46,6 +52,7 @@ inline constexpr std::int64_t token_minutes = 60;
     const View& view,
     const std::vector<QuarantineKind>& kinds,
     const std::vector<PourLine>& pours,
+    const Labels& labels,
     bool production
 );
 
@@ -54,12 +61,22 @@ struct PourStory {
     PourLine line;
     std::vector<settle::PastDecision> decisions;
     Charges charges;  ///< empty unless it was charged
+    std::vector<settle::Candidate> candidates{};
+    std::vector<fleet::SharedTap>
+        shared_taps{};  ///< the devices that have a tap which isn't its own
+    Labels labels{};
 };
+
+/// Names a candidate in a form. Its number wouldn't do, because the list may change meanwhile.
+[[nodiscard]] std::string candidate_key(const settle::Candidate& candidate);
 
 [[nodiscard]] Page pour_page(const View& view, const PourStory& story, bool production);
 /// next: the form that confirms, or that goes on behind pours of which none can be charged.
 [[nodiscard]] Page preview_page(
-    const View& view, const std::vector<settle::Preview>& previews, const Html& next
+    const View& view,
+    const std::vector<settle::Preview>& previews,
+    const Labels& labels,
+    const Html& next
 );
 /// charges: with the cards that paid. more: what is to be said about pours that weren't tried.
 [[nodiscard]] Page decided_page(

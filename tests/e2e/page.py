@@ -132,7 +132,7 @@ class Morning(PageCase):
         furnish(self.stage.cluster, 1)
         self.sql("UPDATE kegs SET current_volume_ml = 30000; UPDATE taps SET keg_id = NULL;"
                  "UPDATE taps SET keg_id = (SELECT keg_id FROM kegs);"
-                 "UPDATE tapline.tap_keg_history SET changed_at = changed_at - interval '2 hours'")
+                 "UPDATE tapline.tap_keg_history SET changed_at = changed_at - interval '2 hours', visible_at = NULL")
         Sender(self.stage.central, "a").pour(40, volume_ml=500)
         page = self.serve().get("/")
         self.assertRegex(page.rows("kegs")[0]["Will be empty"], "^in about (1 h|6. min)$")

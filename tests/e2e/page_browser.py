@@ -13,12 +13,12 @@ from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.keys import Keys
 
 from lab import wait_until
-from lab.chain import CARD, Sender, furnish, plant_seven_problems
+from lab.chain import CARD, Sender, add_guest, furnish, hand_card_over, plant_seven_problems
 from lab.change_case import revision
 from lab.long_run import LONG, only_long
-from lab.page_case import NASTY, PASSWORD, PageCase
+from lab.page_case import NASTY, PAGE_ROLE, PASSWORD, PageCase, local_time
 
-LISTS = ("/", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
+LISTS = ("/", "/pours", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
 DETAILS = ("/device?name=pi-3", "/quarantine?code=unknown_card", "/pour?id=1")
 NOTE = revision("aaaa", "0001_m1_baseline", "ALTER TABLE kegs ADD note text;", "ALTER TABLE kegs DROP note;")
 FLAGS = ("--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--disable-background-networking",
@@ -139,6 +139,72 @@ class Browser(PageCase):
             self.tour(anna, 60, every)
         self.open(anna, "/")
         self.keep("morning.pdf", "Page.printToPDF", {})
+
+    def log_in(self):
+        """Returns a visitor with the same account as the browser, which may see guests' names."""
+        self.good("grants", "--page-role", PAGE_ROLE, "--guest-names")
+        anna = self.person(self.serve(), "anna", "settle")
+        self.open(anna, "/")
+        self.keys("Name", "anna", Keys.TAB, PASSWORD, Keys.ENTER)
+        self.arrive("Morning")
+        return anna
+
+    def test_five_steps_lead_from_a_card_and_last_friday_to_the_refund(self):
+        furnish(self.stage.cluster, 4, 600, days=14)
+        add_guest(self.stage.cluster, "Boris", "Berg", "8C5EFC0C")
+        tap = Sender(self.stage.central, "north-2")
+        for hour, ml in ((19, 500), (21, 9600), (22, 300)):
+            tap.pour(card_uid="8C5EFC0C", tap_id=2, volume_ml=ml, at=local_time("last friday", hour))
+        anna = self.log_in()
+        balance = "SELECT balance::text FROM guests WHERE first_name = 'Boris'"
+        pages_before = self.browser.execute_cdp_cmd("Page.getNavigationHistory", {})["currentIndex"]
+
+        self.keys("Pours", Keys.ENTER)
+        self.arrive("Pours")
+        self.keys("Card", "8c 5e fc 0c", Keys.TAB, "last Friday", Keys.ENTER)
+        wait_until(lambda: len(self.browser.find_elements("css selector", "tbody tr")) == 3, 60, "his three pours")
+        self.arrive("Pours")
+        self.judge("refund-found")
+        self.browser.find_element("xpath", "//tr[contains(., '86.40')]//a").click()
+        self.arrive("Charged pour")
+        self.judge("refund-charge")
+        self.keys("Reason", "the flow meter counted air", Keys.ENTER)
+        self.arrive("Check before correcting")
+        self.judge("refund-effect")
+        self.assertEqual(self.sql(balance), [("6.40",)])
+        self.keys("Confirm and refund", Keys.ENTER)
+        self.arrive("Charged pour")
+
+        history = self.browser.execute_cdp_cmd("Page.getNavigationHistory", {})
+        self.assertEqual(history["currentIndex"] - pages_before, 5)
+        self.assertEqual(self.sql(balance), [("92.80",)])
+        self.assertIn("Refunded: 86.40", self.browser.find_element("id", "state").text)
+        self.tour(anna, "refund", ("/charge?id=north-2-2", "/pours?guest=berg"), "ru")
+
+    def test_candidates_flags_and_gaps_fit_and_a_keyboard_suffices(self):
+        furnish(self.stage.cluster, 2)
+        boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
+        add_guest(self.stage.cluster, "Clara", "Berg", "CC01")
+        hand_card_over(self.stage.cluster, boris)
+        tap = Sender(self.stage.central, "north-2")
+        tap.pour()
+        tap.report_lost_pours(2)
+        tap.pour(2, card_uid="BB01", volume_ml=6000)
+        self.sql("UPDATE tapline.controller SET clock_offset_ms = 9e6 WHERE name = 'north-2'")
+        anna = self.log_in()
+        pages = ("/", "/pour?id=1", "/pours?show=unseen", "/charge?id=north-2-3", "/gap?id=1", "/device?name=north-2")
+        self.tour(anna, "doubt", pages, "de", "dark")
+        self.open(anna, "/charge?id=north-2-3")
+        self.keys("Change the guest", Keys.ENTER)
+        self.keys("Another guest", "berg")
+        self.judge("doubt-amend")
+        self.keys("Reason", "she had borrowed his card", Keys.ENTER)
+        self.arrive("Choose the guest")
+        self.keys("Berg Boris", Keys.DOWN)
+        self.judge("doubt-guests")
+        self.keys("Show who would pay", Keys.ENTER)
+        self.arrive("Check before correcting")
+        self.assertIn("Berg Clara pays 54.00", self.browser.find_element("id", "effect").text)
 
     @only_long("page.an_outage_of_the_whole_fleet_gives_short_lists_that_lead_to_the_rest")
     def test_with_no_taps_and_with_10000_every_page_fits(self):

@@ -90,6 +90,7 @@ std::optional<page::Options> page_options(const Context& context, const std::str
     options.settings = all.page;
     options.change = all.change;
     options.price_from_journal = all.price_from_journal;
+    options.guess_uncertain = all.guess_uncertain;
     options.host = address->host;
     options.port = address->port;
     options.loopback = is_loopback(*address);

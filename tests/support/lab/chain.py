@@ -1,6 +1,7 @@
 """A chain of bars with its history, written by SQL: settling a year of pours would take too long. Twenty taps are
 a bar, and each tap has a controller of its own."""
 
+import datetime
 import hashlib
 import json
 import uuid
@@ -75,6 +76,22 @@ def plant_seven_problems(stage):
                        " WHERE name = 'pi-new'")
 
 
+def add_guest(cluster, first_name: str, last_name: str, card: str) -> str:
+    """Adds a guest who has always had this card and a balance of 100. Returns the guest's id."""
+    guest = str(uuid.uuid4())
+    cluster.rows("SET session_replication_role = replica;"
+                 "INSERT INTO guests (guest_id, first_name, last_name, phone_number, id_document, date_of_birth,"
+                 " balance, is_active) VALUES (%s, %s, %s, %s, %s, '1990-01-01', 100, true);"
+                 "INSERT INTO cards (card_uid, guest_id, status) VALUES (%s, %s, 'active')",
+                 (guest, first_name, last_name, card, card, card, guest))
+    return guest
+
+
+def hand_card_over(cluster, guest: str) -> None:
+    """Afterwards, a pour with CARD and without a time has two candidates."""
+    cluster.rows("UPDATE cards SET guest_id = %s WHERE card_uid = %s", (guest, CARD))
+
+
 class Sender:
     """A device that sends exactly the pours that it is told to, over the real wire."""
 
@@ -89,8 +106,18 @@ class Sender:
                                             headers={"Tapline-Controller": self.name})
         assert status == 200, text
 
-    def pour(self, count=1, **columns):
+    def report_lost_pours(self, count: int) -> None:
+        """Says that central has acknowledged more pours than it has, as after a restore."""
+        body = hello(self.journal)
+        body["journal"].update(acked=self.seq + count, max_seq=self.seq + count, acked_hash="1" * 64)
+        self.send("/v1/hello", body)
+
+    def pour(self, count=1, at: datetime.datetime | None = None, **columns):
+        """`at` is the time by a synchronised clock. Without it, the pours have no time."""
         body = {"revision": "j0001", "first_seq": self.seq + 1, "prev_hash": self.hash, "rows": []}
+        if at:
+            columns["recorded_at"] = f"{at.astimezone(datetime.timezone.utc):%Y-%m-%dT%H:%M:%S}.000Z"
+            body["boots"] = [{"boot_id": self.name, "first_seq": 1, "synchronized": True, "steps": []}]
         for _ in range(count):
             self.seq += 1
             usual = {"card_uid": CARD, "client_tx_id": f"{self.name}-{self.seq}", "tap_id": 1, "volume_ml": 250}

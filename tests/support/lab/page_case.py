@@ -1,9 +1,12 @@
 """A bar whose central serves the page as a role of its own, and a visitor without a browser."""
 
+import calendar
+import datetime
 import html.parser
 import http.client
 import time
 import urllib.parse
+import zoneinfo
 from xml.etree import ElementTree
 
 from .change_case import ChangeCase
@@ -15,6 +18,13 @@ PAGE_ROLE = "tapline_page"
 NASTY = "=cmd()'\"><script>alert(1)</script>{}\r\nX: y"
 # One in which it is day, so that no test sees midnight. None has the offset of UTC.
 ZONE = ("Asia/Tokyo", "Asia/Kolkata", "America/Sao_Paulo", "Pacific/Honolulu")[time.gmtime().tm_hour // 6]
+
+
+def local_time(day: str, hour: int) -> datetime.datetime:
+    """`day` is "yesterday" or "last friday" in the page's zone."""
+    now = datetime.datetime.now(zoneinfo.ZoneInfo(ZONE))
+    days_back = {"yesterday": 1, "last friday": (now.weekday() - calendar.FRIDAY) % 7 or 7}[day]
+    return now.replace(hour=hour, minute=0, second=30) - datetime.timedelta(days=days_back)
 
 
 def text_of(element):
@@ -105,9 +115,9 @@ class Visitor:
     def submit(self, page, action, **typed):
         return self.post(action, {**self.get(page).form(action), **typed})
 
-    def confirm(self, preview):
+    def confirm(self, preview, action="/quarantine/resolve"):
         """Presses the button of a preview of charges."""
-        return self.post("/quarantine/resolve", preview.form("/quarantine/resolve"))
+        return self.post(action, preview.form(action))
 
     def log_in(self, name, password=PASSWORD):
         return self.post("/login", {"name": name, "password": password})

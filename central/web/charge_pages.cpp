@@ -1,0 +1,151 @@
+#include "central/web/charge_pages.hpp"
+
+#include <algorithm>
+
+#include "central/ingest/pours/input.hpp"
+#include "central/web/auth_middleware.hpp"
+#include "central/web/charge_views.hpp"
+#include "central/web/read.hpp"
+#include "central/web/read_labels.hpp"
+#include "central/web/search_input.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::page {
+
+namespace {
+
+// $1 is the start of a day and $2 a minute. The sum is in local time, because the clocks may
+// change.
+constexpr std::string_view wall_clock_sql = R"sql(
+SELECT (extract(epoch FROM (to_timestamp($1::bigint / 1000000)::date + make_interval(mins => $2::int))::timestamptz)
+    * 1000000)::bigint
+)sql";
+
+void set_time_range(pg::Session& session, const Fields& query, pours::Filter& filter) {
+    const std::string day = query.trimmed("day");
+    const std::string from = query.trimmed("start");
+    const std::string until = query.trimmed("end");
+    if (day.empty() && from.empty() && until.empty()) {
+        return;
+    }
+    const MinuteRange minutes = minutes_of_day(from, until);
+    const std::int64_t day_us =
+        pours::parse_day(session, day.empty() ? "today" : day_in_english(day)).from_us;
+    filter.from_us = session.query(wall_clock_sql, day_us, minutes.from)[0].integer(0);
+    filter.until_us = session.query(wall_clock_sql, day_us, minutes.until)[0].integer(0);
+}
+
+pours::Filter search_filter(pg::Session& session, const Fields& query) {
+    pours::Filter filter;
+    filter.id = query.trimmed("id");
+    filter.card = query.trimmed("card");
+    filter.guest = query.trimmed("guest");
+    filter.tap_id = query.number("tap", INT32_MAX);
+    set_time_range(session, query, filter);
+    if (const std::string amount = query.trimmed("amount"); !amount.empty()) {
+        const std::size_t dash = amount.find('-');
+        filter.min_cents = pours::parse_cents(trimmed(amount.substr(0, dash)));
+        filter.max_cents = dash == std::string::npos
+                               ? *filter.min_cents
+                               : pours::parse_cents(trimmed(amount.substr(dash + 1)));
+    }
+    if (const std::string flag = query.text("flag"); !flag.empty()) {
+        filter.flags = pours::parse_flag(flag);
+    }
+    filter.unseen = query.text("show") == "unseen";
+    filter.corrected = query.text("show") == "corrected";
+    filter.after = query.text("after");
+    filter.limit = rows_per_page;
+    return filter;
+}
+
+bool selects_all_unseen(const pours::Filter& filter) {
+    return filter.unseen && filter.id.empty() && filter.card.empty() && filter.guest.empty() &&
+           !filter.tap_id && !filter.from_us && !filter.min_cents && filter.after.empty();
+}
+
+std::vector<std::optional<std::int64_t>> times_in(const pours::Explanation& explanation) {
+    std::vector<std::optional<std::int64_t>> times{
+        explanation.pour.time_us,
+        explanation.recorded_us,
+        explanation.earliest_us,
+        explanation.latest_us,
+        explanation.settled_us,
+        explanation.card_tenure.since_us,
+        explanation.card_tenure.until_us,
+        explanation.keg_tenure.since_us,
+        explanation.keg_tenure.until_us};
+    if (explanation.resolution) {
+        times.emplace_back(explanation.resolution->at_us);
+    }
+    for (const pours::PastCorrection& correction : explanation.corrections) {
+        times.emplace_back(correction.at_us);
+    }
+    for (const pours::SeenMark& mark : explanation.seen) {
+        times.emplace_back(mark.at_us);
+    }
+    return times;
+}
+
+}  // namespace
+
+Page read_search_page(const View& view, pg::Session& session) {
+    const pours::Store store = store_for(view, session);
+    SearchResult result;
+    result.labels.shows_names = !store.rules().guests.empty();
+    try {
+        result.filter = search_filter(session, view.query);
+        // Counting comes first, so that the button marks no pour that arrives after the search.
+        if (selects_all_unseen(result.filter)) {
+            result.unseen = pours::count_unseen(session);
+        }
+        result.found = pours::search(store, result.filter);
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::usage) {
+            throw;
+        }
+        result.input_error = error;
+    }
+    std::vector times{result.filter.from_us, result.filter.until_us};
+    for (const pours::SettledPour& pour : result.found.pours) {
+        times.emplace_back(pour.time_us);
+    }
+    result.labels.times = read_local_times(view, session, times);
+    return search_page(view, result);
+}
+
+Page read_charge_page(const View& view, pg::Session& session) {
+    const std::string id = view.query.trimmed("id");
+    if (id.empty()) {
+        refuse("not_found");
+    }
+    const pours::Explanation explanation = pours::explain(store_for(view, session), id);
+    Labels labels = view.may(Role::settle) ? read_labels(view, session, {}, {}) : Labels();
+    labels.guests = explanation.guest_names;
+    labels.beers = explanation.beer_names;
+    labels.times = read_local_times(view, session, times_in(explanation));
+    return charge_page(view, explanation, labels);
+}
+
+Page read_gap_page(const View& view, pg::Session& session) {
+    pours::require_charge_records(session);
+    auto gaps = settle::list_gaps(session, settle::GapFilter::all);
+    const auto gap = std::ranges::find(gaps, view.query.number("id").value_or(0), &settle::Gap::id);
+    if (gap == gaps.end()) {
+        refuse("not_found");
+    }
+    gap->lost_from = in_zone(session, gap->lost_from);
+    gap->lost_until = in_zone(session, gap->lost_until);
+    if (gap->seen_at) {
+        gap->seen_at = in_zone(session, *gap->seen_at);
+    }
+    const auto affected = settle::list_gap_pours(session, gap->id, pours::max_page_size);
+    std::vector<std::string> guests;
+    guests.reserve(affected.first.size());
+    for (const settle::GapPour& pour : affected.first) {
+        guests.push_back(pour.guest_id);
+    }
+    return gap_page(view, *gap, affected, read_labels(view, session, guests, {}));
+}
+
+}  // namespace tapline::page

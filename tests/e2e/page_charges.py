@@ -1,0 +1,212 @@
+"""Finding, explaining and correcting charges on the page, and the warnings that stay until they are seen."""
+
+import datetime
+import time
+import unittest
+import urllib.parse
+
+from lab.chain import CARD, Sender, add_guest, furnish, hand_card_over
+from lab.page_case import NASTY, PAGE_ROLE, PageCase, local_time
+from lab.wire_calls import hello
+
+VOID, AMEND = "/charge/void", "/charge/amend"
+RESOLVE, WRITE_OFF = "/quarantine/resolve", "/quarantine/write-off"
+
+
+def search(visitor, **fields):
+    return visitor.get("/pours?" + urllib.parse.urlencode(fields))
+
+
+def address_of(visitor, **fields):
+    """The page of the newest pour that matches."""
+    return search(visitor, **fields).tree.find(".//tbody//a").get("href")
+
+
+def choices(page):
+    return [button.get("value") for button in page.tree.findall(".//input[@type='radio']")]
+
+
+class Charges(PageCase):
+    def setUp(self):
+        super().setUp()
+        furnish(self.stage.cluster, 2)
+        self.tap = Sender(self.stage.central, "a")
+
+    def spent(self):
+        return self.sql("SELECT (90000000 - balance)::text FROM guests WHERE last_name = 'Chain'")[0][0]
+
+    def test_each_field_narrows_the_search_and_bad_input_keeps_the_form(self):
+        boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
+        friday = local_time("last friday", 21)
+        for hours, ml in ((-24, 100), (0, 9600), (4, 200), (9, 300)):
+            self.tap.pour(volume_ml=ml, at=friday + datetime.timedelta(days=-7, hours=hours))
+        self.tap.pour(volume_ml=400, card_uid="BB01", tap_id=2, price_cents=1, at=friday)
+        site = self.serve()
+        day = friday.date() - datetime.timedelta(days=7)
+        for fields, volumes in (
+                ({}, [400, 300, 200, 9600, 100]), ({"card": "04:a2:b6 ", "day": day}, [200, 9600]),
+                ({"day": f"{day:%d.%m.%Y}", "start": "23:00", "end": "01:00"}, [200]),
+                ({"day": day, "end": "23:59"}, [9600]), ({"day": "Last Friday"}, [400]),
+                ({"day": "в прошлую пятницу"}, [400]), ({"guest": boris}, [400]), ({"tap": 2}, [400]),
+                ({"amount": "86,4"}, [9600]), ({"amount": "1 - 3"}, [300, 200]), ({"id": "a-3"}, [200]),
+                ({"flag": "price_differs"}, [400]), ({"card": "BB01", "tap": 1}, []), ({"card": NASTY}, [])):
+            page = search(site, **fields)
+            self.assertEqual((page.status, [int(row["Volume, ml"]) for row in page.rows()]), (200, volumes), fields)
+        for name, code in (("day", "bad_day"), ("start", "bad_time"), ("amount", "bad_amount"), ("tap", "bad_number"),
+                           ("flag", "unknown_flag"), ("after", "bad_page")):
+            page = search(site, card=CARD, **{name: NASTY})
+            self.assertEqual((page.refusal, page.form("/pours")["card"]), ((400, code), CARD))
+            self.assertIsNone(page.tree.find(".//script"))
+        self.assertEqual([site.get(target).status for target in ("/charge", "/charge?id=x", "/gap?id=1")], [404] * 3)
+        self.assertRegex(site.get(address_of(site, tap=2)).text("explanation"),
+                         "device a reported.*began between.*were the same.*keg Жигулёвское.*"
+                         "A litre cost 9.00. For 400 ml, the charge was 3.60")
+        self.tap.pour(47)
+        first = search(site, card=CARD)
+        self.assertEqual([len(page.rows()) for page in (first, site.get(first.link("Next")))], [50, 1])
+
+    def test_a_correction_is_shown_first_applied_once_and_counted_in_the_takings(self):
+        for ml in (9600, 500):
+            self.tap.pour(volume_ml=ml, at=local_time("yesterday", 12))
+        site = self.serve()
+        anna, vera = self.person(site, "anna", "settle"), self.person(site, "vera", "see")
+        large, small = address_of(anna, amount="86.40"), address_of(anna, amount="4.50")
+        self.assertEqual(anna.submit(large, VOID, reason=" ").refusal, (403, "bad_reason"))
+        self.assertEqual(anna.submit(large, AMEND, reason="x").refusal, (400, "bad_correction"))
+        preview = anna.submit(large, VOID, reason=NASTY)
+        self.assertRegex(preview.text("effect"), "gets 86.40 back. The balance will be 89999995.50.*9600 ml are booked")
+        self.assertEqual(preview.facts()["Poured at"], anna.get(large).facts()["Poured at"])
+        self.assertIsNone(vera.get(large).form(VOID))
+        of_vera = {**preview.form(VOID), **vera.get("/").form("/logout")}
+        for action in (VOID, AMEND, WRITE_OFF, "/charge/seen", "/pours/seen", "/gap/seen", "/device/clock-seen"):
+            self.assertEqual(vera.post(action, of_vera).refusal, (403, "role_too_low"))
+        self.assertEqual(self.spent(), "90.90")
+        for outcome in ("done", "unchanged"):
+            self.assertEqual(anna.confirm(preview, VOID).headers["Location"], large)
+            self.assertEqual((self.spent(), self.recorded()[0]), ("4.50", ("anna", VOID, outcome)))
+        self.assertRegex(vera.get(large).text(), "voided. Refunded: 86.40.*anna@page.*86.40 → 0.00.*<script>")
+
+        outdated = anna.submit(small, VOID, reason="x")
+        keg = anna.get(small).tree.find(".//option[@label='Tap 2: Жигулёвское']").get("value")
+        anna.confirm(anna.submit(small, AMEND, keg=keg, volume="300", amount="2,50", reason="foam"), AMEND)
+        self.assertEqual((anna.confirm(outdated, VOID).refusal, self.spent()), ((403, "stale_preview"), "2.50"))
+
+        page = anna.get("/")
+        self.assertEqual(list(page.rows("yesterday")[0].values()),
+                         ["All bars", "0.30 L", "0.30 L", "2.50", "0.30 L", "0.00 L", "Corrected pours: 2."])
+        self.assertEqual({row["Remark"] for row in anna.get(page.link("Corrected")).rows()}, {"Voided", "Corrected"})
+        self.assertEqual({row["Money"] for row in anna.get("/device?name=a").rows("pours")}, {"0.00", "2.50"})
+        self.sql("UPDATE pours SET amount_charged = 1 WHERE volume_ml = 300")
+        self.assertIn("altered", dict(anna.get("/").needs()))
+        self.assertEqual(anna.submit(small, VOID, reason="x").refusal, (409, "pour_changed"))
+        self.verb("reconcile", "--accept", "--reason", "agreed with the guest")
+        self.assertNotIn("altered", dict(anna.get("/").needs()))
+
+    def test_names_need_the_grant_and_the_role_and_a_doubtful_pour_offers_its_candidates(self):
+        boris = add_guest(self.stage.cluster, "Boris", "Berg", "BB01")
+        add_guest(self.stage.cluster, "Clara", "Berg", "CC01")
+        hand_card_over(self.stage.cluster, boris)
+        self.tap.pour(2)
+        site = self.serve()
+        anna, vera = self.person(site, "anna", "settle"), self.person(site, "vera", "see")
+        page = anna.get("/pour?id=1")
+        self.assertRegex(page.text("candidates"), "Guest .* pays 2.25.*poured before.*Guest .* pays 2.25.*between")
+        self.assertEqual(anna.submit("/pour?id=1", RESOLVE, candidate="0", reason="x").refusal, (403, "stale_preview"))
+        preview = anna.submit("/pour?id=1", RESOLVE, candidate=choices(page)[0], reason="she was here")
+        self.assertEqual(self.spent(), "0.00")
+        self.assertEqual((anna.confirm(preview).status, anna.confirm(preview).refusal), (200, (403, "decided")))
+        self.assertEqual(self.spent(), "2.25")
+        charge = anna.get("/pour?id=1").link("See the charge")
+        self.assertRegex(anna.get(charge).text("explanation"), "waited in quarantine.*anna@page.*she was here")
+
+        def sees_names(visitor):
+            shown = {"Chain" in visitor.get(target).body for target in ("/pours", charge, "/pour?id=1", "/pour?id=2")}
+            return shown | {bool(search(visitor, guest="chain").rows())}
+
+        self.assertEqual(sees_names(anna), {False})
+        self.good("grants", "--page-role", PAGE_ROLE, "--guest-names")
+        self.assertEqual((sees_names(anna), sees_names(vera)), ({True}, {False}))
+        self.assertEqual(anna.submit(charge, AMEND, guest="nobody", reason="x").refusal, (403, "unknown_guest"))
+        anna.confirm(anna.submit(charge, AMEND, guest="boris", reason="x"), AMEND)
+        which = anna.submit("/pour?id=2", RESOLVE, candidate="", guest="berg", price="8", reason="x")
+        preview = anna.post(RESOLVE, {**which.form(RESOLVE), "guest": choices(which)[1]})
+        self.assertIn("Clara", preview.text())
+        anna.confirm(preview)
+        self.assertEqual(self.sql("SELECT balance::text FROM guests ORDER BY first_name"),
+                         [("90000000.00",), ("97.75",), ("98.00",)])
+        self.assertEqual(self.sql("SELECT detail FROM tapline.page_event WHERE detail ~* 'berg|boris'"), [])
+
+    def test_line_cleaning_is_written_off_in_production_and_a_tap_number_in_use_is_named(self):
+        for card in ("C1EA0001", "AA01"):
+            self.tap.pour(card_uid=card, volume_ml=4000, at=local_time("yesterday", 9))
+        self.good("controllers", "taps", "pi-1", "--tap", "1")
+        self.good("controllers", "taps", "a", "--tap", "2")
+        self.tap.pour()
+        anna = self.person(self.serve(tls=self.make_authority()), "anna", "approve")
+        self.assertRegex(anna.get("/pour?id=3").facts()["What to do"], "^First check TAP_ID.*already used by pi-1")
+        for page in (anna.submit("/enrol", "/enrol", name="new", taps="1"), anna.get("/device?name=new")):
+            self.assertIn("Tap number 1 is already used by pi-1", page.text())
+
+        self.good("environment", "production")
+        beer = "SELECT sum(current_volume_ml) FROM kegs"
+        (before,), = self.sql(beer)
+        both = anna.submit("/quarantine?code=unknown_card", WRITE_OFF, reason="x")
+        self.assertEqual(both.refusal, (403, "mixed_write_off"))
+        form = {**anna.get("/pour?id=1").form(WRITE_OFF), "reason": "line cleaning"}
+        self.assertIn("4000 ml are deducted", anna.post(WRITE_OFF, form).text())
+        anna.post(WRITE_OFF, form)
+        self.assertEqual((self.sql(beer), self.spent()), ([(before - 4000,)], "0.00"))
+        self.assertEqual(anna.get("/pour?id=1").facts()["State"], "Written off")
+        self.assertIn("In quarantine: 4.00 L. Written off in addition: 4.00 L.", anna.get("/").text("yesterday"))
+
+    def test_flags_gaps_and_wrong_clocks_are_problems_until_they_are_marked_as_seen(self):
+        anna = self.person(self.serve(), "anna", "settle")
+
+        def problems():
+            return [line.partition(".")[0] for kind, line in anna.get("/").needs() if kind != "backup"]
+
+        self.sql("UPDATE cards SET status = 'lost'; UPDATE guests SET balance = 3")
+        self.tap.pour(2)
+        self.assertEqual(problems(), ["Flagged pours: 2 – Blocked card", "Flagged pours: 1 – Balance overdrawn"])
+        self.assertIsNone(search(anna, show="unseen", tap=1).form("/pours/seen"), "it would mark other taps' pours")
+        listed = anna.get(anna.get("/").link("Flagged pours: 2"))
+        self.tap.pour()
+        anna.confirm(listed, "/pours/seen")
+        self.assertCountEqual(problems(), ["Flagged pours: 1 – Blocked card", "Flagged pours: 2 – Balance overdrawn"])
+        anna.submit("/charge?id=a-3", "/charge/seen")
+        self.assertIn("Seen by anna@page", anna.get("/charge?id=a-3").text("flags"))
+        self.assertEqual(problems(), ["Flagged pours: 1 – Balance overdrawn"])
+        anna.submit("/pours?show=unseen", "/pours/seen")
+
+        for ahead_s, expected in ((50, []), (3 * 86400 + 100, ["The clock of a is wrong by 3 days"])):
+            clock = {"utc_ms": int((time.time() + ahead_s) * 1000), "boot_id": "a"}
+            self.tap.send("/v1/hello", hello(self.tap.journal, clock=clock))
+            self.assertEqual(problems(), expected)
+        self.sql("""UPDATE tapline.controller SET findings = '[{"check": "clock_synchronized"}]'""")
+        self.assertEqual(problems(), [], "a bar without a time server has nothing to do")
+        self.sql("UPDATE tapline.controller SET findings = NULL")
+        anna.submit("/device?name=a", "/device/clock-seen")
+        self.assertEqual((problems(), anna.get("/device?name=a").facts()["Clock"]), ([], "3 days ahead"))
+
+        Sender(self.stage.central, "b").report_lost_pours(4)
+        gap = anna.get("/").link("The database may have lost")
+        self.assertIn("Not sent again yet: 4", anna.get(gap).text())
+        anna.submit(gap, "/gap/seen")
+        self.assertEqual(problems(), [])
+        self.assertIn("Seen by anna@page", anna.get(gap).text())
+
+    def test_the_older_pages_work_without_the_new_grants_and_revisions(self):
+        self.tap.pour(card_uid="nobody", at=local_time("yesterday", 12))
+        self.good("downgrade", "t0010_triggers")
+        anna = self.person(self.serve(), "anna", "settle")
+        anna.confirm(anna.submit("/pour?id=1", RESOLVE, card=CARD, reason="x"))
+        for code, problems in (("behind_head", {"backup"}), ("missing_grants", {"backup", "unread"})):
+            page = anna.get("/")
+            self.assertEqual((set(dict(page.needs())), page.rows("yesterday")[0]["Money"]), (problems, "2.25"))
+            self.assertEqual([anna.get(target).status for target in ("/device?name=a", "/pour?id=1")], [200, 200])
+            self.assertEqual(anna.get("/pours").refusal, (403, code))
+            self.good("upgrade")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

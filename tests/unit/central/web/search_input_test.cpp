@@ -1,0 +1,41 @@
+#include "central/web/search_input.hpp"
+
+#include <catch2/catch.hpp>
+
+#include "central/ingest/pours/flags.hpp"
+#include "central/web/i18n.hpp"
+#include "common/error.hpp"
+
+namespace tapline::page {
+
+TEST_CASE("Days are understood in every language of the page") {
+    for (const char* typed : {"Last  Friday", "am letzten Freitag", "В прошлую пятницу"}) {
+        CHECK(day_in_english(typed) == "last friday");
+    }
+    CHECK(day_in_english("Вчера") == "yesterday");
+    CHECK(day_in_english("3.1.2026") == "2026-01-03");
+    CHECK(day_in_english("next friday") == "next friday");
+}
+
+TEST_CASE("A searched day includes the night after it") {
+    CHECK(minutes_of_day("", "") == MinuteRange{0, 1'800});
+    CHECK(minutes_of_day("", "23:59") == MinuteRange{0, 1'440});
+    CHECK(minutes_of_day("23:00", "01:00") == MinuteRange{1'380, 1'501});
+    CHECK(minutes_of_day("10:00", "10:00") == MinuteRange{600, 601});
+}
+
+TEST_CASE("A malformed time of day is refused") {
+    const std::string time = GENERATE(as<std::string>(), "24:00", "12:60", "-1:00", "12:0x", "12");
+    CHECK_THROWS_AS(minutes_of_day(time, ""), Error);
+}
+
+TEST_CASE("Every flag has a title, and every reported flag has advice") {
+    for (const std::string& name : pours::flag_names(INT32_MAX)) {
+        CHECK(translations_for("en").has("flag." + name));
+    }
+    for (const std::string& name : pours::flag_names(pours::reported_flags)) {
+        CHECK(translations_for("en").has("advice." + name));
+    }
+}
+
+}  // namespace tapline::page
