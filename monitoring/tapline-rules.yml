@@ -12,7 +12,7 @@ groups:
           description: Check tapline-central and PostgreSQL. The taps keep their pours.
       - alert: TaplineNeedsSomebody
         # The kinds that are left out have alerts of their own below.
-        expr: max by (kind) (tapline_needs{kind!~"silent|unheard|stuck|finding|room|certificate|pending|fork|keg_.*|backup"}) > 0
+        expr: max by (kind) (tapline_needs{kind!~"silent|unheard|stuck|finding|room|certificate|pending|fork|keg_.*|backup|clock|flagged|gap"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -53,3 +53,23 @@ groups:
         annotations:
           summary: There is no recent verified backup.
           description: Check tapline-backup.timer, and run tapline-central backup take.
+      - alert: TaplinePoursAreFlagged
+        expr: max by (flag) (tapline_flagged_pours_unseen) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Charged pours with the flag {{ $labels.flag }}: {{ $value }}."
+          description: Check them on the page or with tapline-central pours list --unseen, then mark them as seen.
+      - alert: TaplineDatabaseLostWrites
+        expr: max(tapline_gaps_unseen) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A restore or failover has lost a period. Its top-ups, card handovers and corrections may be missing.
+          description: The morning page names the period. Enter what is missing, then mark the gap as seen.
+      - alert: TaplineClockIsWrong
+        expr: max(tapline_needs{kind="clock"}) > 0
+        for: 30m
+        labels: {severity: info}
+        annotations:
+          summary: "Devices whose clock is wrong by more than a minute: {{ $value }}."
+          description: Check their time server, or mark the clock as seen on the device's page.

@@ -145,6 +145,24 @@ void write_fleet(Writer& to, const FleetView& fleet) {
     to.gauge("tapline_hold_open", "1 while the fleet is on hold.", fleet.hold_open);
     to.gauges("tapline_controllers", "Controllers by status.", "status", fleet.controllers);
     to.gauges("tapline_quarantine_open", "Pours waiting in quarantine.", "code", fleet.quarantine);
+    if (const auto& warnings = fleet.warnings) {
+        to.gauges(
+            "tapline_flagged_pours_unseen",
+            "Charged pours with a flag that nobody has marked as seen.",
+            "flag",
+            warnings->unseen_flags
+        );
+        to.gauge(
+            "tapline_gaps_unseen",
+            "Periods lost in a restore or failover that nobody has marked as seen.",
+            warnings->unseen_gaps
+        );
+        to.gauge(
+            "tapline_clock_offset_seconds_max",
+            "The largest error of a device's clock at its last hello.",
+            warnings->max_clock_offset_s
+        );
+    }
 }
 
 }  // namespace

@@ -1,6 +1,8 @@
 #include "central/metrics/fleet_numbers.hpp"
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/pours/flags.hpp"
+#include "central/ingest/settle/gaps.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/run_on.hpp"
@@ -27,6 +29,9 @@ constexpr const char* controllers_sql =
 constexpr const char* quarantine_sql =
     "SELECT code, count(*) FROM tapline.quarantine WHERE state = 'waiting' GROUP BY code "
     "ORDER BY 2 DESC LIMIT 100";
+constexpr const char* clock_offset_sql =
+    "SELECT coalesce(max(abs(clock_offset_ms / 1000)), 0) FROM tapline.controller "
+    "WHERE status NOT IN ('revoked', 'retired')";
 
 std::map<std::string, std::int64_t> counts(const pg::Result& rows) {
     std::map<std::string, std::int64_t> found;
@@ -34,6 +39,20 @@ std::map<std::string, std::int64_t> counts(const pg::Result& rows) {
         found.emplace(row.text(0), row.integer(1));
     }
     return found;
+}
+
+std::optional<ChargeWarnings> read_charge_warnings(pg::Session& session) {
+    const auto unseen = pours::count_unseen(session);
+    if (!unseen) {
+        return std::nullopt;
+    }
+    ChargeWarnings warnings;
+    for (const pours::FlagCount& flag : unseen->by_flag) {
+        warnings.unseen_flags[flag.name] = flag.pours;
+    }
+    warnings.unseen_gaps = std::ssize(settle::list_gaps(session, settle::GapFilter::unseen));
+    warnings.max_clock_offset_s = session.run(clock_offset_sql)[0].integer(0);
+    return warnings;
 }
 
 FleetView fleet_of(pg::Session& session) {
@@ -49,7 +68,19 @@ FleetView fleet_of(pg::Session& session) {
     );
     view.controllers = counts(session.run(controllers_sql));
     view.quarantine = counts(session.run(quarantine_sql));
-    transaction.commit();
+    try {
+        view.warnings = read_charge_warnings(session);
+    } catch (const Error& failure) {
+        // Locked receipts, or too many unseen flags to count in time, don't mean that the database
+        // is down.
+        if (failure.kind() != ErrorKind::pg) {
+            throw;
+        }
+        spdlog::warn(
+            "metrics: flags and gaps can't be read: {}", printable_message(failure.what())
+        );
+    }
+    transaction.rollback();
     view.reached = true;
     return view;
 }

@@ -15,6 +15,13 @@
 
 namespace tapline::metrics {
 
+/// Signs that guests may have been charged wrongly.
+struct ChargeWarnings {
+    std::map<std::string, std::int64_t> unseen_flags;  ///< pours by flag
+    std::int64_t unseen_gaps = 0;
+    std::int64_t max_clock_offset_s = 0;  ///< in either direction, of the devices in service
+};
+
 struct FleetView {
     bool reached = false;  ///< else the rest is empty
     MonoTime at;
@@ -25,6 +32,7 @@ struct FleetView {
     bool hold_open = false;
     std::map<std::string, std::int64_t> controllers;  ///< by status
     std::map<std::string, std::int64_t> quarantine;   ///< waiting, by code
+    std::optional<ChargeWarnings> warnings;           ///< absent unless bar::has_charge_records()
 };
 
 /// Asks in a read-only transaction with time limits, on a connection of its own. Blocks; for a

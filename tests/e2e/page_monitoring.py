@@ -9,10 +9,10 @@ import unittest
 import yaml
 
 from lab import free_port, wait_until
-from lab.chain import furnish, plant_seven_problems
+from lab.chain import Sender, furnish, plant_seven_problems
 from lab.long_run import only_long
 from lab.page_case import NASTY, PAGE_ROLE, PageCase, Visitor
-from lab.programs import ROOT
+from lab.programs import ROOT, Central
 
 RULES = pathlib.Path(ROOT, "monitoring/tapline-rules.yml")
 ALERTS = yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
@@ -27,6 +27,29 @@ class Monitoring(PageCase):
         self.serve(top=f'metrics = "127.0.0.1:{collector.port}"')
         wait_until(lambda: READ_AT in collector.get("/metrics").body, 60, "the page's figures")
         return dict(re.findall(r"^(tapline_.*) (\S+)$", collector.get("/metrics").body, re.M))
+
+    def plant_flags_a_gap_and_a_wrong_clock(self):
+        tap = Sender(self.stage.central, "a")
+        tap.pour(2, price_cents=1, duration_ms=3000)
+        tap.report_lost_pours(1)
+        self.sql("UPDATE tapline.controller SET clock_offset_ms = -7200000 WHERE name = 'a'")
+
+    def test_flags_and_gaps_are_counted_until_they_are_seen_also_without_the_page(self):
+        furnish(self.stage.cluster, 1)
+        self.plant_flags_a_gap_and_a_wrong_clock()
+        url = self.stage.as_gateway_role()
+        for flagged, gaps in ((2, 1), (0, 0)):
+            collector, config = Visitor(free_port()), pathlib.Path(self.stage.path("metrics.toml"))
+            config.write_text(f'metrics = "127.0.0.1:{collector.port}"')
+            central = Central(self.stage.directory, url, name=f"metrics{gaps}", config=str(config))
+            self.addCleanup(central.stop)
+            central.start().wait_ready()
+            lines = collector.get("/metrics").body.splitlines()
+            for line in (f'tapline_flagged_pours_unseen{{flag="price_differs"}} {flagged}',
+                         f"tapline_gaps_unseen {gaps}", "tapline_clock_offset_seconds_max 7200"):
+                self.assertIn(line, [found for found in lines if found.startswith(line[:12])])
+            self.good("pours", "seen", "--all")
+            self.good("pours", "seen", "--gap", "1")
 
     def test_central_exports_every_metric_that_the_board_and_the_rules_use(self):
         furnish(self.stage.cluster, 60, 3000)
@@ -56,6 +79,7 @@ class Monitoring(PageCase):
         self.sql("DELETE FROM tapline.backup")
         plant_seven_problems(self.stage)
         self.sql("UPDATE tapline.receipt SET settled_at = now(); UPDATE pours SET volume_ml = 1")
+        self.plant_flags_a_gap_and_a_wrong_clock()
         troubled = {**self.scrape(), READ_AT: 0}
 
         def case(series, firing):
