@@ -33,19 +33,42 @@ void append_varint(std::string& out, std::int64_t number) {
     out.push_back(static_cast<char>(rest));
 }
 
+constexpr std::uint8_t not_hex_digit = 16;
+constexpr auto hex_digit_values = [] {
+    std::array<std::uint8_t, 256> values{};
+    values.fill(not_hex_digit);
+    for (std::uint8_t value = 0; value < not_hex_digit; ++value) {
+        values[static_cast<std::uint8_t>("0123456789abcdef"[value])] = value;
+    }
+    return values;
+}();
+
+/// This runs for every pour, so it avoids unpredictable branches on the digits.
+std::optional<std::array<char, 16>> pack_uuid(std::string_view key) {
+    if (key.size() != 36 || key[8] != '-' || key[13] != '-' || key[18] != '-' || key[23] != '-') {
+        return std::nullopt;
+    }
+    constexpr std::array<std::uint8_t, 16> offsets{
+        0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34};
+    std::array<char, 16> bytes{};
+    unsigned all_digits = 0;
+    for (std::size_t i = 0; i < bytes.size(); ++i) {
+        const unsigned char* digits = unsigned_bytes(key) + offsets[i];
+        const unsigned high = hex_digit_values[digits[0]];
+        const unsigned low = hex_digit_values[digits[1]];
+        all_digits |= high | low;
+        bytes[i] = static_cast<char>(high << 4U | low);
+    }
+    return all_digits < not_hex_digit ? std::optional(bytes) : std::nullopt;
+}
+
 void append_packed_key(std::string& out, std::string_view key) {
-    if (!is_uuid(key)) {
+    if (const auto uuid = pack_uuid(key)) {
+        append_varint(out, 0);
+        out.append(uuid->data(), uuid->size());
+    } else {
         append_varint(out, static_cast<std::int64_t>(key.size()) + 1);
         out.append(key);
-        return;
-    }
-    const auto value = [](char digit) { return digit <= '9' ? digit - '0' : digit - 'a' + 10; };
-    append_varint(out, 0);
-    for (std::size_t i = 0; i < key.size(); i += 2) {
-        if (key[i] == '-') {
-            ++i;
-        }
-        out.push_back(static_cast<char>(value(key[i]) * 16 + value(key[i + 1])));
     }
 }
 

@@ -30,6 +30,12 @@ TEST_CASE_METHOD(EvidenceFixture, "Evidence keeps format 1, which journals store
     CHECK(signer.verify(journal, hash, evidence) == charge);
 }
 
+TEST_CASE_METHOD(EvidenceFixture, "Keys that resemble UUIDs keep their spelling", "[evidence]") {
+    charge.keg_id = "01234567-89AB-cdef-0123-456789abcdef";
+    charge.visit_id = "01234567-89ab-cdef-0123_456789abcdef";
+    CHECK(signer.verify(journal, hash, signer.sign(journal, hash, charge)) == charge);
+}
+
 TEST_CASE_METHOD(EvidenceFixture, "Evidence holds for one key, journal and row", "[evidence]") {
     const std::string evidence = signer.sign(journal, hash, charge);
     CHECK(!EvidenceSigner(std::string(32, 'x')).verify(journal, hash, evidence));
