@@ -390,6 +390,7 @@ class SqliteJournal final : public Journal {
     void save_unmarked_rows();
     void confirm_in_steps(const AckRecord& ack, Seq acked);
     void confirm_in_steps(Seq after, Seq through, Manners manners);
+    void requeue_quarantined(Seq after, Seq through, Manners manners);
     [[nodiscard]] std::pair<std::string, Seq> revision_of(Seq seq) const;
 
     std::filesystem::path name_;
@@ -652,12 +653,23 @@ void SqliteJournal::confirm_in_steps(Seq after, Seq through, Manners manners) {
     }
 }
 
+/// Central decides these rows again. If it settles one at once, no release ever comes for it.
+void SqliteJournal::requeue_quarantined(Seq after, Seq through, Manners manners) {
+    while (const Seq first = rows_.first_quarantined(after, through)) {
+        after = std::min(through, first - 1 + rows_per_mark);
+        Transaction transaction(database_, manners);
+        rows_.requeue(first - 1, after);
+        transaction.commit();
+    }
+}
+
 void SqliteJournal::move_cursor(Seq cursor, const RowHash& hash) {
     const auto identity = cursor_.read();
     // Statuses first: a `new` row behind the cursor would close the tap for ever.
     confirm_in_steps(
         identity.acked_through, std::min(cursor, rows_.max_seq()), Manners::readers_first
     );
+    requeue_quarantined(cursor, identity.acked_through, Manners::readers_first);
     Transaction transaction(database_, Manners::readers_first);
     if (cursor > identity.acked_through) {
         cursor_.advance(identity.epoch, identity.acked_through + 1, {cursor, hash});
@@ -696,6 +708,7 @@ void SqliteJournal::start_epoch(const wire::EpochGrant& grant) {
     confirm_in_steps(
         identity.acked_through, std::min(grant.cursor, rows_.max_seq()), Manners::none
     );
+    requeue_quarantined(grant.cursor, identity.acked_through, Manners::none);
     Transaction transaction(database_);
     remember_acked(database_, identity.acked_through, rows_.max_seq());
     acked_before_ = last_remembered_ack(database_);

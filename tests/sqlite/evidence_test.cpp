@@ -308,6 +308,24 @@ TEST_CASE_METHOD(EvidenceFixture, "Evidence: charges and the acked position outl
     CHECK(batch().evidence.at(0).bytes == "newer");
 }
 
+TEST_CASE_METHOD(EvidenceFixture, "A quarantined pour that settles when resent is confirmed") {
+    pour(600);
+    journal::AckRecord record{1, 600, agent->hash_at(600).value(), {1, 2, 3, 600}, {}, 0};
+    agent->record_ack(record);
+    const auto hash = agent->hash_at(1).value();
+    SECTION("after a rewind") {
+        agent->move_cursor(1, hash);
+    }
+    SECTION("in a new epoch") {
+        agent->start_epoch({2, 1, hash, 0});
+    }
+    record.quarantined = {3};
+    agent->record_ack(record);
+    CHECK(
+        Plain(file).one("SELECT group_concat(seq) FROM pours WHERE status <> 'confirmed'") == "1,3"
+    );
+}
+
 TEST_CASE_METHOD(EvidenceFixture, "Evidence: it counts towards a batch's size and is pruned") {
     pour(500);
     ack(std::string(wire::max_evidence_bytes, 'x'));

@@ -64,6 +64,10 @@ constexpr std::string_view sql_next_seqs =
     "SELECT count(*), COALESCE(max(seq), 0) FROM "
     "(SELECT seq FROM pours WHERE seq > ?1 AND seq <= ?2 ORDER BY seq LIMIT ?3)";
 constexpr std::string_view sql_remove = "DELETE FROM pours WHERE seq > ?1 AND seq <= ?2";
+constexpr std::string_view sql_requeue =
+    "UPDATE pours SET status = 'held' WHERE seq > ?1 AND seq <= ?2 AND status = 'quarantined'";
+constexpr std::string_view sql_first_quarantined =
+    "SELECT min(seq) FROM pours WHERE seq > ?1 AND seq <= ?2 AND status = 'quarantined'";
 constexpr std::string_view sql_release =
     "UPDATE pours SET status = 'confirmed' WHERE seq = ?1 AND status = 'quarantined'";
 
@@ -203,6 +207,14 @@ std::int64_t Rows::quarantine(Seq seq) {
 
 std::int64_t Rows::release(Seq seq) {
     return release_.bind(1, seq).run();
+}
+
+std::int64_t Rows::requeue(Seq after, Seq through) {
+    return database_.prepare(sql_requeue).bind(1, after).bind(2, through).run();
+}
+
+Seq Rows::first_quarantined(Seq after, Seq through) {
+    return first_integer(database_.prepare(sql_first_quarantined).bind(1, after).bind(2, through));
 }
 
 }  // namespace tapline::journal

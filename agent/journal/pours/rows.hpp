@@ -58,6 +58,10 @@ class Rows {
     std::int64_t confirm(Seq after, Seq through);  ///< new, held -> confirmed
     std::int64_t quarantine(Seq seq);              ///< new, held -> quarantined
     std::int64_t release(Seq seq);                 ///< quarantined -> confirmed
+    std::int64_t requeue(Seq after, Seq through);  ///< quarantined -> held
+
+    /// Returns 0 if there is none.
+    [[nodiscard]] Seq first_quarantined(Seq after, Seq through);
 
   private:
     [[nodiscard]] Statement prepare_read(const std::vector<std::string>& added);
