@@ -128,6 +128,8 @@ class ImportPours(unittest.TestCase):
                 error = self.bring(str(bad), expect=5)["error"]
                 self.assertIn(error["kind"], ("digest_mismatch", "cut_file", "not_an_export", "malformed",
                                               "export_version", "trailing_data"), (place, error))
+        bad.write_bytes(good.replace(b"\n", b"\r"))
+        self.assertIn("changed since the export", str(self.bring(str(bad), expect=5)["error"]))
         bad.write_bytes(good + b"more\n")
         self.refused(str(bad), "trailing_data")
         bad.write_bytes(gzip.compress(good)[:-200])

@@ -1,5 +1,6 @@
 #include "central/ingest/offline/export_reader.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -28,6 +29,22 @@ constexpr std::string_view begins = R"({"tapline_export":)";
 
 Error bad_file(const char* code, const std::filesystem::path& file, const std::string& what) {
     return {ErrorKind::data, code, fmt::format("{}: {}", file.string(), what), again};
+}
+
+/// The first and last lines are decoded before the digest is checked. An error in them means that
+/// the file was edited or damaged, so the advice must not blame the agent.
+template <typename Decode>
+auto decode_unverified(const std::filesystem::path& file, std::string_view line, Decode decode) {
+    try {
+        return decode(line);
+    } catch (const Error& failure) {
+        if (failure.kind() != ErrorKind::protocol) {
+            throw;
+        }
+        throw bad_file(
+            "malformed", file, fmt::format("it has changed since the export: {}", failure.what())
+        );
+    }
 }
 
 /// gzgets takes whatever isn't one more gzip stream behind a packed file for its end. False for a
@@ -82,7 +99,7 @@ wire::ExportEnd check_digest(const std::filesystem::path& file) {
         }
         digest.add(line);
     }
-    const auto end = wire::decode_export_end(line);
+    const auto end = decode_unverified(file, line, wire::decode_export_end);
     if (digest.finish() != end.sha256) {
         throw bad_file("digest_mismatch", file, "its contents have changed since the export");
     }
@@ -138,7 +155,7 @@ ExportReader::ExportReader(const std::filesystem::path& file)
             "not_an_export", file, "it wasn't written by `tapline-agent journal export`"
         );
     }
-    header_ = wire::decode_export_header(first_line_);
+    header_ = decode_unverified(file, first_line_, wire::decode_export_header);
 }
 
 void ExportReader::Close::operator()(gzFile_s* file) const noexcept {
@@ -179,6 +196,8 @@ std::optional<wire::Batch> ExportReader::next() {
     // The sample is of the moment of the export: against today's clock it would shift every pour of
     // a boot without synchronised time by the days that the file was on its way.
     batch.clock.boot_id.clear();
+    // Older agents report acknowledged rows only in the header.
+    batch.acked_before = std::max(batch.acked_before, header_.acked_through);
     return batch;
 }
 

@@ -18,6 +18,7 @@
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/settle/facts.hpp"
+#include "central/ingest/settle/other_epochs.hpp"
 #include "central/ingest/settle/prepare.hpp"
 #include "central/ingest/settle/rows.hpp"
 #include "central/ingest/settle/settler.hpp"
@@ -164,6 +165,9 @@ Error fork_at(Seq seq) {
 /// A batch of which central has a part: what it has must be the same. Rows that were duplicates
 /// left nothing to compare.
 void compare(pg::Session& session, const wire::Batch& batch, const Place& place) {
+    if (const auto seq = settle::find_archived_mismatch(session, batch)) {
+        throw fork_at(*seq);
+    }
     std::map<Seq, std::string> kept;
     for (const auto row : session.exec(
              settle::sql::find_hashes,
@@ -311,6 +315,7 @@ void settle_rest(
                 settle::SettleOptions settling;
                 settling.database_url = options.database_url;
                 settling.price_from_journal = options.price_from_journal;
+                settling.guess_uncertain = options.guess_uncertain;
                 settling.taken = &taken;
                 settler.emplace(settling);
             }

@@ -16,6 +16,7 @@ struct ImportOptions {
     std::string controller;  ///< whose journal it is; empty: central knows it
     std::string who;         ///< the operator, for the log
     bool price_from_journal = false;
+    bool guess_uncertain = false;
     bool dry_run = false;
 };
 
