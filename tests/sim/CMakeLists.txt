@@ -1,9 +1,10 @@
 # Agents, wire and settling on one simulated thread over a real PostgreSQL; a seed repeats a run.
 tapline_pg_tests(sim_tests
-    SOURCES ledger.cpp sim_bar.cpp sim_central.cpp sim_fleet.cpp storm.cpp storm_central.cpp storm_device.cpp
-        storm_net.cpp storm_plan.cpp storm_tap.cpp ../faults/faulty_disk.cpp ../faults/shim_vfs.cpp
-        ../pg/ingest/bar.cpp ../sqlite/files.cpp
-    FILES fleet_pgtest.cpp storm_pgtest.cpp
+    SOURCES charge_oracle.cpp database_clock.cpp ledger.cpp sim_bar.cpp sim_central.cpp sim_fleet.cpp storm.cpp
+        storm_bar.cpp storm_central.cpp storm_device.cpp storm_net.cpp storm_people.cpp storm_plan.cpp storm_tap.cpp
+        ../faults/faulty_disk.cpp ../faults/shim_vfs.cpp ../pg/ingest/bar.cpp ../pg/ingest/later_bar.cpp
+        ../sqlite/files.cpp
+    FILES charges_pgtest.cpp fleet_pgtest.cpp storm_pgtest.cpp
     LINK tapline_gateway tapline_fleet tapline_hold tapline_settle tapline_sync tapline_journal tapline_agent_service
         SQLite::SQLite3)
 if(TAPLINE_LONG AND TEST pg.storm_pgtest)

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "tests/pg/ingest/bar.hpp"
+#include "tests/sim/findings.hpp"
 #include "tests/sim/sim_bar.hpp"
 #include "tests/sqlite/files.hpp"
 
@@ -12,17 +12,16 @@ namespace tapline::test {
 
 namespace {
 
-constexpr int most_of_a_kind = 5;
-
+// An authorisation whose pour was interrupted may have left a pending row.
 constexpr const char* sql_pours =
     "SELECT client_tx_id, guest_id::text, card_uid, tap_id, keg_id::text, volume_ml,"
-    " (amount_charged * 100)::bigint FROM pours";
+    " (amount_charged * 100)::bigint FROM pours WHERE client_tx_id NOT LIKE 'pending-sync:%'";
 constexpr const char* sql_receipts =
     "SELECT (SELECT count(*) FROM tapline.receipt),"
     " (SELECT count(*) FROM tapline.receipt r JOIN pours p ON p.pour_id = r.pour_id"
     "  WHERE r.volume_ml = p.volume_ml AND r.amount = p.amount_charged"
     "  AND r.guest_id = p.guest_id AND r.keg_id = p.keg_id),"
-    " (SELECT count(*) FROM pours)";
+    " (SELECT count(*) FROM pours WHERE client_tx_id NOT LIKE 'pending-sync:%')";
 constexpr const char* sql_quarantine =
     "SELECT code, seq::bigint, coalesce(client_tx_id, '') FROM tapline.quarantine";
 constexpr const char* sql_balances =
@@ -44,33 +43,6 @@ constexpr const char* sql_quarantined =
 constexpr const char* sql_open =
     "SELECT coalesce(client_tx_id, '') FROM pours WHERE status <> 'confirmed'";
 constexpr const char* sql_ids_of_tap = "SELECT client_tx_id FROM pours WHERE tap_id = $1::int";
-
-std::int64_t price_of(std::int64_t volume_ml) {
-    return (volume_ml * price_cents_per_liter + 500) / 1'000;
-}
-
-/// The first few of each kind; one fault of ours can make a hundred thousand.
-class Findings {
-  public:
-    void add(const std::string& kind, const std::string& what) {
-        if (++counts_[kind] <= most_of_a_kind) {
-            list_.push_back(fmt::format("{}: {}", kind, what));
-        }
-    }
-
-    [[nodiscard]] std::vector<std::string> list() {
-        for (const auto& [kind, count] : counts_) {
-            if (count > most_of_a_kind) {
-                list_.push_back(fmt::format("{}: {} in all", kind, count));
-            }
-        }
-        return std::move(list_);
-    }
-
-  private:
-    std::map<std::string, int> counts_;
-    std::vector<std::string> list_;
-};
 
 struct Sums {
     std::map<std::string, std::int64_t> charged_cents;  ///< by guest
@@ -118,6 +90,15 @@ std::set<std::string> kept_in_doubt(
 
 }  // namespace
 
+std::string sim_card_uid(int card) {
+    return fmt::format("card{}", card);
+}
+
+const PourTry* Ledger::find(const std::string& id) const {
+    const auto entry = tries_.find(id);
+    return entry == tries_.end() ? nullptr : &entry->second.pour;
+}
+
 bool Ledger::may_be_kept_back(const std::string& id) const {
     const auto found = tries_.find(id);
     return id.empty() || (found != tries_.end() && !found->second.promised);
@@ -138,13 +119,10 @@ std::vector<std::string> Ledger::wrong_at_central(pg::Session& session) const {
         if (!there.insert(id).second) {
             wrong.add("doubled", id);
         }
-        sums.charged_cents[guest_id(pour.guest)] += price_of(pour.volume_ml);
-        sums.drawn_ml[keg_id(pour.device)] += pour.volume_ml;
-        const bool same = row.text(1) == guest_id(pour.guest) &&
-                          row.text(2) == fmt::format("card{}", pour.guest) &&
-                          row.integer(3) == pour.device && row.text(4) == keg_id(pour.device) &&
-                          row.integer(5) == pour.volume_ml &&
-                          row.integer(6) == price_of(pour.volume_ml);
+        sums.charged_cents[std::string(row.text(1))] += row.integer(6);
+        sums.drawn_ml[std::string(row.text(4))] += pour.volume_ml;
+        const bool same = row.text(2) == sim_card_uid(pour.card) && row.integer(3) == pour.device &&
+                          row.integer(5) == pour.volume_ml;
         if (!same) {
             wrong.add("differs", id);
         }

@@ -9,15 +9,31 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::test {
 
+/// The truth about one pour.
 struct PourTry {
     std::string id;
-    int device = 0;  ///< its tap and its keg
+    int device = 0;  ///< also its tap
+    int card = 0;
     int guest = 0;
+    int keg = 0;
     std::int64_t volume_ml = 0;
+    std::int64_t cents_per_liter = 0;
+    /// The price that the tap records. It is fixed unless an authorisation names one.
+    std::int64_t tap_cents_per_liter = 1'500;
+    UtcTime started;
+    UtcTime started_by_device;
+    std::int64_t duration_ms = 0;
+
+    [[nodiscard]] std::int64_t amount_cents() const {
+        return (volume_ml * cents_per_liter + 500) / 1'000;
+    }
 };
+
+[[nodiscard]] std::string sim_card_uid(int card);
 
 /// One journal as it is after the storm.
 struct JournalAfter {
@@ -36,6 +52,9 @@ class Ledger {
         ++promised_;
     }
 
+    /// Returns nullptr if nobody poured it.
+    [[nodiscard]] const PourTry* find(const std::string& id) const;
+
     [[nodiscard]] std::int64_t promises() const noexcept { return promised_; }
 
     [[nodiscard]] std::int64_t tries() const noexcept {
@@ -45,6 +64,7 @@ class Ledger {
     /// All that is wrong at central, in words, the first `most` of each kind: a promised pour that
     /// isn't there, one that nobody poured or that differs, a receipt too many or too few, money
     /// or beer that doesn't balance, anything in quarantine but what a salvage couldn't decide.
+    /// ChargeOracle checks guest, keg and amount.
     [[nodiscard]] std::vector<std::string> wrong_at_central(pg::Session& session) const;
 
     /// The same for a journal that nobody has open: damage, a promised pour that is missing, a row

@@ -51,6 +51,9 @@ SimBackend::SimBackend(const std::string& url, Clock& clock, asio::any_io_execut
       hello_free_(static_cast<std::size_t>(costs_.hello_sessions), clock.now_mono()) {}
 
 asio::awaitable<settle::Outcome> SimBackend::pours(std::string controller, wire::Batch batch) {
+    if (without_evidence_.contains(controller)) {
+        batch.evidence.clear();
+    }
     const auto received_us = std::chrono::microseconds(clock_.now_utc().time_since_epoch()).count();
     auto prepared = settle::prepare(std::move(controller), std::move(batch), received_us);
     if (auto* problem = std::get_if<wire::Problem>(&prepared)) {
@@ -103,6 +106,7 @@ void SimBackend::settle_group(settle::Jobs jobs) {
         return;  // a crash was faster
     }
     ++groups_;
+    before_database_();
     if (!work_->fast.run(work_->session, std::move(jobs))) {
         work_ = std::make_unique<Work>(options_);
     }
@@ -135,6 +139,7 @@ Outcome SimBackend::with_session(Ask ask) {
     if (!work_) {
         return gone();
     }
+    before_database_();
     try {
         return ask(work_->session);
     } catch (const Error& failure) {
@@ -157,10 +162,11 @@ asio::awaitable<gateway::HelloOutcome> SimBackend::hello(
     auto working = clock_.sleep(session - clock_.now_mono());
     co_await std::move(working);
     const auto ask = [&](pg::Session& db) {
-        if (before_hello_) {
-            before_hello_(db, hello.journal_id);
+        auto outcome = fleet::hello(db, controller, hello, journals_per_s);
+        if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
+            reply->server_utc_ms = clock_.now_utc().time_since_epoch().count();
         }
-        return fleet::hello(db, controller, hello, journals_per_s);
+        return outcome;
     };
     co_return with_session<gateway::HelloOutcome>(ask);
 }

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -70,9 +71,15 @@ class SimBackend final : public gateway::Backend {
 
     void costs(const SimCosts& costs) { costs_ = costs; }
 
-    using BeforeHello = std::function<void(pg::Session&, const std::string& journal_id)>;
+    /// `hook` is called before each use of the database.
+    void before_database(std::function<void()> hook) { before_database_ = std::move(hook); }
 
-    void before_hello(BeforeHello hook) { before_hello_ = std::move(hook); }
+    void guess_uncertain(bool guess) { options_.guess_uncertain = guess; }
+
+    /// These controllers lose the evidence of their charges, which older agents don't store.
+    void drop_evidence_of(std::set<std::string> controllers) {
+        without_evidence_ = std::move(controllers);
+    }
 
     [[nodiscard]] std::int64_t groups() const noexcept { return groups_; }
 
@@ -82,13 +89,28 @@ class SimBackend final : public gateway::Backend {
     [[nodiscard]] std::size_t longest_queue() const noexcept { return longest_queue_; }
 
   private:
+    /// The slow lane without its idle work, which runs in real time and so wouldn't repeat.
+    class SlowBatches final : public settle::LaneWork {
+      public:
+        explicit SlowBatches(const settle::SettleOptions& options) : work_(options) {}
+
+        settle::Jobs take(std::deque<settle::JobPtr>& queue) override { return work_.take(queue); }
+
+        bool run(pg::Session& session, settle::Jobs jobs) override {
+            return work_.run(session, std::move(jobs));
+        }
+
+      private:
+        settle::SlowWork work_;
+    };
+
     /// Everything that has a session.
     struct Work {
         explicit Work(const settle::SettleOptions& options);
 
         pg::Session session;
         settle::Penalties penalties;
-        settle::SlowWork slow_work;
+        SlowBatches slow_work;
         settle::Lane slow;
         settle::FastWork fast;
     };
@@ -101,7 +123,8 @@ class SimBackend final : public gateway::Backend {
     Clock& clock_;
     boost::asio::any_io_executor home_;
     SimCosts costs_;
-    BeforeHello before_hello_;
+    std::function<void()> before_database_ = [] {};
+    std::set<std::string> without_evidence_;
     settle::SettleOptions options_;
     std::unique_ptr<Work> work_;  ///< nullptr after a crash
     settle::Jobs settling_;

@@ -1,12 +1,14 @@
 #include "tests/sim/storm.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <stdexcept>
 
 #include <fmt/format.h>
 
+#include "central/ingest/settle/release.hpp"
 #include "tests/pg/ingest/bar.hpp"
-#include "tests/sim/sim_bar.hpp"
+#include "tests/sim/sim_fleet.hpp"
 
 using namespace std::chrono_literals;
 
@@ -15,12 +17,9 @@ namespace tapline::test {
 namespace {
 
 constexpr std::array<std::string_view, 5> releases_of_taps{"gen8", "gen7", "gen6", "gen5", "gen4"};
-constexpr std::chrono::milliseconds watch_period = 250ms;
 constexpr std::chrono::minutes calm_limit{360};
 /// A duplicate of a request comes at most ten minutes after it.
 constexpr std::chrono::minutes last_duplicate{11};
-/// Of a thousand pours: ones whose program holds the write lock for a moment, as a slow card does.
-constexpr std::int64_t slow_commits = 30;
 
 gateway::RouteRules rules_for(int devices) {
     gateway::RouteRules rules;
@@ -31,33 +30,49 @@ gateway::RouteRules rules_for(int devices) {
 
 }  // namespace
 
-Storm::Storm(std::uint64_t seed, StormSize size)
+std::uint64_t storm_seed() {
+    const char* wanted = std::getenv("TAPLINE_TEST_SEED");
+    return wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : first_storm_seed;
+}
+
+Storm::Storm(std::uint64_t seed, StormOptions options)
     : seed_(seed),
-      size_(size),
+      options_(options),
       random_(seed),
       net_dice_(random_()),
-      central_(io_, clock_, rules_for(size.devices), size.devices),
+      central_(io_, clock_, rules_for(options.devices)),
+      bar_(central_, clock_, options.revision, options.devices),
+      oracle_(ledger_, bar_, options.faults),
       net_(
           {io_, clock_, net_dice_, log_},
           [this](http::Request request) { return central_.handle(std::move(request)); }
       ),
       machine_(clock_, random_()),
-      poured_(static_cast<std::size_t>(size.devices), 0) {
+      poured_(static_cast<std::size_t>(options.devices), 0) {
     const JournalTemplates templates(directory_.path());
     machine_.reseed();
-    for (int number = 1; number <= size_.devices; ++number) {
-        // Most taps have the newest release.
-        const auto pick = static_cast<std::size_t>(between(0, 9));
+    for (int number = 1; number <= options_.devices; ++number) {
+        // Most taps have the newest release, and only that one works with the newest backend.
+        const auto age = static_cast<std::size_t>(between(0, 9));
+        const bool older = age < releases_of_taps.size() && options.revision == BarRevision::r0001;
         StormTap::Habit habit;
-        habit.release = releases_of_taps.at(pick < releases_of_taps.size() ? pick : 0);
+        habit.release = releases_of_taps.at(older ? age : 0);
         habit.persistent = between(0, 1) == 1;
-        habit.full = size_.full;
+        habit.full = options_.full;
         const auto file = directory_ / fmt::format("{}", number) / "local_journal.db";
         templates.copy(habit.release, file, journal_id(number));
         devices_.push_back(std::make_unique<Device>(
             Device::Parts{io_, clock_, machine_, net_, log_, ledger_}, number, file, habit
         ));
+        if (number % 4 == 2) {
+            devices_.back()->clock.remove_time_server();
+        } else if (options.faults && number % 10 == 3) {
+            devices_.back()->clock.use_wrong_time_server(any_time(-20min, 20min));
+        } else if (number % 10 == 5) {
+            central_.without_evidence.insert(sim_controller(number));
+        }
     }
+    central_.guess_uncertain = options.guess_uncertain;
 }
 
 Storm::~Storm() {
@@ -82,6 +97,14 @@ std::chrono::milliseconds Storm::any_time(
     std::chrono::milliseconds least, std::chrono::milliseconds most
 ) {
     return std::chrono::milliseconds(between(least.count(), most.count()));
+}
+
+int Storm::pick(int count) {
+    return static_cast<int>(between(1, count));
+}
+
+std::chrono::milliseconds Storm::up_to_ms(int most) {
+    return std::chrono::milliseconds(pick(most));
 }
 
 void Storm::after(std::chrono::milliseconds time, Event event) {
@@ -164,8 +187,10 @@ void Storm::run() {
         start_agent(*device);
     }
     plan();
-    go_on(size_.length);
+    go_on(options_.length);
     calm_down();
+    review_quarantine();
+    go_on(5min);  // the next heartbeats tell the agents what was resolved
     for (const auto& device : devices_) {
         device->stop_agent();
     }
@@ -194,6 +219,8 @@ void Storm::calm_down() {
     }
     central_.slow_down(1);
     central_.hold_off();
+    bar_.commit_all();
+    bar_.reopen();
     for (const auto& device : devices_) {
         device->end_pour();
         device->link_up = true;
@@ -208,7 +235,7 @@ void Storm::calm_down() {
     for (const auto& device : devices_) {
         start_agent(*device);
     }
-    after(1min, [this] { look_at_loops(); });
+    after(1min, [this] { every_minute(); });
     const auto began = clock_.now_mono();
     while (!all_drained()) {
         if (clock_.now_mono() - began > calm_limit) {
@@ -225,7 +252,7 @@ bool Storm::all_drained() const {
     });
 }
 
-void Storm::look_at_loops() {
+void Storm::every_minute() {
     for (const auto& device : devices_) {
         if (const char* at = device->stuck_at()) {
             throw std::runtime_error(
@@ -233,30 +260,10 @@ void Storm::look_at_loops() {
             );
         }
     }
-    after(1min, [this] { look_at_loops(); });
-}
-
-void Storm::pour(Device& device) {
-    if (!device.has_power() || device.pouring()) {
-        return;
+    if (central_.runs() && options_.revision == BarRevision::r0016) {
+        settle::release_idle_taps(central_.session(), {});
     }
-    PourTry pour;
-    const int count = ++poured_[static_cast<std::size_t>(device.number() - 1)];
-    pour.id = id_of(device.number() * 100'000 + count);
-    pour.device = device.number();
-    pour.guest = static_cast<int>(between(1, guests));
-    pour.volume_ml = between(0, 900);
-    const bool slow = between(0, 999) < slow_commits;
-    const auto noticed = any_time(1ms, watch_period);
-    if (!slow) {
-        device.pour(pour);
-        after(noticed, [&device] { device.wake(); });
-    } else if (device.begin_pour(pour)) {
-        after(any_time(20ms, 400ms), [this, &device, noticed] {
-            device.end_pour();
-            after(noticed, [&device] { device.wake(); });
-        });
-    }
+    after(1min, [this] { every_minute(); });
 }
 
 void Storm::start_agent(Device& device) {
@@ -280,12 +287,8 @@ void Storm::kill_agent(Device& device) {
 void Storm::power_back(Device& device) {
     const auto boot = between(0, 3);
     const bool right = boot == 0;
-    std::chrono::milliseconds ahead{};
-    if (boot == 1) {
-        ahead = -any_time(1min, 2h);  // fake-hwclock: the time of the last stop
-    } else if (!right) {
-        ahead = device.clock.to_1970();
-    }
+    // With fake-hwclock, a device boots with the time of its last stop.
+    const auto ahead = boot == 1 ? -any_time(1min, 2h) : device.clock.to_1970();
     device.power_on(ahead, right);
     log_.note(device.number(), "power is back");
     after(any_time(100ms, 30s), [this, &device] { start_agent(device); });
@@ -300,10 +303,12 @@ void Storm::power_back(Device& device) {
 
 void Storm::restart_central(const std::function<void()>& meanwhile) {
     if (!central_.runs()) {
+        after(1min, [this, meanwhile] { restart_central(meanwhile); });
         return;
     }
     central_.crash(between(0, 1) == 1);
     settle_down();
+    bar_.commit_all();
     meanwhile();
     after(any_time(1s, 2min), [this] {
         if (!central_.runs()) {
@@ -313,9 +318,32 @@ void Storm::restart_central(const std::function<void()>& meanwhile) {
     });
 }
 
+void Storm::restore_central() {
+    // Nobody can notice a failover that has lost no acknowledged pour.
+    const bool failover = pick(2) == 1 && central_.journals_past_backup() > 2;
+    log_.fault(0, failover ? "failover" : "central restored");
+    central_.restore(!failover);
+    central_.hold_off();
+    bar_.lose_since(central_.backup_time());
+    // Staff are sometimes done before central starts, and sometimes after the taps have resent.
+    after(any_time(1s, 4min), [this] {
+        log_.note(0, "lost changes entered again");
+        bar_.reopen();
+        review_quarantine();
+        after(3min, [this] { review_quarantine(); });
+    });
+}
+
+ChargeReport Storm::charges() const {
+    auto session = central_.connect();
+    return oracle_.audit(session);
+}
+
 std::vector<std::string> Storm::wrong() const {
     auto session = central_.connect();
     auto found = ledger_.wrong_at_central(session);
+    const auto of_charges = oracle_.audit(session).findings;
+    found.insert(found.end(), of_charges.begin(), of_charges.end());
     for (const auto& device : devices_) {
         const auto more =
             ledger_.wrong_in({device->number(), device->journal_id(), device->file()}, session);
@@ -330,9 +358,11 @@ std::string Storm::words() const {
         faults += fmt::format("{}{} {}", faults.empty() ? "" : ", ", kind, count);
     }
     return fmt::format(
-        "seed {}: {} agents, {} pours of {} tried, {:.1f} h of virtual time, {} events, digest "
+        "revision {}, seed {}: {} agents, {} pours of {} tried, {:.1f} h of virtual time, {} "
+        "events, digest "
         "{:016x}; "
         "{}",
+        options_.revision == BarRevision::r0001 ? "0001" : "0016",
         seed_,
         devices_.size(),
         ledger_.promises(),

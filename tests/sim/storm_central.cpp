@@ -3,8 +3,10 @@
 #include <boost/asio/co_spawn.hpp>
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/hold/hold.hpp"
-#include "tests/sim/sim_bar.hpp"
+#include "central/ingest/settle/gaps.hpp"
+#include "tests/sim/database_clock.hpp"
 
 namespace asio = boost::asio;
 
@@ -12,9 +14,8 @@ namespace tapline::test {
 
 namespace {
 
-constexpr const char* sql_age_sides =
-    "UPDATE tapline.journal_side SET since = since - $2::bigint * interval '1 microsecond',"
-    " last_seen = last_seen - $2::bigint * interval '1 microsecond' WHERE journal_id = $1::uuid";
+constexpr const char* sql_journals_since =
+    "SELECT count(DISTINCT journal_id) FROM tapline.receipt WHERE settled_at > $1::timestamptz";
 
 pg::Session administrator() {
     return PgCluster::shared().connect("postgres");
@@ -27,11 +28,9 @@ StormCentral::Instance::Instance(
 )
     : backend(url, clock, io.get_executor()), routes(backend, io.get_executor(), rules, clock) {}
 
-StormCentral::StormCentral(asio::io_context& io, Clock& clock, gateway::RouteRules rules, int taps)
-    : io_(io), clock_(clock), rules_(rules) {
+StormCentral::StormCentral(asio::io_context& io, Clock& clock, gateway::RouteRules rules)
+    : io_(io), clock_(clock), rules_(rules), database_(template_with_virtual_time()) {
     set_up_database();
-    auto session = database_.connect();
-    furnish_fleet(session, taps);
 }
 
 StormCentral::~StormCentral() {
@@ -68,9 +67,10 @@ asio::awaitable<void> StormCentral::work(std::shared_ptr<Instance> instance) {
 
 void StormCentral::start() {
     instance_ = std::make_shared<Instance>(database_.url(), clock_, io_, rules_);
-    instance_->backend.before_hello([this](pg::Session& session, const std::string& journal_id) {
-        age_sides(session, journal_id);
-    });
+    bar::forget_rules();
+    instance_->backend.before_database([this] { update_database_time(); });
+    instance_->backend.guess_uncertain(guess_uncertain);
+    instance_->backend.drop_evidence_of(without_evidence);
     auto working = work(instance_);
     asio::co_spawn(io_, std::move(working), [](std::exception_ptr failure) {
         if (failure) {
@@ -79,16 +79,19 @@ void StormCentral::start() {
     });
 }
 
-void StormCentral::age_sides(pg::Session& session, const std::string& journal_id) {
-    const Both now{clock_.now_mono(), std::chrono::steady_clock::now()};
-    const auto known = sides_right_.find(journal_id);
-    if (known != sides_right_.end()) {
-        const auto simulated = now.simulated - known->second.simulated;
-        const auto real = now.real - known->second.real;
-        const auto older = std::chrono::duration_cast<std::chrono::microseconds>(simulated - real);
-        session.query(sql_age_sides, journal_id, older.count());
+void StormCentral::update_database_time() {
+    if (!session_) {
+        session_.emplace(database_.connect());
+    } else if (database_time_ == clock_.now_utc()) {
+        return;
     }
-    sides_right_[journal_id] = now;
+    database_time_ = clock_.now_utc();
+    set_database_time(*session_, database_time_);
+}
+
+pg::Session& StormCentral::session() {
+    update_database_time();
+    return *session_;
 }
 
 void StormCentral::crash(bool settles) {
@@ -98,21 +101,30 @@ void StormCentral::crash(bool settles) {
 }
 
 void StormCentral::back_up() {
+    session_.reset();
     const auto name = database_.name() + "_backup";
     administrator().run(fmt::format("DROP DATABASE IF EXISTS {} WITH (FORCE)", name));
     administrator().run(create_database(name, database_.name()));
     backup_ = name;
-    sides_right_at_backup_ = sides_right_;
+    backup_time_ = clock_.now_utc();
 }
 
-void StormCentral::restore() {
+std::int64_t StormCentral::journals_past_backup() {
+    return session().query(sql_journals_since, format_utc(backup_time_))[0].integer(0);
+}
+
+void StormCentral::restore(bool record_gap) {
+    session_.reset();
     administrator().run(fmt::format("DROP DATABASE {} WITH (FORCE)", database_.name()));
     administrator().run(create_database(database_.name(), backup_));
-    sides_right_ = sides_right_at_backup_;
     set_up_database();
+    if (record_gap) {
+        settle::record_restore(session(), format_utc(backup_time_));
+    }
 }
 
 void StormCentral::crash_postgres() {
+    session_.reset();
     PgCluster::shared().crash_and_restart();
 }
 
@@ -123,25 +135,22 @@ void StormCentral::end_session() {
 }
 
 bool StormCentral::hold_on() {
-    auto session = database_.connect();
-    if (hold::current(session)) {
+    if (hold::current(session())) {
         return false;
     }
     hold::OpenOptions options;
     options.reason = "a storm";
     options.length = hold::longest;
-    options.spread =
-        std::chrono::seconds(0);  // waves go by the database's clock, which isn't the simulation's
+    options.spread = std::chrono::seconds(0);
     options.despite_space = true;
     options.who = "simulation";
-    static_cast<void>(hold::open(session, options));
+    static_cast<void>(hold::open(session(), options));
     return true;
 }
 
 void StormCentral::hold_off() {
-    auto session = database_.connect();
-    if (hold::current(session)) {
-        static_cast<void>(hold::close(session, "simulation"));
+    if (hold::current(session())) {
+        static_cast<void>(hold::close(session(), "simulation"));
     }
 }
 

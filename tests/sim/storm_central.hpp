@@ -2,10 +2,10 @@
 // backup that is older than what they had acked.
 #pragma once
 
-#include <chrono>
-#include <map>
+#include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include <boost/asio/awaitable.hpp>
@@ -19,7 +19,7 @@ namespace tapline::test {
 
 class StormCentral {
   public:
-    StormCentral(boost::asio::io_context& io, Clock& clock, gateway::RouteRules rules, int taps);
+    StormCentral(boost::asio::io_context& io, Clock& clock, gateway::RouteRules rules);
     ~StormCentral();
     StormCentral(const StormCentral&) = delete;
     StormCentral& operator=(const StormCentral&) = delete;
@@ -39,7 +39,12 @@ class StormCentral {
 
     [[nodiscard]] bool has_backup() const noexcept { return !backup_.empty(); }
 
-    void restore();
+    [[nodiscard]] UtcTime backup_time() const noexcept { return backup_time_; }
+
+    /// The number of journals that have delivered rows since the backup.
+    [[nodiscard]] std::int64_t journals_past_backup();
+    /// `backup restore` records the gap. After a failover, central has to notice it.
+    void restore(bool record_gap);
     /// The server's own crash: SIGQUIT to PostgreSQL.
     void crash_postgres();
 
@@ -53,6 +58,14 @@ class StormCentral {
     void slow_down(int factor);
 
     [[nodiscard]] pg::Session connect() const { return database_.connect(); }
+
+    void update_database_time();
+    /// Updates the database's time and returns a session, which is valid until time goes on.
+    [[nodiscard]] pg::Session& session();
+
+    // These take effect at the next start.
+    bool guess_uncertain = false;
+    std::set<std::string> without_evidence;  ///< controllers
 
   private:
     /// One run of the program.
@@ -72,25 +85,15 @@ class StormCentral {
     static boost::asio::awaitable<void> work(std::shared_ptr<Instance> instance);
     /// Sessions of a restored database commit as the bar's own server does.
     void set_up_database();
-    /// PostgreSQL's clock isn't the simulation's: what it knows of a journal's sides gets as old as
-    /// it would be.
-    void age_sides(pg::Session& session, const std::string& journal_id);
 
     boost::asio::io_context& io_;
     Clock& clock_;
     gateway::RouteRules rules_;
     TestDatabase database_;
     std::string backup_;
-
-    /// When the sides of each journal were right, by both clocks.
-    struct Both {
-        MonoTime simulated;
-        std::chrono::steady_clock::time_point real;
-    };
-
-    using SidesRight = std::map<std::string, Both>;
-    SidesRight sides_right_;
-    SidesRight sides_right_at_backup_;
+    UtcTime backup_time_;
+    std::optional<pg::Session> session_;
+    UtcTime database_time_;
     std::shared_ptr<Instance> instance_;
 };
 

@@ -1,5 +1,6 @@
 // Storms: see storm.hpp. TAPLINE_TEST_SEED chooses the seed, TAPLINE_TEST_LOG a file for everything
-// that happens; TAPLINE_LONG makes it 200 agents and 100,000 pours.
+// that happens; TAPLINE_LONG makes it 200 agents and over 50,000 pours at each revision.
+// TAPLINE_SIM_AGENTS gives a long run fewer agents, and so fewer pours.
 #include <chrono>
 #include <cstdlib>
 
@@ -16,22 +17,18 @@ namespace tapline::test {
 
 namespace {
 
-constexpr std::uint64_t first_seed = 20'261'120;
-
-std::uint64_t wanted_seed() {
-    const char* wanted = std::getenv("TAPLINE_TEST_SEED");
-    return wanted != nullptr ? std::strtoull(wanted, nullptr, 10) : first_seed;
-}
-
-StormSize usual_size() {
+StormOptions usual_size() {
+    StormOptions options;
     if (!is_long_run()) {
-        return {};
+        options.devices = 6;
+        options.pours = 360;
+        return options;
     }
-    StormSize size;
-    size.devices = 200;
-    size.pours = 120'000;
-    size.length = std::chrono::hours(3);
-    return size;
+    const char* agents = std::getenv("TAPLINE_SIM_AGENTS");
+    options.devices = agents != nullptr ? std::stoi(agents) : 200;
+    options.pours = 350 * options.devices;
+    options.length = std::chrono::hours(2);
+    return options;
 }
 
 std::string in_lines(const std::vector<std::string>& lines) {
@@ -42,16 +39,26 @@ std::string in_lines(const std::vector<std::string>& lines) {
 
 TEST_CASE("Storm.EveryPromisedPourIsSettledOnceWhateverClocksNetworkCardsPowerAndCentralDo") {
     spdlog::set_level(spdlog::level::off);
-    const auto seed = wanted_seed();
+    const auto seed = storm_seed();
     INFO(
         "repeat it: TAPLINE_TEST_SEED=" << seed << (is_long_run() ? " TAPLINE_LONG=1" : "")
                                         << " sim_tests 'Storm.Every*'"
     );
     const auto began = std::chrono::steady_clock::now();
-    Storm storm(seed, usual_size());
+    StormOptions options = usual_size();
+    SECTION("0001") {
+        options.revision = BarRevision::r0001;
+    }
+    SECTION("0016") {
+        options.revision = BarRevision::r0016;
+    }
+    Storm storm(seed, options);
     storm.run();
     const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
     report(fmt::format("storm in {:.0f} s: {}", took.count(), storm.words()));
+    const auto charges = storm.charges();
+    report(charges.summary());
+    CHECK(charges.charged > (is_long_run() ? 250 * options.devices : options.pours / 2));
     const auto wrong = storm.wrong();
     INFO(in_lines(wrong));
     CHECK(wrong.empty());
@@ -60,26 +67,27 @@ TEST_CASE("Storm.EveryPromisedPourIsSettledOnceWhateverClocksNetworkCardsPowerAn
 TEST_CASE("Storm.ASeedRepeatsItself") {
     spdlog::set_level(spdlog::level::off);
     const auto run = [](std::uint64_t seed) {
-        StormSize size;
-        size.devices = 4;
-        size.pours = 120;
-        size.length = std::chrono::minutes(30);
-        Storm storm(seed, size);
+        StormOptions options;
+        options.revision = BarRevision::r0016;
+        options.devices = 4;
+        options.pours = 120;
+        options.length = std::chrono::minutes(30);
+        Storm storm(seed, options);
         storm.run();
         return std::pair(storm.log().digest(), storm.log().lines());
     };
-    const auto once = run(first_seed);
-    CHECK(once == run(first_seed));
-    CHECK(once != run(first_seed + 1));
+    const auto once = run(first_storm_seed);
+    CHECK(once == run(first_storm_seed));
+    CHECK(once != run(first_storm_seed + 1));
 }
 
 TEST_CASE("Storm.TheOracleSeesWhatIsTakenFromCentralOrChangedThere") {
     spdlog::set_level(spdlog::level::off);
-    StormSize size;
-    size.devices = 2;
-    size.pours = 40;
-    size.length = std::chrono::minutes(20);
-    Storm storm(first_seed, size);
+    StormOptions options;
+    options.devices = 2;
+    options.pours = 40;
+    options.length = std::chrono::minutes(20);
+    Storm storm(first_storm_seed, options);
     storm.run();
     REQUIRE(in_lines(storm.wrong()).empty());
     auto session = storm.connect();
@@ -113,9 +121,9 @@ TEST_CASE("Storm.TheOracleSeesWhatIsTakenFromCentralOrChangedThere") {
 
 TEST_CASE("Storm.TheOracleSeesTapsThatDontSyncWhatTheyPromise") {
     spdlog::set_level(spdlog::level::off);
-    StormSize size;
-    size.full = false;
-    Storm storm(first_seed, size);
+    StormOptions options;
+    options.full = false;
+    Storm storm(first_storm_seed, options);
     storm.run();
     const auto wrong = in_lines(storm.wrong());
     INFO(wrong);

@@ -20,12 +20,16 @@ constexpr std::int64_t steps_ahead = 80;
 
 void Storm::at_any_time(int times, const Event& event) {
     for (int i = 0; i < times; ++i) {
-        after(any_time(1s, size_.length), event);
+        after(any_time(1s, options_.length), event);
     }
 }
 
 void Storm::plan() {
-    plan_pours();
+    plan_people();
+    after(1min, [this] { every_minute(); });
+    if (!options_.faults) {
+        return;
+    }
     for (const auto& device : devices_) {
         plan_clocks(*device);
         plan_power(*device);
@@ -34,13 +38,8 @@ void Storm::plan() {
     }
     plan_network();
     plan_central();
-    after(1min, [this] { look_at_loops(); });
-}
-
-void Storm::plan_pours() {
-    for (int i = 0; i < size_.pours; ++i) {
-        auto& device = *devices_[static_cast<std::size_t>(i % size_.devices)];
-        at_any_time(1, [this, &device] { pour(device); });
+    if (options_.restores) {
+        plan_restores();
     }
 }
 
@@ -135,26 +134,30 @@ void Storm::plan_network() {
     at_any_time(2, [this] {
         log_.fault(0, "network down");
         net_.up = false;
-        after(any_time(1min, size_.length / 12), [this] { net_.up = true; });
+        after(any_time(1min, options_.length / 12), [this] { net_.up = true; });
     });
 }
 
-void Storm::plan_central() {
-    at_any_time(4, [this] { restart_central([this] { log_.fault(0, "central restarted"); }); });
-    at_any_time(3, [this] {
+void Storm::plan_restores() {
+    const auto back_up = [this] {
         restart_central([this] {
             log_.fault(0, "backup");
             central_.back_up();
         });
-    });
-    at_any_time(2, [this] {
-        if (central_.has_backup()) {
-            restart_central([this] {
-                log_.fault(0, "central restored");
-                central_.restore();
-            });
-        }
-    });
+    };
+    after(any_time(1s, options_.length / 4), back_up);
+    at_any_time(3, back_up);
+    for (int i = 0; i < 2; ++i) {
+        after(any_time(options_.length / 3, options_.length), [this] {
+            if (central_.has_backup()) {
+                restart_central([this] { restore_central(); });
+            }
+        });
+    }
+}
+
+void Storm::plan_central() {
+    at_any_time(4, [this] { restart_central([this] { log_.fault(0, "central restarted"); }); });
     at_any_time(1, [this] {
         restart_central([this] {
             log_.fault(0, "PostgreSQL killed");

@@ -15,10 +15,7 @@ namespace tapline::test {
 
 namespace {
 
-constexpr std::int64_t duration_ms = 2'900;
-constexpr std::int64_t price_cents = 375;
 constexpr std::int64_t tail_ml = 7;
-constexpr double price_per_ml = 0.45;
 
 std::string_view insert_of(std::string_view release) {
     for (const auto& statement : journal::release_statements) {
@@ -35,21 +32,21 @@ std::vector<Value> values_of(std::string_view release, const PourTry& pour, UtcT
     if (release >= "gen6") {
         values.emplace_back(Text{pour.id.substr(0, 8)});
     }
-    values.emplace_back(Text{fmt::format("card{}", pour.guest)});
+    values.emplace_back(Text{sim_card_uid(pour.card)});
     values.emplace_back(std::int64_t{pour.device});
     if (release >= "gen7") {
-        values.emplace_back(duration_ms);
+        values.emplace_back(pour.duration_ms);
     } else {
-        values.emplace_back(Text{format_utc(utc - std::chrono::milliseconds(duration_ms))});
+        values.emplace_back(Text{format_utc(pour.started_by_device)});
         values.emplace_back(Text{format_utc(utc)});
     }
     values.emplace_back(pour.volume_ml);
     if (release >= "gen8") {
         values.emplace_back(std::min(tail_ml, pour.volume_ml));
     }
-    values.emplace_back(price_cents);
+    values.emplace_back(pour.volume_ml * pour.tap_cents_per_liter / 1'000);
     if (release >= "gen5") {
-        values.emplace_back(price_per_ml);
+        values.emplace_back(static_cast<double>(pour.tap_cents_per_liter) / 1'000);
     }
     return values;
 }

@@ -248,11 +248,12 @@ void PgCluster::keep_template() {
     start();
 }
 
-TestDatabase::TestDatabase(Schema schema) : name_(fresh_name()) {
-    PgCluster& cluster = PgCluster::shared();
-    const std::string source =
-        schema == Schema::empty ? std::string("template0") : cluster.template_at_head();
-    cluster.connect("postgres").run(create_database(name_, source));
+TestDatabase::TestDatabase(Schema schema)
+    : TestDatabase(schema == Schema::empty ? "template0" : PgCluster::shared().template_at_head()) {
+}
+
+TestDatabase::TestDatabase(const std::string& source) : name_(fresh_name()) {
+    PgCluster::shared().connect("postgres").run(create_database(name_, source));
 }
 
 TestDatabase::~TestDatabase() {

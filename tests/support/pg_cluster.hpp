@@ -55,6 +55,8 @@ class TestDatabase {
     enum class Schema { empty, at_head };
 
     explicit TestDatabase(Schema schema = Schema::at_head);
+    /// Copies the database `source`, to which nobody may be connected.
+    explicit TestDatabase(const std::string& source);
     ~TestDatabase();
     TestDatabase(const TestDatabase&) = delete;
     TestDatabase& operator=(const TestDatabase&) = delete;
