@@ -51,7 +51,7 @@ std::vector<pg::Statement> statements() {
         sql::lock_cursors,
         baseline().facts,
         baseline().book,
-        sql::insert_receipts,
+        sql::insert_receipts_with_interval,
         baseline().lock_kegs,
         baseline().draw,
         baseline().lock_payers,
@@ -210,7 +210,8 @@ void add_pours(const std::vector<Row>& rows, Transaction& calls) {
 
 void add_receipts(const std::vector<Row>& rows, Transaction& calls) {
     pg::ArrayBuilder pour_ids, journals, epochs, seqs, revisions, hashes, guest_ids, kegs, volumes;
-    pg::ArrayBuilder amounts, prices, flags, qualities, recorded, corrected;
+    pg::ArrayBuilder amounts, prices, flags, qualities, recorded, corrected, earliest, latest,
+        bases;
     for (const Row& row : rows) {
         pour_ids.plain(row.pour_id);
         journals.plain(row.journal_id);
@@ -227,9 +228,12 @@ void add_receipts(const std::vector<Row>& rows, Transaction& calls) {
         qualities.text(std::string_view("exact"));
         recorded.timestamp_us(row.at_us);
         corrected.timestamp_us(row.at_us);
+        earliest.timestamp_us(row.at_us);
+        latest.timestamp_us(row.at_us);
+        bases.text(std::string_view("unchanged"));
     }
     calls.push_back(
-        {std::string(sql::insert_receipts.name),
+        {std::string(sql::insert_receipts_with_interval.name),
          literals(
              pour_ids,
              journals,
@@ -245,7 +249,10 @@ void add_receipts(const std::vector<Row>& rows, Transaction& calls) {
              flags,
              qualities,
              recorded,
-             corrected
+             corrected,
+             earliest,
+             latest,
+             bases
          )}
     );
 }
