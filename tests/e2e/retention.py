@@ -180,7 +180,7 @@ class Retention(BooksCase):
     def test_an_erased_guest_leaves_no_trace_and_nobody_else_pays_for_a_late_pour(self):
         guest, card, spelled = self.guests[0], self.cards[0], self.bar.card_rows[0][0]
         self.agent.stop()
-        self.pour(self.cards[2])
+        self.pour(self.cards[2], duration_ms=5000)
         self.central(*self.closing())
         self.agent.start()
         self.drain()

@@ -25,7 +25,7 @@ SELECT guest_id::text, (balance * 100)::bigint FROM guests UNION ALL SELECT keg_
 INSERT_POUR = """
 INSERT INTO pours (client_tx_id, short_id, card_uid, tap_id, duration_ms, volume_ml, price_cents,
     price_per_ml_at_pour, status)
-VALUES (?, ?, ?, ?, 0, ?, ?, ?, 'new')
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, 'new')
 """
 
 
@@ -53,12 +53,13 @@ class BooksCase(unittest.TestCase):
     def refusal(self, *arguments, code=3):
         return self.central(*arguments, code=code)["error"]["kind"]
 
-    def pour(self, card, volume_ml=100, tap=1, journal=None):
+    def pour(self, card, volume_ml=100, tap=1, journal=None, duration_ms=0):
         """Writes a row to the journal and returns its id."""
         pour_id = str(uuid.uuid4())
         per_ml = self.bar.kegs[self.bar.taps[tap]] / 1000
         sql(journal or self.journal, INSERT_POUR,
-            (pour_id, pour_id[:8].upper(), card, tap, volume_ml, self.bar.amount_cents(tap, volume_ml), per_ml))
+            (pour_id, pour_id[:8].upper(), card, tap, duration_ms, volume_ml, self.bar.amount_cents(tap, volume_ml),
+             per_ml))
         return pour_id
 
     def drain(self, journal=None):
