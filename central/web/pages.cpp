@@ -133,6 +133,14 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     return snapshot_;
 }
 
+const Snapshot& Pages::background_snapshot(pg::Session& session) {
+    const MonoTime fresh_until = fresh_until_;
+    if (snapshot(session).dashboard.devices.size() < large_fleet) {
+        fresh_until_ = fresh_until;
+    }
+    return snapshot_;
+}
+
 Page Pages::overview(View& view, pg::Session& session) {
     const auto& [dashboard, findings] = snapshot(session);
     view.now = dashboard.now;

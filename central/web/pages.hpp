@@ -31,6 +31,10 @@ class Pages {
     /// One reading serves everybody for a while, so its cost doesn't grow with those who look.
     [[nodiscard]] const Snapshot& snapshot(pg::Session& session);
 
+    /// For the gauges. Somebody who opens the page gets fresh figures instead of this reading,
+    /// unless the fleet is large enough to make reading costly.
+    [[nodiscard]] const Snapshot& background_snapshot(pg::Session& session);
+
     /// After an action, whose effect the person expects to see.
     void forget() noexcept { fresh_until_ = {}; }
 

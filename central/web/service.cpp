@@ -301,7 +301,7 @@ class Service::Impl {
         share_changes();
         if (options_.gauges) {
             reader_.later([this] {
-                const Snapshot& now = pages_.snapshot(reader_.session());
+                const Snapshot& now = pages_.background_snapshot(reader_.session());
                 auto fresh = gauges_of(now.dashboard, now.findings);
                 const std::lock_guard lock(mutex_);
                 gauges_.swap(fresh);

@@ -28,6 +28,14 @@ class Monitoring(PageCase):
         wait_until(lambda: READ_AT in collector.get("/metrics").body, 60, "the page's figures")
         return dict(re.findall(r"^(tapline_.*) (\S+)$", collector.get("/metrics").body, re.M))
 
+    def test_a_visitor_does_not_get_the_reading_that_was_made_for_the_metrics(self):
+        collector = Visitor(free_port())
+        furnish(self.stage.cluster, 2)
+        site = self.serve("cache_s = 60", top=f'metrics = "127.0.0.1:{collector.port}"')
+        wait_until(lambda: READ_AT in collector.get("/metrics").body, 60, "the page's figures")
+        self.plant_flags_a_gap_and_a_wrong_clock()
+        self.assertIn("flagged", [kind for kind, _ in site.get("/").needs()])
+
     def plant_flags_a_gap_and_a_wrong_clock(self):
         tap = Sender(self.stage.central, "a")
         tap.pour(2, price_cents=1, duration_ms=3000)
