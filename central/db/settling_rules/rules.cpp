@@ -32,7 +32,7 @@ struct Section {
     bool for_operators = false;
 };
 
-constexpr std::array<Section, 41> sections{{
+constexpr std::array<Section, 42> sections{{
     {"fits", &Rules::fits},
     {"facts", &Rules::facts, 4},
     {"spellings", &Rules::spellings, 1},
@@ -74,6 +74,7 @@ constexpr std::array<Section, 41> sections{{
     {"amend visit", &Rules::amend_visit, 2, 2, true, true},
     {"tell amendment", &Rules::tell_amendment, 2, 2, true, true},
     {"undo correct", &Rules::undo_correct, 1, 1, true, true},
+    {"guest cards", &Rules::guest_cards, 1, 1, true, true},
 }};
 
 /// Splits "(a, b)" or "a, b". An empty text gives one empty name.

@@ -20,18 +20,38 @@ namespace tapline::retention {
 
 namespace {
 
-// $1 is the guest's key, here and below.
-constexpr std::string_view guest_cards_sql = R"sql(
-SELECT h.card_uid FROM tapline.card_guest_history h WHERE $1::text IN (h.old_guest_id::text, h.new_guest_id::text)
+// $1 is the guest's key, here and below. $2 are the cards that the operator names, and {} adds
+// those of the bar's tables. A card without a time counts as held until now.
+constexpr std::string_view remember_cards_sql = R"sql(
+WITH held (card_uid, held_until) AS (
+    SELECT h.card_uid::text, greatest(h.changed_at, h.visible_at) FROM tapline.card_guest_history h
+    WHERE $1::text IN (h.old_guest_id::text, h.new_guest_id::text)
+    UNION ALL
+    SELECT unnest($2::text[]), NULL
+    {}),
+remembered AS (
+    INSERT INTO tapline.erased_card AS c (card_digest, held_until)
+    SELECT tapline.card_digest(h.card_uid), max(least(h.held_until, clock_timestamp())) FROM held h WHERE h.card_uid <> '' GROUP BY 1
+    ON CONFLICT (card_digest) DO UPDATE SET held_until = greatest(c.held_until, excluded.held_until))
+SELECT h.card_uid FROM held h WHERE h.card_uid <> ''
 UNION
 SELECT k.card_uid FROM tapline.correction k WHERE k.number = 1 AND k.old_guest_id = $1::text AND k.card_uid IS NOT NULL
 )sql";
 
-constexpr std::string_view remember_cards_sql = R"sql(
-INSERT INTO tapline.erased_card AS c (card_digest, held_until)
-SELECT tapline.card_digest(h.card_uid), max(greatest(h.changed_at, h.visible_at)) FROM tapline.card_guest_history h
-WHERE $1::text IN (h.old_guest_id::text, h.new_guest_id::text) GROUP BY 1
-ON CONFLICT (card_digest) DO UPDATE SET held_until = greatest(c.held_until, excluded.held_until)
+constexpr std::string_view visit_cards_sql = R"sql(
+UNION ALL
+SELECT v.card::text, v.held_until::timestamptz FROM ({}
+) AS v (card, held_until)
+)sql";
+
+// A pour that a correction has moved to the guest was made with somebody else's card.
+constexpr std::string_view pour_cards_sql = R"sql(
+UNION ALL
+SELECT s.card::text, coalesce(p.poured_at::timestamptz, p.created_at::timestamptz) FROM ({}
+) AS s (key, id, short_id, card, tap, payer) JOIN ({}
+) AS p (key, tap, payer, keg, ml, amount, poured_at, created_at) ON p.key::text = s.key::text
+WHERE s.payer::text = $1::text AND p.payer::text = $1::text AND NOT EXISTS (
+    SELECT FROM tapline.correction k WHERE k.pour_id::text = s.key::text AND k.number = 1 AND k.old_guest_id <> $1::text)
 )sql";
 
 constexpr std::string_view remember_own_pours_sql = R"sql(
@@ -131,9 +151,32 @@ void count_rows(RowsByTable& rows, std::string_view table, const pg::Result& cha
     }
 }
 
-/// Stores what settling and `reconcile` need once the guest's records are gone.
-void keep_anonymous_remains(const pours::Store& store, const std::string& guest_id) {
-    store.session().query(remember_cards_sql, guest_id);
+/// Stores until when the guest had each card, so that its next holder doesn't pay for a late pour.
+/// Returns the normalised cards.
+std::set<std::string> remember_cards(const pours::Store& store, const EraseRequest& request) {
+    const bar::Rules& rules = store.rules();
+    store.require_allowed("guest cards");
+    std::string bar_cards;
+    if (!rules.guest_cards.empty()) {
+        bar_cards += fmt::format(visit_cards_sql, rules.guest_cards.sql);
+    }
+    if (!rules.search.empty() && !rules.pours.empty()) {
+        bar_cards += fmt::format(pour_cards_sql, rules.search.sql, rules.pours.sql);
+    }
+    pg::ArrayBuilder named;
+    for (const std::string& card : request.cards) {
+        named.text(normalised_card(card));
+    }
+    const std::string sql = fmt::format(remember_cards_sql, bar_cards);
+    std::set<std::string> cards;
+    for (const pg::Row row : store.session().query(sql, request.guest_id, named)) {
+        cards.insert(normalised_card(row.text(0)));
+    }
+    return cards;
+}
+
+/// Stores what `reconcile` needs once the guest's records are gone.
+void remember_own_pours(const pours::Store& store, const std::string& guest_id) {
     if (store.rules().pours.empty()) {
         return;
     }
@@ -178,17 +221,11 @@ EraseResult erase_guest(pg::Session& session, const EraseRequest& request) {
     }
     reconcile::WriteTransaction transaction(session);
     const pours::Store store(session);
-    std::set<std::string> cards;
-    for (const std::string& card : request.cards) {
-        cards.insert(normalised_card(card));
-    }
-    for (const pg::Row row : session.query(guest_cards_sql, guest_id)) {
-        cards.insert(normalised_card(row.text(0)));
-    }
+    std::set<std::string> cards = remember_cards(store, request);
     EraseResult result;
     result.name = pours::guest_names(session, store.rules(), {guest_id})[guest_id];
     result.rows = erase_raw_rows(store, guest_id, cards);
-    keep_anonymous_remains(store, guest_id);
+    remember_own_pours(store, guest_id);
     for (const auto& [table, sql] : erase_steps) {
         const std::string statement = fmt::format(fmt::runtime(sql), pours::erased_guest_id);
         count_rows(result.rows, table, session.query(statement, guest_id));

@@ -1,5 +1,6 @@
 #include "central/ingest/retention/erase_raw_rows.hpp"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string_view>
@@ -10,6 +11,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
+#include "central/ingest/settle/quarantine.hpp"
 #include "common/card_uid.hpp"
 #include "common/error.hpp"
 #include "common/hex.hpp"
@@ -83,12 +85,20 @@ std::vector<std::string> card_holders(
     return holders;
 }
 
+bool is_candidate(pg::Session& session, const StoredRow& row, const std::string& guest_id) {
+    return row.waiting_id && std::ranges::count(
+                                 settle::candidates_of(session, *row.waiting_id),
+                                 guest_id,
+                                 &settle::Candidate::guest_id
+                             ) > 0;
+}
+
 void erase_row(pg::Session& session, const StoredRow& row) {
     if (row.waiting_id) {
         throw Error(
             ErrorKind::refused,
             "pours_waiting",
-            fmt::format("pour {} of this guest waits in quarantine", *row.waiting_id),
+            fmt::format("pour {} waits in quarantine and may be this guest's", *row.waiting_id),
             "nothing was erased; resolve it or write it off with `tapline-central quarantine`"
         );
     }
@@ -127,7 +137,8 @@ RowsByTable erase_raw_rows(
             // A sample doesn't tell when it was poured, and losing one does no harm.
             const bool unowned = holders[i].empty() || rows[i].table == "sample";
             if (rows[i].payer == guest_id || holders[i] == guest_id ||
-                (unowned && !card.empty() && cards.contains(card))) {
+                (!card.empty() && cards.contains(card) &&
+                 (unowned || is_candidate(store.session(), rows[i], guest_id)))) {
                 erase_row(store.session(), rows[i]);
                 ++erased[rows[i].table];
                 cards.insert(card);

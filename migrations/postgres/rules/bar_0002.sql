@@ -127,3 +127,12 @@ FROM pours o LEFT JOIN LATERAL (
     WHERE w.guest_id = o.guest_id AND greatest(w.opened_at - i.at, i.at - w.closed_at) <= interval '1 hour'
     ORDER BY greatest(w.opened_at - i.at, i.at - w.closed_at) LIMIT 1) v ON true
 WHERE o.pour_id = $1 AND p.pour_id = o.pour_id
+
+-- tapline: guest cards
+-- for `erase`: $1 guest_id as text -> each card of the guest's visits, and until when the guest had it or NULL. Only a
+-- visit's pours still name a card that it has lost.
+-- Uses: visits SELECT (visit_id, guest_id, card_uid, closed_at)
+-- Uses: pours SELECT (card_uid, visit_id)
+SELECT v.card_uid, v.closed_at FROM visits v WHERE v.guest_id::text = $1::text
+UNION
+SELECT p.card_uid, v.closed_at FROM visits v JOIN pours p ON p.visit_id = v.visit_id WHERE v.guest_id::text = $1::text
