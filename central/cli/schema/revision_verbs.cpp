@@ -1,6 +1,8 @@
 // upgrade, downgrade, stamp, ensure-version: Alembic's words, on both lineages.
+#include <algorithm>
 #include <iostream>
 #include <memory>
+#include <string_view>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
@@ -25,6 +27,28 @@ namespace {
 
 using revision::Direction;
 using revision::LineageSet;
+
+// The roles that `grants` has set up are recognised by what they may write.
+constexpr std::string_view outdated_roles_sql = R"sql(
+SELECT r.rolname, CASE WHEN has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT') THEN 'gateway' ELSE 'page' END
+FROM pg_roles r
+WHERE r.rolname !~ '^pg_' AND NOT has_table_privilege(r.oid, to_regclass('tapline.correction'), 'SELECT')
+AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
+    OR has_any_column_privilege(r.oid, to_regclass('tapline.page_event'), 'INSERT'))
+ORDER BY 1
+)sql";
+
+void warn_of_outdated_roles(const Context& context) {
+    pg::Session session(context.connect_options());
+    for (const pg::Row role : session.run(outdated_roles_sql)) {
+        std::cerr << fmt::format(
+            "warning: the role {0} can't use the new tables until you run "
+            "`tapline-central grants --{1}-role {0}`\n",
+            role.text(0),
+            role.text(1)
+        );
+    }
+}
 
 /// --current says where a database would be; it must not steer what runs on a real one.
 void check_current(const RevisionOptions& options) {
@@ -82,6 +106,12 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     }
     const revision::RunReport report = migration::migrate(scope, set, request, run, std::cerr);
     print(context, report_json(report), report_text(set, report));
+    if (direction == Direction::upgrade &&
+        std::ranges::count(
+            report.steps, std::string_view("t0014_periods"), &revision::StepDone::id
+        ) > 0) {
+        warn_of_outdated_roles(context);
+    }
 }
 
 void add_migrate_verb(Command& app, Context& context, Direction direction) {

@@ -260,10 +260,14 @@ const Rules* adapt_to_database(pg::Session& session, const Rules& general, const
         rules.price_is_rounded = answer[0].boolean(0);
     }
     rules.has_charge_records = has_charge_records(session);
+    rules.charge_records_denied =
+        !rules.has_charge_records &&
+        session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0);
     std::string variant = fmt::format(
-        "{};{};{};{};{};{}",
+        "{};{};{};{};{};{};{}",
         rules.price_is_rounded,
         rules.has_charge_records,
+        rules.charge_records_denied,
         rules.has_price_history,
         joined(rules.unfilled_columns),
         joined(rules.denied_sections),
@@ -282,6 +286,13 @@ const Rules* adapt_to_database(pg::Session& session, const Rules& general, const
 }
 
 void warn_of_limits(const Rules& rules) {
+    if (rules.charge_records_denied) {
+        spdlog::warn(
+            "settle: this role lacks privileges on the tables of corrections and gaps, so a pour "
+            "that is resent after a restore may be charged differently; as the database's owner, "
+            "run `tapline-central grants --gateway-role ROLE`, or --page-role for the page's role"
+        );
+    }
     if (!rules.denied_sections.empty()) {
         spdlog::warn(
             "settle: this role lacks privileges for the sections {} of the settling rules, so they "

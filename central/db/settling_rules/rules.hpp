@@ -103,6 +103,7 @@ struct Rules {
     std::vector<Right> operator_rights;  ///< what the page's role needs in addition to `rights`
     bool has_price_history = true;       ///< false before t0008
     bool has_charge_records = false;     ///< see has_charge_records() in choose.hpp
+    bool charge_records_denied = false;  ///< they are off only for lack of privileges
 };
 
 /// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.
