@@ -42,7 +42,7 @@ constexpr std::array<FlagInfo, 14> known_flags{{
     {settle::flag_resent, "resent", "it was sent again after the database had lost it"},
     {settle::flag_history_lost,
      "history_lost",
-     "a restore may have lost changes of its card, keg or price"},
+     "a restore may have lost changes of its card, keg or price, or a decision on it"},
 }};
 
 constexpr std::string_view count_unseen_sql = R"sql(

@@ -59,6 +59,14 @@ LEFT JOIN LATERAL jsonb_to_record(q.first_charge)
 WHERE q.journal_id = $1::uuid AND q.row_hash = $2::bytea AND q.resend_flags IS NOT NULL
 )sql"};
 
+// Whether the row waited during a gap, which may have lost a decision on it. A row with a first
+// charge may itself have revealed the gap, and is then dated just before its end.
+constexpr pg::Statement find_wait_during_gap{"resend_waited", R"sql(
+SELECT EXISTS (SELECT FROM tapline.quarantine q, tapline.gap g
+    WHERE q.journal_id = $1::uuid AND q.row_hash = $2::bytea AND g.cause IN ('restore', 'device')
+    AND q.created_at <= CASE WHEN q.first_charge IS NULL THEN g.lost_until ELSE g.lost_from END)
+)sql"};
+
 std::string first_charge_json(const FirstCharge& first) {
     return json_text(nlohmann::json{
         {"guest_id", first.guest_id},
@@ -223,6 +231,10 @@ void recall_resend(
         prescribe_first_charge(row, resend.first, operator_decided, parts);
     } else {
         flags |= may_fall_within(*row.time, periods) ? flag_history_lost : 0;
+    }
+    if (!periods.empty() && !operator_decided &&
+        session.exec(find_wait_during_gap, *row.journal_id, bytea_of(*row.hash))[0].boolean(0)) {
+        flags |= flag_history_lost;
     }
     // An operator who resolves a pour sees its charge, so no flag needs to point it out.
     row.extra_flags |= operator_decided ? flags & flag_resent : flags;
