@@ -172,8 +172,11 @@ class Retention(BooksCase):
         (number, code), = self.waiting()
         self.run_central("quarantine", "resolve", number, "--reason", "x")
         self.assertEqual((code, self.paid(0), self.paid(1)), ("history_missing", 0, 0))
-        self.central("quarantine", "resolve", number, "--guest", self.guests[0], "--keg", self.bar.taps[1],
-                     "--reason", "see archive")
+        resolve = ("quarantine", "resolve", number, "--guest", self.guests[0], "--keg", self.bar.taps[1],
+                   "--reason", "see archive")
+        self.assertIn("the price per litre of that time", self.run_central(*resolve).stdout)
+        self.assertEqual(self.paid(0), 0)
+        self.central(*resolve, "--price", 450)
         self.assertEqual((self.paid(0), self.paid(1)), (4500, 0))
         self.central("reconcile")
 

@@ -38,7 +38,7 @@ constexpr std::pair<std::string_view, std::string_view> advice_by_code[] = {
     {"tap_without_keg", "use `resolve` with --keg or --price"},
     {"tap_", "name the tap with `resolve --tap N`"},
     {"unknown_tap", "add the tap and `retry`, or use `resolve --tap N`"},
-    {"history_missing", "use `resolve` with --guest, --keg and, if it has changed, --price"},
+    {"history_missing", "use `resolve` with --guest, --keg and the --price of that time"},
     {"closed_period", "`write-off` the pour if it was paid; otherwise `resolve` it"},
 };
 

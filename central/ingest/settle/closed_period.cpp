@@ -58,12 +58,14 @@ std::optional<Rejection> check_retention(
     const auto& pour = std::get<CleanPour>(*row.pour);
     const bool guess = options.guess_uncertain;
     const bool has_guest = !row.given.guest_id.empty();
-    if ((!has_guest || row.given.keg_id.empty()) &&
+    const bool has_price = row.given.price_cents_per_liter || row.given.amount_cents ||
+                           (options.price_from_journal && pour.price_cents);
+    if ((!has_guest || row.given.keg_id.empty() || !has_price) &&
         may_precede(time, limits.archived_through_us, guess)) {
         return Rejection{
             std::string(history_missing_code),
             "the history of cards, kegs and prices at the pour's time has been archived; name its "
-            "guest and its keg"};
+            "guest, its keg and the price per litre of that time"};
     }
     if (!has_guest && may_precede(time, limits.erased_through_us, guess)) {
         const pg::Result erased = session.exec(find_card_erasure, pour.card_uid);

@@ -199,8 +199,9 @@ std::vector<Candidate> candidates_of(
     const PourTime time = time_for(*item, pour);
     SettleRow row = settle_row_of(*item, pour, time);
     apply_override(session, row, instead, options);
-    if (item->code == history_missing_code && row.given.guest_id.empty()) {
-        return {};  // what is left of the history may name the wrong guest
+    if (item->code == history_missing_code &&
+        (row.given.guest_id.empty() || !row.given.price_cents_per_liter)) {
+        return {};  // what is left of the history may name the wrong guest or price
     }
     return find_candidates(session, row, options);
 }
