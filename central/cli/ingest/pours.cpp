@@ -6,12 +6,11 @@
 #include <string>
 #include <vector>
 
-#include <unistd.h>
-
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/ingest/pours_output.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/pours/input.hpp"
@@ -143,21 +142,6 @@ void show_settled_pour(const Context& context, const PourShowOptions& options) {
     );
 }
 
-void confirm_pour_correction() {
-    std::cout << "Apply this correction? [y/N] " << std::flush;
-    std::string answer;
-    std::getline(std::cin, answer);
-    answer = lower_case(trimmed(answer));
-    if (answer != "y" && answer != "yes") {
-        throw Error(
-            ErrorKind::refused,
-            "not_confirmed",
-            "the correction was not confirmed",
-            "nothing was done"
-        );
-    }
-}
-
 void correct_settled_pour(const Context& context, const PourCorrectionOptions& options) {
     pours::CorrectionRequest request = options.request;
     request.amount_cents = parse_amount_option(options.amount);
@@ -173,9 +157,9 @@ void correct_settled_pour(const Context& context, const PourCorrectionOptions& o
         effect.token
     );
     if (effect.changed && !options.dry_run) {
-        const bool at_terminal = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
-        if (at_terminal && !context.json && !options.yes && !trimmed(request.reason).empty()) {
-            confirm_pour_correction();
+        if (runs_at_terminal() && !context.json && !options.yes &&
+            !trimmed(request.reason).empty()) {
+            require_yes("Apply this correction?", "the correction");
         }
         request.token = effect.token;
         effect = pours::apply_correction(store, request);

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/retention/archive.hpp"
@@ -37,17 +38,26 @@ struct PeriodOptions {
     std::string before;
     std::string reason;
     std::string output;
+    bool dry_run = false;
+    bool yes = false;
     retention::ArchiveRequest archive;
 };
 
-std::string closed_period_text(const retention::Period& period) {
+std::string period_totals_text(const retention::Period& period) {
     return fmt::format(
-        "period {} ends at {}: {}, {} ml, {}\n  closed by {} at {}: {}\n{}",
+        "period {} ends at {}: {}, {} ml, {}\n",
         period.id,
         period.ends_at,
         counted(period.receipts, "receipt"),
         period.volume_ml,
-        settle::money_text(period.amount_cents),
+        settle::money_text(period.amount_cents)
+    );
+}
+
+std::string closed_period_text(const retention::Period& period) {
+    return fmt::format(
+        "{}  closed by {} at {}: {}\n{}",
+        period_totals_text(period),
         printable(period.who),
         period.closed_at,
         printable(period.reason),
@@ -63,14 +73,35 @@ std::string rows_by_table_text(const retention::RowsByTable& rows) {
     return text;
 }
 
-retention::Closing close_as_asked(pg::Session& session, const PeriodOptions& options) {
+retention::Closing close_as_asked(
+    const Context& context, pg::Session& session, const PeriodOptions& options
+) {
     const std::int64_t ends_us = pours::parse_time_us(session, options.before);
-    return retention::close_period(session, ends_us, {revision::who(), options.reason});
+    const reconcile::Justification justification{revision::who(), options.reason};
+    if (runs_at_terminal() && !context.json && !options.yes && !options.dry_run) {
+        justification.validate();
+        const auto preview = retention::close_period(session, ends_us, justification, true);
+        if (preview.changed) {
+            std::cout << period_totals_text(preview.period);
+            require_yes("Its pours can never be corrected again. Close it?", "the close");
+        }
+    }
+    return retention::close_period(session, ends_us, justification, options.dry_run);
 }
 
 void run_period_close(const Context& context, const PeriodOptions& options) {
     pg::Session session(context.connect_options());
-    const retention::Closing closing = close_as_asked(session, options);
+    const retention::Closing closing = close_as_asked(context, session, options);
+    if (options.dry_run) {
+        print(
+            context,
+            {{"period", closing.period}, {"changed", false}, {"would_change", closing.changed}},
+            period_totals_text(closing.period) + (closing.changed
+                                                      ? "It can be closed. Nothing was changed.\n"
+                                                      : "It is closed already.\n")
+        );
+        return;
+    }
     print(
         context,
         closing,
@@ -91,19 +122,23 @@ void run_period_list(const Context& context) {
 }
 
 void run_archive(const Context& context, const PeriodOptions& options) {
-    if (options.before.empty() && !options.reason.empty()) {
+    if (options.before.empty() && (!options.reason.empty() || options.dry_run)) {
         throw Error(
             ErrorKind::usage,
             "usage",
-            "--reason requires --before",
+            "--reason and --dry-run require --before",
             "see `tapline-central archive --help`"
         );
     }
+    if (options.dry_run) {
+        run_period_close(context, options);
+        return;
+    }
     pg::Session session(context.connect_options());
     if (!options.before.empty()) {
+        const retention::Closing closing = close_as_asked(context, session, options);
         // The period stays closed even if archiving fails, so this is printed at once.
-        (context.json ? std::cerr : std::cout)
-            << closed_period_text(close_as_asked(session, options).period) << std::flush;
+        (context.json ? std::cerr : std::cout) << closed_period_text(closing.period) << std::flush;
     }
     retention::ArchiveRequest request = options.archive;
     request.file = options.output;
@@ -146,6 +181,11 @@ void run_erase(const Context& context, retention::EraseRequest request) {
     );
 }
 
+void add_closing_flags(Command& command, PeriodOptions& options) {
+    command.add_flag("--dry-run", options.dry_run, "only check and show the period to be closed");
+    command.add_flag("--yes", options.yes, "don't ask at the terminal");
+}
+
 void add_period_commands(Command& app, Context& context) {
     const auto options = std::make_shared<PeriodOptions>();
     Command* family =
@@ -159,9 +199,9 @@ void add_period_commands(Command& app, Context& context) {
         )
         ->type_name("TIME")
         ->required();
-    close->add_option("--reason", options->reason, "recorded with your name")
-        ->type_name("WHY")
-        ->required();
+    close->add_option("--reason", options->reason, "required except with --dry-run")
+        ->type_name("WHY");
+    add_closing_flags(*close, *options);
     close->footer(
         "Example:\n  tapline-central period close --before '2026-01-01 06:00+01' --reason 'year "
         "end'"
@@ -190,6 +230,7 @@ void add_archive_command(Command& app, Context& context) {
     archive->add_option("--batch", options->archive.batch_rows, "rows per transaction (5000)")
         ->in_range(std::int64_t{1}, retention::max_batch_rows)
         ->type_name("N");
+    add_closing_flags(*archive, *options);
     archive->footer(
         "Example:\n  tapline-central archive --output /mnt/archive/2025.jsonl\n"
         "After an interruption, run the same command again."

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/reconcile/journals.hpp"
 #include "central/ingest/reconcile/read_accounts.hpp"
@@ -47,6 +48,14 @@ WHERE l.locktype = 'virtualxid' AND l.mode = 'ExclusiveLock' AND l.pid <> pg_bac
 AND a.datname = current_database() AND a.usesysid IS NOT NULL
 AND coalesce(a.xact_start, now() - interval '1 day') <= $1::timestamptz
 AND ($2::text[] IS NULL OR l.virtualxid = ANY ($2::text[]))
+)sql";
+
+constexpr std::string_view unseen_gap_sql = R"sql(
+SELECT min(g.gap_id) FROM tapline.gap g WHERE g.cause IN ('restore', 'device') AND g.seen_at IS NULL AND g.lost_from <= $1::timestamptz
+)sql";
+
+constexpr std::string_view doubtful_pours_sql = R"sql(
+SELECT count(*) FROM tapline.receipt r WHERE {} AND r.settled_at <= $1::timestamptz AND ({}) & $2::int <> 0
 )sql";
 
 constexpr std::string_view insert_period_sql = R"sql(
@@ -99,6 +108,34 @@ void wait_for_older_transactions(pg::Session& session, const std::string& ends_a
         }
         std::this_thread::sleep_for(transaction_poll_pause);
         open = session.query(older_transactions_sql, ends_at, open[0].text(0));
+    }
+}
+
+/// A charge that may be wrong could no longer be corrected after the close.
+void require_reviewed(pg::Session& session, const std::string& ends_at) {
+    if (const auto gap = session.query(unseen_gap_sql, ends_at)[0].optional_integer(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "unseen_gap",
+            fmt::format("the period can't be closed: gap {} isn't marked as seen", *gap),
+            fmt::format("enter the lost data, then run `tapline-central pours seen --gap {}`", *gap)
+        );
+    }
+    const std::string sql =
+        fmt::format(doubtful_pours_sql, pours::recently_flagged_sql(), pours::unseen_flags_sql());
+    const settle::Flags doubts = settle::flag_history_lost | settle::flag_assignment_uncertain;
+    if (const std::int64_t count = session.query(sql, ends_at, doubts)[0].integer(0); count > 0) {
+        throw Error(
+            ErrorKind::refused,
+            "unseen_flags",
+            fmt::format(
+                "the period can't be closed: it has {} with the unseen flag history_lost or "
+                "assignment_uncertain",
+                counted(count, "pour")
+            ),
+            "run `tapline-central pours list --unseen`, and correct each one or mark it with "
+            "`pours seen`"
+        );
     }
 }
 
@@ -178,9 +215,14 @@ std::vector<Period> list_periods(pg::Session& session) {
 }
 
 Closing close_period(
-    pg::Session& session, std::int64_t ends_us, const reconcile::Justification& justification
+    pg::Session& session,
+    std::int64_t ends_us,
+    const reconcile::Justification& justification,
+    bool dry_run
 ) {
-    justification.validate();
+    if (!dry_run) {
+        justification.validate();
+    }
     const std::string ends_at = past_time(session, ends_us);
     wait_for_older_transactions(session, ends_at);
     reconcile::WriteTransaction transaction(session);
@@ -196,6 +238,7 @@ Closing close_period(
             "a new period must end later; see `tapline-central period list`"
         );
     }
+    require_reviewed(session, ends_at);
     const std::vector<Account> accounts = require_reconciled(open);
     const std::int64_t period_id =
         session.query(insert_period_sql, ends_at, justification.who, justification.reason)[0]
@@ -205,6 +248,9 @@ Closing close_period(
     carry_forward(closed, period_id, Subject::guest, accounts);
     carry_forward(closed, period_id, Subject::keg, accounts);
     Closing closing{list_periods(session).back(), true};
+    if (dry_run) {
+        return closing;
+    }
     test_stop_at("period.commit");
     transaction.commit();
     test_stop_at("period.committed");

@@ -34,10 +34,13 @@ struct Closing {
 };
 
 /// `ends_us` is in microseconds since 1970 UTC. Throws Error{usage, "future_period"},
-/// Error{refused, "period_closed" | "open_transaction" | "not_reconciled"}, and as Justification,
-/// WriteTransaction and Books.
+/// Error{refused, "period_closed" | "open_transaction" | "unseen_gap" | "unseen_flags" |
+/// "not_reconciled"}, and as Justification, WriteTransaction and Books.
 Closing close_period(
-    pg::Session& session, std::int64_t ends_us, const reconcile::Justification& justification
+    pg::Session& session,
+    std::int64_t ends_us,
+    const reconcile::Justification& justification,
+    bool dry_run
 );
 
 }  // namespace tapline::retention
