@@ -137,6 +137,9 @@ class BooksProperty(BooksCase):
             charge.keg = self.dice.choice(list(self.bar.kegs))
         if "--volume" in options:
             charge.volume_ml = self.dice.randint(1, 999)
+        has_set_amount = old.cents != (old.volume_ml * self.bar.kegs[old.keg] + 500) // 1000
+        if has_set_amount and "--amount" not in options and options != ["--guest"]:
+            options.append("--amount")
         if "--amount" in options:
             charge.cents = self.dice.randint(0, 9999)
         elif (charge.keg, charge.volume_ml) != (old.keg, old.volume_ml):

@@ -224,6 +224,23 @@ void require_price_history(
     }
 }
 
+/// Computing the amount anew would undo an earlier correction that had set it.
+void require_computed_amount(const SettledPour& pour) {
+    const ChargeValues& paid = pour.charge;
+    if (pour.corrections > 0 &&
+        paid.amount_cents != settle::amount_cents(paid.volume_ml, pour.price_cents_per_liter)) {
+        throw Error(
+            ErrorKind::usage,
+            "amount_required",
+            fmt::format(
+                "the corrected amount of {} doesn't follow from the pour's volume and price",
+                settle::money_text(paid.amount_cents)
+            ),
+            "nothing was done; add --amount to say what the guest pays"
+        );
+    }
+}
+
 /// Sets `after`, the price and `changed`.
 void compute_target(const Store& store, const CorrectionRequest& request, Effect& effect) {
     const SettledPour& pour = effect.pour;
@@ -257,6 +274,7 @@ void compute_target(const Store& store, const CorrectionRequest& request, Effect
     } else if (request.amount_cents) {
         after.amount_cents = *request.amount_cents;
     } else if (after.volume_ml != paid.volume_ml || price != paid_price) {
+        require_computed_amount(pour);
         after.amount_cents = settle::amount_cents(after.volume_ml, price);
     }
     effect.changed = after != paid;
