@@ -27,16 +27,15 @@ std::optional<std::int64_t> known_time(const PourTime& time) noexcept {
 }
 
 /// A tap that isn't told a price records 150 cents per 100 ml, truncated in floating point.
+/// Every release does so, whether or not it records a duration.
 bool has_default_price(const CleanPour& pour) {
     const std::int64_t cents = pour.volume_ml * 150 / 100;
     return pour.price_cents == cents || pour.price_cents == cents - 1;
 }
 
 bool price_differs(const CleanPour& pour, const Facts& facts, const Charge& charge) {
-    // Taps that record no duration are never told a price.
-    const bool is_placeholder = !pour.duration_ms && has_default_price(pour);
-    return pour.price_cents && *pour.price_cents != charge.amount_cents && !is_placeholder &&
-           !tap_amount_fits(pour, charge.price_cents_per_liter) &&
+    return pour.price_cents && *pour.price_cents != charge.amount_cents &&
+           !has_default_price(pour) && !tap_amount_fits(pour, charge.price_cents_per_liter) &&
            !(facts.unrounded_price && tap_amount_fits(pour, *facts.unrounded_price));
 }
 
@@ -150,6 +149,7 @@ bool tap_amount_fits(const CleanPour& pour, std::int64_t price_cents_per_liter) 
 }
 
 bool tap_knew_price(const CleanPour& pour) {
+    // Releases that record no duration always use their own setting, which may not be the default.
     return pour.price_cents && pour.duration_ms && !has_default_price(pour);
 }
 

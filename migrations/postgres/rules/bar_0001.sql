@@ -14,9 +14,11 @@
 
 -- tapline: facts
 -- $1 client_tx_id, $2 card_uid, $3 tap_id, $4 the pour's time or NULL for today's holder and keg
+-- If the card was returned after the pour, today's status doesn't apply, unless it is lost.
 SELECT i.ord,
     p.pour_id, p.card_uid, p.tap_id, p.volume_ml,
-    c.card_uid, c.status, g.guest_id, g.is_active, (g.balance * 100)::bigint,
+    c.card_uid, CASE WHEN ch.old_guest_id IS NOT NULL AND c.status <> 'lost' THEN 'active' ELSE c.status END,
+    g.guest_id, g.is_active, (g.balance * 100)::bigint,
     t.status, k.keg_id, k.status, k.current_volume_ml,
     (CASE WHEN ph.change_id IS NULL THEN b.sell_price_per_liter ELSE ph.old_price_per_liter END * 100)::bigint, NULL::text
 FROM unnest($1::text[], $2::text[], $3::int[], $4::timestamptz[])

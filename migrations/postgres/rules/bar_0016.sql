@@ -11,7 +11,7 @@
 -- at the pour's time, the one that closed first had the card: the other one got it afterwards.
 SELECT i.ord,
     p.pour_id, p.card_uid, p.tap_id, p.volume_ml,
-    c.card_uid, CASE WHEN v.visit_id IS NOT NULL AND c.status <> 'lost' THEN 'active' ELSE c.status END,
+    c.card_uid, CASE WHEN (v.visit_id IS NOT NULL OR ch.old_guest_id IS NOT NULL) AND c.status <> 'lost' THEN 'active' ELSE c.status END,
     g.guest_id, g.is_active, (g.balance * 100)::bigint,
     CASE t.status WHEN 'processing_sync' THEN 'active' ELSE t.status END, k.keg_id, k.status, k.current_volume_ml,
     (CASE WHEN ph.change_id IS NULL THEN b.sell_price_per_liter ELSE ph.old_price_per_liter END * 100)::bigint, v.visit_id

@@ -100,7 +100,7 @@ TEST_CASE("a differing price counts from 2026-02-28 on") {
     CHECK(flags_at(pour, mar_01_us) == 0);
 }
 
-TEST_CASE("The tap's rounding and an early tap's default price are no price difference") {
+TEST_CASE("The tap's rounding and its default price are no price difference") {
     auto pour = clean();
     pour.price_cents = 1'000;
     CHECK(flags_at(pour, nov_20_us) == 0);
@@ -110,7 +110,7 @@ TEST_CASE("The tap's rounding and an early tap's default price are no price diff
     pour.duration_ms.reset();
     CHECK(flags_at(pour, nov_20_us) == 0);
     pour.duration_ms = 4'000;
-    CHECK(flags_at(pour, nov_20_us) == flag_price_differs);
+    CHECK(flags_at(pour, nov_20_us) == 0);
 }
 
 TEST_CASE("the sums of one transaction count for overdraft and dryness") {
