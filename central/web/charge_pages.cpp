@@ -101,10 +101,20 @@ Page read_search_page(const View& view, pg::Session& session) {
         }
         result.found = pours::search(store, result.filter);
     } catch (const Error& error) {
-        if (error.kind() != ErrorKind::usage) {
+        if (error.code() == "missing_grants" || error.code() == "rules_lack_section") {
+            const bool by_name = !result.labels.shows_names && !result.filter.guest.empty() &&
+                                 !store.rules().search.empty();
+            result.input_error = Error(
+                ErrorKind::usage,
+                by_name ? "names_hidden" : "search_unavailable",
+                error.what(),
+                error.hint()
+            );
+        } else if (error.kind() == ErrorKind::usage) {
+            result.input_error = error;
+        } else {
             throw;
         }
-        result.input_error = error;
     }
     std::vector times{result.filter.from_us, result.filter.until_us};
     for (const pours::SettledPour& pour : result.found.pours) {

@@ -53,7 +53,7 @@ class Charges(PageCase):
             page = search(site, **fields)
             self.assertEqual((page.status, [int(row["Volume, ml"]) for row in page.rows()]), (200, volumes), fields)
         for name, code in (("day", "bad_day"), ("start", "bad_time"), ("amount", "bad_amount"), ("tap", "bad_number"),
-                           ("flag", "unknown_flag"), ("after", "bad_page")):
+                           ("flag", "unknown_flag"), ("after", "bad_page"), ("guest", "names_hidden")):
             page = search(site, card=CARD, **{name: NASTY})
             self.assertEqual((page.refusal, page.form("/pours")["card"]), ((400, code), CARD))
             self.assertIsNone(page.tree.find(".//script"))
