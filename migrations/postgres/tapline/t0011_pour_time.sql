@@ -35,6 +35,7 @@ BEGIN
     RETURN NULL;
 END
 $body$;
+REVOKE ALL ON FUNCTION tapline.record_visibility() FROM PUBLIC;
 
 -- These run at COMMIT. On the bar's own tables they would make UPDATE followed by ALTER TABLE fail.
 -- An entry that has both times, or is older than its transaction, is a copy and stays as it is.

@@ -198,6 +198,7 @@ BEGIN
     RETURN NEW;
 END
 $body$;
+REVOKE ALL ON FUNCTION tapline.omit_erased_guest() FROM PUBLIC;
 
 CREATE TRIGGER omit_erased_guest BEFORE INSERT ON tapline.card_guest_history
     FOR EACH ROW EXECUTE FUNCTION tapline.omit_erased_guest();
