@@ -191,6 +191,16 @@ class NoByteFree(CardTest):
             wait_until(lambda: self.card.free() == 0, 10, lambda: f"{self.card.free()} bytes were given away")
             self.assertTrue(self.stage.compare()["ok"])
 
+    def test_no_charge_evidence_is_stored_below_16_mib_free(self):
+        with self.card_of(32 << 20):
+            for free_mib in (24, 15):
+                self.card.fill(leave=free_mib << 20)
+                self.assertFalse(self.ends_full(count=5))
+                self.stage.wait_quiet(60)
+            with contextlib.closing(sqlite3.connect(self.journal)) as reader:
+                stored = reader.execute("SELECT max(seq) FROM _tapline_pour WHERE length(charge) > 0").fetchone()
+            self.assertEqual((stored, self.stage.settled()), ((5,), 10))
+
     def test_a_long_wal_gives_room_to_the_reserve_and_none_to_others(self):
         with self.card_of(64 << 20):
             self.pour_on(20)

@@ -11,6 +11,7 @@ import unittest
 
 from lab import Cluster, run_command, work_directory
 from lab.chain import CARD, Sender
+from lab.existing_bar import TO_0016
 from lab.programs import ROOT, Central, clean_environment, program
 
 BAR = f"""
@@ -27,6 +28,14 @@ INSERT INTO barrels (beer, left_ml) VALUES ('Pils', 50000);
 INSERT INTO dispensers VALUES (1, 1, 8);
 INSERT INTO prepaid_cards VALUES ('{CARD}', 100), ('0BADCAFE', 100);
 """
+TWO_VISITS = f"""
+INSERT INTO cards (card_uid, status) VALUES ('0BADCAFE', 'assigned_to_visit');
+INSERT INTO visits (visit_id, guest_id, card_uid, status, opened_at, closed_at) VALUES
+    (gen_random_uuid(), md5('Ada')::uuid, '{CARD}', 'closed', now() - interval '3 hours', now() - interval '2 hours'),
+    (gen_random_uuid(), md5('Bob')::uuid, '{CARD}', 'active', now() - interval '1 hour', NULL),
+    (gen_random_uuid(), md5('Bob')::uuid, '0BADCAFE', 'active', now() - interval '1 hour', NULL);
+"""
+FLAGS = "SELECT tapline.flag_names(flags) FROM tapline.receipt ORDER BY seq"
 BALANCES = "SELECT array_agg(balance ORDER BY last_name) FROM guests"
 
 
@@ -103,6 +112,81 @@ class Pours(unittest.TestCase):
         self.assertRegex(self.central("pours seen --all", role="page"), r"Marked 1 pour as seen.\nGap 1")
         self.assertIn("All flags and gaps have been seen", self.central("pours seen --gap 1"))
         self.central("reconcile")
+
+    def open_bar(self, more=""):
+        """The guests have money, and nothing has a history yet."""
+        self.central("upgrade")
+        self.cluster.rows(BAR.replace("'x', 0,", "'x', 100,") + more + "; DELETE FROM tapline.card_guest_history")
+        return self.tap()
+
+    def test_an_erasure_knows_the_cards_of_visits_and_waits_for_doubtful_pours(self):
+        tap = self.open_bar(TO_0016 + TWO_VISITS + "UPDATE cards SET guest_id = NULL")
+        ada, bob = self.cluster.one("SELECT array_agg(guest_id::text ORDER BY last_name) FROM guests")
+        tap.pour()
+        for guest in (ada, bob):
+            self.assertEqual(self.error(f"erase --guest {guest} --reason x", 3), "pours_waiting")
+        self.central(f"quarantine resolve 1 --guest {bob} --reason x")
+        self.central(f"erase --guest {ada} --card 0bad-cafe --reason had/{CARD}")
+        self.assertEqual(self.cluster.one("SELECT reason FROM tapline.erasure"), "had/[erased]")
+        self.cluster.rows("DELETE FROM visits WHERE guest_id = %s; DELETE FROM guests WHERE guest_id = %s", (ada, ada))
+        tap.pour()
+        tap.pour(card_uid="0BADCAFE")
+        tap.pour(at=self.cluster.one("SELECT now() - interval '30 minutes'"))
+        self.assertEqual(self.cluster.rows("SELECT seq, code FROM tapline.quarantine ORDER BY seq"),
+                         [(2, "history_missing"), (3, "history_missing")])
+        self.assertEqual(self.cluster.one(BALANCES), [96])
+
+    def test_a_pour_that_waited_during_a_gap_is_flagged_and_reviewed_before_a_close(self):
+        tap = self.open_bar()
+        tap.pour(card_uid="0BADCAFE", at=self.cluster.one("SELECT now() - interval '1 hour'"))
+        self.cluster.rows("INSERT INTO tapline.gap (lost_from) VALUES (now());"
+                          "INSERT INTO cards (card_uid, guest_id, status)"
+                          " VALUES ('0BADCAFE', md5('Bob')::uuid, 'active')")
+        self.central("quarantine retry --all")
+        self.assertEqual(self.cluster.one(FLAGS), ["history_lost"])
+
+        end = f"--before {self.cluster.one('SELECT now()').isoformat()}"
+        commands = [f"period close {end}", f"archive {end} --output {self.directory}/archive.jsonl"]
+        for code, mark in (("unseen_gap", "--gap 1"), ("unseen_flags", "--all")):
+            self.assertEqual([self.error(f"{command} --reason x", 3) for command in commands], [code] * 2)
+            self.central(f"pours seen {mark}")
+        for command in commands:
+            self.assertEqual(self.central(f"{command} --dry-run --json")["period"]["receipts"], 1)
+            self.assertEqual(self.at_terminal(f"{command} --reason x", b"\n"), 3)
+        self.assertEqual(self.central("period list --json")["periods"], [])
+        self.assertEqual(self.at_terminal(f"{commands[0]} --reason x --yes", b"\n"), 0)
+        self.assertEqual(len(self.central("period list --json")["periods"]), 1)
+
+    def test_a_returned_card_and_a_default_price_set_no_flag_and_a_free_pour_stays_free(self):
+        tap = self.open_bar()
+        earlier = self.cluster.one("SELECT now() - interval '1 hour'")
+        for status in ("inactive", "lost"):
+            self.cluster.rows("UPDATE cards SET guest_id = NULL, status = %s", (status,))
+            tap.pour(at=earlier, price_cents=375, duration_ms=3000)
+        self.assertEqual(self.cluster.rows(FLAGS), [([],), (["inactive_card"],)])
+
+        self.central("pours amend pi-1 --amount 0 --reason x")
+        self.assertEqual(self.error("pours amend pi-1 --volume 100 --reason x", 2), "amount_required")
+        self.central("pours amend pi-1 --volume 100 --amount 0 --reason x")
+        self.assertEqual(self.cluster.one(BALANCES), [98, 100])
+
+    def test_roles_with_outdated_grants_are_named(self):
+        self.central("upgrade t0010_triggers")
+        self.cluster.rows("CREATE ROLE gateway LOGIN; CREATE ROLE page LOGIN")
+        grants = ["grants --gateway-role gateway", "grants --page-role page"]
+        for command in grants:
+            self.central(command)
+        self.assertNotIn("grants", self.central("serve --check", role="gateway"))
+        self.assertEqual(re.findall(r"`tapline-central (grants.*)`", self.central("upgrade")), grants)
+        self.assertIn("grants --gateway-role", self.central("serve --check", role="gateway"))
+        self.central(grants[0])
+        self.assertNotIn("grants", self.central("serve --check", role="gateway"))
+
+        # The triggers also run for a role that may not call their functions.
+        self.cluster.rows(BAR + "GRANT UPDATE ON cards TO page; SET ROLE page; UPDATE cards SET guest_id = NULL")
+        self.assertEqual(self.cluster.one("SELECT count(visible_at) FROM tapline.card_guest_history"), 1)
+        for function in ("tapline.record_visibility()", "tapline.omit_erased_guest()"):
+            self.assertFalse(self.cluster.one("SELECT has_function_privilege('page', %s, 'EXECUTE')", (function,)))
 
     def add_rules(self, rules, code=0):
         path = os.path.join(self.directory, "rules.sql")
