@@ -133,14 +133,17 @@ inline constexpr pg::Statement insert_receipts{
     "amount,"
     " price, flags, time_quality, recorded_at, corrected_at)"};
 
-// The same from t0011 onwards, with $16 earliest_at, $17 latest_at and $18 basis.
+// The same from t0011 onwards, with $16 earliest_at, $17 latest_at and $18 basis. In FROM, unnest
+// would first copy each array into a tuple store.
 inline constexpr pg::Statement insert_receipts_with_interval{"settle_receipts_interval", R"sql(
 INSERT INTO tapline.receipt (pour_id, journal_id, epoch, seq, revision, row_hash, guest_id, keg_id, volume_ml, amount,
     price_per_liter, flags, time_quality, recorded_at, corrected_at, earliest_at, latest_at, basis)
-SELECT * FROM unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id]), $2::uuid[], $3::bigint[], $4::bigint[],
-    $5::text[], $6::bytea[], coalesce($7, ARRAY[(NULL::tapline.receipt).guest_id]),
-    coalesce($8, ARRAY[(NULL::tapline.receipt).keg_id]), $9::int[], $10::numeric[], $11::numeric[], $12::int[],
-    $13::text[], $14::timestamptz[], $15::timestamptz[], $16::timestamptz[], $17::timestamptz[], $18::text[])
+SELECT unnest(coalesce($1, ARRAY[(NULL::tapline.receipt).pour_id])), unnest($2::uuid[]), unnest($3::bigint[]),
+    unnest($4::bigint[]), unnest($5::text[]), unnest($6::bytea[]),
+    unnest(coalesce($7, ARRAY[(NULL::tapline.receipt).guest_id])),
+    unnest(coalesce($8, ARRAY[(NULL::tapline.receipt).keg_id])), unnest($9::int[]), unnest($10::numeric[]),
+    unnest($11::numeric[]), unnest($12::int[]), unnest($13::text[]), unnest($14::timestamptz[]),
+    unnest($15::timestamptz[]), unnest($16::timestamptz[]), unnest($17::timestamptz[]), unnest($18::text[])
 )sql"};
 
 // $1 journal_id … $12 corrected_at. A row that an operator has settled since, from an older epoch,
