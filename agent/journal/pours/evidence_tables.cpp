@@ -28,7 +28,7 @@ constexpr std::string_view sql_last_charge = R"sql(
 SELECT seq FROM _tapline_pour WHERE charge IS NOT NULL AND seq <= (SELECT max(seq) FROM pours)
 ORDER BY seq DESC LIMIT 1)sql";
 constexpr std::string_view sql_store_charge = R"sql(
-INSERT INTO _tapline_pour (seq, charge) SELECT seq, ?2 FROM pours WHERE seq = ?1
+INSERT INTO _tapline_pour (seq, charge) VALUES (?1, ?2)
 ON CONFLICT (seq) DO UPDATE SET charge = excluded.charge)sql";
 constexpr std::string_view sql_remember_ack = R"sql(
 INSERT INTO _tapline_pour (seq, charge) VALUES (?1, x'')
@@ -75,9 +75,13 @@ void store_charge_evidence(Database& database, const std::vector<wire::ChargeEvi
         return;
     }
     create_evidence_tables(database);
+    const Seq oldest = database.integer("SELECT min(seq) FROM pours");
+    const Seq newest = database.integer("SELECT max(seq) FROM pours");
     auto store = database.prepare(sql_store_charge);
     for (const auto& charge : evidence) {
-        store.bind(1, charge.seq).bind(2, Blob{charge.bytes}).run();
+        if (charge.seq >= oldest && charge.seq <= newest) {
+            store.bind(1, charge.seq).bind(2, Blob{charge.bytes}).run();
+        }
     }
 }
 

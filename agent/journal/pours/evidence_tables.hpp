@@ -33,7 +33,7 @@ inline constexpr std::string_view pour_evidence_table = "_tapline_pour";
 /// Writes nothing if the tables exist.
 void create_evidence_tables(Database& database);
 
-/// Replaces what a row had before. Evidence for a row that the journal doesn't have is ignored.
+/// Replaces what a row had before. Evidence for a pruned or unwritten row is ignored.
 void store_charge_evidence(Database& database, const std::vector<wire::ChargeEvidence>& evidence);
 
 /// Call it before the cursor moves back from `acked`. Numbers above `newest` will be given to new
