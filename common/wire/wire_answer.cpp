@@ -17,17 +17,15 @@ std::string encode(const Ack& ack) {
     for (const auto& item : ack.quarantined) {
         quarantined.push_back({{"seq", item.seq}, {"code", item.code}, {"detail", item.detail}});
     }
-    Json json{
+    std::string text = dump({
         {"acked_through", ack.acked_through},
         {"quarantined", std::move(quarantined)},
         {"released", write(ack.released)},
         {"prunable_through", ack.prunable_through},
         {"directives", write(ack.directives)},
-    };
-    if (!ack.evidence.empty()) {
-        json["evidence"] = write(ack.evidence);
-    }
-    return dump(json);
+    });
+    append_evidence(text, ack.evidence);
+    return text;
 }
 
 Ack decode_ack(std::string_view text) {

@@ -145,17 +145,14 @@ std::string encode(const Batch& batch) {
     }
     fmt::format_to(
         std::back_inserter(out),
-        R"(],"truncated":{},"boots":{},"clock":{},"released_through":{},"acked_before":{})",
+        R"(],"truncated":{},"boots":{},"clock":{},"released_through":{},"acked_before":{}}})",
         batch.truncated,
         dump(write_boots(batch.boots)),
         dump(write(batch.clock)),
         batch.released_through,
         batch.acked_before
     );
-    if (!batch.evidence.empty()) {
-        out += R"(,"evidence":)" + dump(write(batch.evidence));
-    }
-    out.push_back('}');
+    append_evidence(out, batch.evidence);
     return out;
 }
 

@@ -26,12 +26,18 @@ std::string read_evidence_bytes(const Json* json) {
 
 }  // namespace
 
-Json write(const std::vector<ChargeEvidence>& evidence) {
-    Json list = Json::array();
-    for (const auto& charge : evidence) {
-        list.push_back(Json::array({charge.seq, base64_encode(charge.bytes)}));
+void append_evidence(std::string& object, const std::vector<ChargeEvidence>& evidence) {
+    if (evidence.empty()) {
+        return;
     }
-    return list;
+    object.back() = ',';
+    object += R"("evidence":[)";
+    for (const auto& charge : evidence) {
+        object.append("[").append(std::to_string(charge.seq)).append(",\"");
+        object.append(base64_encode(charge.bytes)).append("\"],");
+    }
+    object.back() = ']';
+    object.push_back('}');
 }
 
 std::vector<ChargeEvidence> read_evidence(const Json* json) {

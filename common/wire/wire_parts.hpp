@@ -17,8 +17,9 @@ namespace tapline::wire {
 [[nodiscard]] ClockSample read_clock(const Json* json);
 [[nodiscard]] Released read_released(const Json& json);
 
-/// `[[seq, "base64"], …]`
-[[nodiscard]] Json write(const std::vector<ChargeEvidence>& evidence);
+/// Adds `"evidence": [[seq, "base64"], …]` to the text of an object that has other members. There
+/// is an entry for every pour, so no JSON tree is built.
+void append_evidence(std::string& object, const std::vector<ChargeEvidence>& evidence);
 /// Skips entries that are unusable or out of order: evidence never keeps a pour from central.
 [[nodiscard]] std::vector<ChargeEvidence> read_evidence(const Json* json);
 

@@ -143,10 +143,14 @@ std::vector<Column> read_columns(const nlohmann::json& json) {
 
 std::string base64_encode(std::string_view bytes) {
     // EVP_EncodeBlock ends its output with a NUL of its own.
-    std::vector<unsigned char> text((bytes.size() + 2) / 3 * 4 + 1);
-    const std::vector<unsigned char> input(bytes.begin(), bytes.end());
-    const int written = EVP_EncodeBlock(text.data(), input.data(), static_cast<int>(input.size()));
-    return {text.begin(), text.begin() + written};
+    std::string text((bytes.size() + 2) / 3 * 4 + 1, '\0');
+    EVP_EncodeBlock(
+        reinterpret_cast<unsigned char*>(text.data()),
+        reinterpret_cast<const unsigned char*>(bytes.data()),
+        static_cast<int>(bytes.size())
+    );
+    text.pop_back();
+    return text;
 }
 
 std::string base64_decode(std::string_view text) {
@@ -154,13 +158,17 @@ std::string base64_decode(std::string_view text) {
     if (text.size() % 4 != 0 || padding > 2) {
         malformed("a b64 member isn't base64");
     }
-    const std::vector<unsigned char> input(text.begin(), text.end());
-    std::vector<unsigned char> bytes(text.size() / 4 * 3 + 1);
-    const int written = EVP_DecodeBlock(bytes.data(), input.data(), static_cast<int>(input.size()));
+    std::string bytes(text.size() / 4 * 3 + 1, '\0');
+    const int written = EVP_DecodeBlock(
+        reinterpret_cast<unsigned char*>(bytes.data()),
+        reinterpret_cast<const unsigned char*>(text.data()),
+        static_cast<int>(text.size())
+    );
     if (written < static_cast<int>(padding)) {
         malformed("a b64 member isn't base64");
     }
-    return {bytes.begin(), bytes.begin() + written - static_cast<int>(padding)};
+    bytes.resize(static_cast<std::size_t>(written) - padding);
+    return bytes;
 }
 
 void append_quoted(std::string& out, std::string_view utf8) {
