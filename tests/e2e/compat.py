@@ -232,7 +232,8 @@ class Compat(unittest.TestCase):
         tap.run()
         self.wait_revision("bar-1", "j0001")
         wait_until(lambda: stage.settled() == 7, 30, "the older one too")
-        self.assertEqual(sql(device.journals[0], "SELECT count(*) FROM pours WHERE status = 'new'"), [(0,)])
+        wait_until(lambda: sql(device.journals[0], "SELECT count(*) FROM pours WHERE status = 'new'") == [(0,)],
+                   30, "the agent has stored the ack")
         self.install(device, "tapline-agent-next").start()
         self.wait_revision("bar-1", "j0002")
         # Central has fixed by a contract that it wants no older pours: nothing is stepped down, and it says why.
