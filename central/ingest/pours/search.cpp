@@ -58,6 +58,14 @@ FROM tapline.cursor c CROSS JOIN LATERAL (
     (SELECT {0} FROM tapline.receipt r WHERE r.journal_id = c.journal_id AND r.epoch = c.epoch ORDER BY r.seq DESC LIMIT 1)) e
 )sql";
 
+// $1 the lowest and highest cents. receipt_time_idx skips the blocks without such extreme amounts.
+constexpr std::string_view keys_by_amount_sql = R"sql(
+SELECT a.pour_id FROM (
+    SELECT r.pour_id::text, r.amount FROM tapline.receipt r
+    UNION ALL SELECT k.pour_id, k.new_amount FROM tapline.correction k) a
+WHERE a.amount BETWEEN 0.01 * ($1::bigint[])[1] AND 0.01 * ($1::bigint[])[2]
+)sql";
+
 // The receipts are sorted first, so the bar's rows are looked up only until the page is full.
 constexpr std::string_view search_page_sql = R"sql(
 SELECT r.journal_id, r.epoch, r.seq, r.pour_id, (SELECT j.controller FROM tapline.journal j WHERE j.journal_id = r.journal_id),
@@ -212,7 +220,7 @@ class Search {
         );
     }
 
-    /// For a tap, card or guest that is no longer in use. It may scan the bar's table once.
+    /// For a rare amount, or a tap, card or guest that is no longer in use. It may scan a table.
     bool restrict_to_retired() {
         if (broad_queries_.empty()) {
             return false;
@@ -323,9 +331,14 @@ class Search {
             );
         }
         if (filter.min_cents || filter.max_cents) {
-            const std::string low = where_.bind(filter.min_cents.value_or(0));
-            const std::string high =
-                where_.bind(filter.max_cents.value_or(std::numeric_limits<std::int64_t>::max()));
+            const auto low_cents = filter.min_cents.value_or(0);
+            const auto high_cents =
+                filter.max_cents.value_or(std::numeric_limits<std::int64_t>::max());
+            broad_queries_.emplace_back(
+                keys_by_amount_sql, fmt::format("{{{},{}}}", low_cents, high_cents)
+            );
+            const std::string low = where_.bind(low_cents);
+            const std::string high = where_.bind(high_cents);
             const std::string range = fmt::format("BETWEEN 0.01 * {} AND 0.01 * {}", low, high);
             where_.on_receipt.push_back(
                 fmt::format("(r.amount {} OR {})", range, has_correction("k.new_amount " + range))

@@ -7,8 +7,10 @@
 -- tapline: upgrade
 
 -- Pours arrive roughly in the order of their times, so a block range index finds a day, and settling updates no tree.
+-- It also finds an unusually high or low amount.
 -- tapline: allow blocks_writes: only settling writes receipts, and taps keep their pours meanwhile
-CREATE INDEX receipt_time_idx ON tapline.receipt USING brin ((coalesce(corrected_at, settled_at, recorded_at, to_timestamp(0))))
+CREATE INDEX receipt_time_idx ON tapline.receipt
+    USING brin ((coalesce(corrected_at, settled_at, recorded_at, to_timestamp(0))), amount)
     WITH (pages_per_range = 32, autosummarize = on);
 
 -- 8295 is inactive_card, inactive_guest, overdrawn, assignment_uncertain, price_differs and history_lost.

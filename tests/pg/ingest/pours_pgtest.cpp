@@ -347,6 +347,7 @@ TEST_CASE("Pages give each of a busy card's pours once, newest first", "[pours]"
     // Tap 2 hasn't been used for months.
     f.session.run("UPDATE tapline.receipt SET corrected_at = '2028-01-01' WHERE seq = 10052");
     CHECK(f.find(&Filter::tap_id, 2) == "b");
+    CHECK(f.find(&Filter::min_cents, 451) == "b");
 }
 
 TEST_CASE("A flag stays unseen until it is marked, however old it is", "[pours]") {
