@@ -90,10 +90,13 @@ class BatchDater {
         bound_from_below();
         std::vector<PourTime> times;
         times.reserve(rows_.size());
+        std::int64_t previous_us =
+            clock_.earlier != nullptr ? clock_.earlier->time.corrected_us.value_or(0) : 0;
         for (Row& row : rows_) {
             if (!row.time.assignment_us()) {
-                estimate(row);
+                estimate(row, previous_us);
             }
+            previous_us = row.time.corrected_us.value_or(previous_us);
             times.push_back(row.time);
         }
         return times;
@@ -256,7 +259,8 @@ class BatchDater {
         }
     }
 
-    static void estimate(Row& row) {
+    /// The bounds include margins, but reports shouldn't list a pour before the previous one.
+    static void estimate(Row& row, std::int64_t previous_us) {
         PourTime& time = row.time;
         time.poured_us = *time.latest_us;
         if (!time.recorded_us) {
@@ -264,7 +268,8 @@ class BatchDater {
         }
         if (time.earliest_us) {
             time.quality = TimeQuality::bounded;
-            time.poured_us = std::clamp(*time.recorded_us, *time.earliest_us, *time.latest_us);
+            const std::int64_t likely_us = std::max(*time.recorded_us, previous_us);
+            time.poured_us = std::clamp(likely_us, *time.earliest_us, *time.latest_us);
             time.corrected_us = time.poured_us;
         } else if (plausible(*time.recorded_us) && *time.recorded_us <= *time.latest_us) {
             time.poured_us = *time.recorded_us;
