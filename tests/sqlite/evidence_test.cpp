@@ -195,7 +195,7 @@ TEST_CASE_METHOD(EvidenceFixture, "Evidence: a restart checks the rows written w
 }
 
 TEST_CASE_METHOD(EvidenceFixture, "Evidence: rows around a step that is noticed late") {
-    const std::int64_t delta_ms = GENERATE(one_hour_ms, -one_hour_ms);
+    const std::int64_t delta_ms = one_hour_ms * GENERATE(1, -1);
     pour();
     const auto before_step_ms = boot.now.utc_ms;
     boot.now.utc_ms += delta_ms;

@@ -231,7 +231,9 @@ TEST_CASE("releases are told until the agent has written them down") {
     batch.released_through = 1;
     const auto answer = ack(room.send(batch));
     REQUIRE(answer.released.size() == 1);
-    CHECK(answer.released[0] == wire::Released{2, 3, "dismissed"});
+    CHECK(answer.released[0].id == 2);
+    CHECK(answer.released[0].seq == 3);
+    CHECK(answer.released[0].outcome == "dismissed");
     batch.released_through = 2;
     CHECK(ack(room.send(batch)).released.empty());
 }
