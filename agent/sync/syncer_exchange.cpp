@@ -183,15 +183,14 @@ asio::awaitable<void> Syncer::write_down() {
         co_return;
     }
     progress_.step("write an ack down", options_.request_deadline + disk_limit);
-    const journal::AckRecord record = *unwritten_;
-    auto work = [record](journal::Journal& journal) {
+    auto work = [record = *unwritten_](journal::Journal& journal) {
         test_stop_at("mark");
         test_slow_at("mark");
         journal.record_ack(record);
         test_stop_at("marked");
     };
     try {
-        co_await store_.with(work);
+        co_await store_.with(std::move(work));
     } catch (const Error& failure) {
         if (failure.kind() != ErrorKind::storage_full) {
             throw;
