@@ -400,14 +400,18 @@ TEST_CASE("Days, times and amounts are read as people type them", "[pours]") {
         CHECK(start(fmt::format("last {}", row.text(0))) == start(std::string(row.text(1))));
         CHECK(start(std::string(row.text(0))) == start(std::string(row.text(2))));
     }
+    const auto time_error = [&](const std::string& text) {
+        return error_of([&] { return start(text); });
+    };
     for (const std::string text : {"", "2026-02-30", "infinity", "01-02-03", "last today"}) {
-        CHECK(error_of([&] { return start(text); }) == "bad_day");
+        CHECK(time_error(text) == "bad_day");
     }
-    CHECK(error_of([&] { return start("2026-10-25 25:00"); }) == "bad_time");
+    CHECK(time_error("2026-10-25 25:00") == "bad_time");
     CHECK(pours::parse_cents("86,4") == 8'640);
     CHECK(pours::parse_cents("99999999.99") == 9'999'999'999);
     for (const std::string text : {"", "-1", "1,000", "1e3", "100000000"}) {
-        CHECK(error_of([&] { return pours::parse_cents(text); }) == "bad_amount");
+        const auto code = error_of([&] { return pours::parse_cents(text); });
+        CHECK(code == "bad_amount");
     }
 }
 
