@@ -104,11 +104,15 @@ class Decisions(CarryCase):
 
     @only_long(SHORTER)
     @begins_with(CarryCase.more_is_done)
-    def test_an_archive_is_listed_unless_it_holds_pours_that_the_backup_lacks(self):
+    def test_an_archive_is_listed(self):
         self.archive()
         _, said, errors = self.verb(*BACK)
         self.assertIn("--lose periods --lose archives", said["error"]["hint"])
         self.assertRegex(errors, "guests.balance: receipts were archived .* commented out")
+
+    @only_long(SHORTER)
+    @begins_with(CarryCase.more_is_done)
+    def test_an_archive_of_pours_that_the_backup_lacks_prevents_the_restore(self):
         self.pour(1)
         self.archive()
         self.refused("archived_since_backup", *BACK)
