@@ -166,7 +166,7 @@ TEST_CASE("between two known times a pour is bounded, and the keg of that time i
     CHECK(ack(send(room.settler, "tap-1", batch)).quarantined.empty());
     const std::string of_row = " FROM tapline.receipt WHERE seq = 2";
     CHECK(room.bar.text("SELECT time_quality" + of_row) == "bounded");
-    CHECK(room.bar.text("SELECT corrected_at" + of_row) == "2026-11-20 15:59:59.9+00");
+    CHECK(room.bar.text("SELECT corrected_at" + of_row) == "2026-11-20 16:00:00+00");
     CHECK(room.bar.number("SELECT flags & 32" + of_row) == 0);
     CHECK(room.bar.keg_volume_ml(1) == 47'000);
 }
