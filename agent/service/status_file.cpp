@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "common/spdlog.hpp"
+#include "common/system/exclusive_lock.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 
@@ -25,7 +26,7 @@ constexpr std::size_t max_bytes = std::size_t{1024} * 1024;
 
 FileDescriptor open_locked(const std::filesystem::path& path) {
     FileDescriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644));
-    if (file && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (file && !lock_exclusively(file.get())) {
         file.reset();
         errno = EBUSY;
     }

@@ -18,6 +18,7 @@
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/exclusive_lock.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/test_hook.hpp"
@@ -194,7 +195,7 @@ Lock::Lock(const fs::path& directory, std::string verb, std::string who)
         cant("write", file);
     }
     give_to_directory_owner(file);
-    if (::flock(handle_.get(), LOCK_EX | LOCK_NB) != 0) {
+    if (!lock_exclusively(handle_.get())) {
         const Holder other = holder(directory).value_or(Holder());
         throw Error(
             ErrorKind::refused,

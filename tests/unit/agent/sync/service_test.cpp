@@ -2,7 +2,9 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <thread>
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -13,6 +15,8 @@
 #include "agent/service/status_file.hpp"
 #include "agent/service/status_json.hpp"
 #include "common/error.hpp"
+#include "common/system/exclusive_lock.hpp"
+#include "common/system/file_descriptor.hpp"
 #include "common/system/notify.hpp"
 
 using namespace std::chrono_literals;
@@ -217,6 +221,21 @@ TEST_CASE("StatusFile: a reader sees the newest text, and whether its writer liv
     const auto then = tapline::service::find_status_files(path, runtime);
     REQUIRE(then.size() == 1);
     CHECK(then[0].text.empty());  // the dead one's words would pass for the living one's
+}
+
+TEST_CASE("StatusFile: a starting agent waits for a reader, but not for ever") {
+    const Folder folder;
+    const std::string path = (folder.path / "agent-x.json").string();
+    tapline::FileDescriptor reader(::open(path.c_str(), O_RDONLY | O_CREAT, 0644));
+    REQUIRE(::flock(reader.get(), LOCK_SH) == 0);
+    const tapline::FileDescriptor writer(::open(path.c_str(), O_RDWR));
+    CHECK_FALSE(tapline::lock_exclusively(writer.get(), 20ms));
+    std::thread slow_reader([&reader] {
+        std::this_thread::sleep_for(50ms);
+        reader.reset();
+    });
+    CHECK(tapline::service::StatusFile::open(path, "x", environment({})));
+    slow_reader.join();
 }
 
 TEST_CASE("Status JSON: what is written is read again; half of it is nothing") {
