@@ -10,6 +10,7 @@
 
 #include "common/pour.hpp"
 #include "common/row_hash.hpp"
+#include "common/wire/user_revisions.hpp"
 
 namespace tapline::wire {
 
@@ -121,7 +122,8 @@ struct Hello {
     std::int64_t released_through = 0;  ///< id of the last release the agent has written down
     ClockSample clock;
     std::vector<std::string> capabilities;
-    Seq acked_before = 0;  ///< as in Batch
+    Seq acked_before = 0;                                ///< as in Batch
+    std::optional<UserRevisionReport> user_revisions{};  ///< nullopt: an older agent
 };
 
 struct Directives {
@@ -157,6 +159,7 @@ struct HelloReply {
     std::vector<std::int64_t> taps;  ///< that it may report for; empty: every one
     std::vector<Released> released;
     Directives directives;
+    std::optional<UserRevisionDirectives> user_revisions{};  ///< nullopt: central has no rollouts
 };
 
 using AbsentRange = SeqRange;

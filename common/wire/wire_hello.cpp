@@ -5,7 +5,7 @@
 namespace tapline::wire {
 
 std::string encode(const Hello& hello) {
-    return dump({
+    Json json = {
         {"protocol", {{"min", hello.protocol_min}, {"max", hello.protocol_max}}},
         {"agent_version", hello.agent_version},
         {"controller", hello.controller},
@@ -24,7 +24,11 @@ std::string encode(const Hello& hello) {
         {"free_bytes", hello.free_bytes},
         {"clock", write(hello.clock)},
         {"capabilities", hello.capabilities},
-    });
+    };
+    if (hello.user_revisions) {
+        json["user_revisions"] = write(*hello.user_revisions);
+    }
+    return dump(json);
 }
 
 Hello decode_hello(std::string_view text) {
@@ -61,11 +65,12 @@ Hello decode_hello(std::string_view text) {
         }
         return item.get<std::string>();
     });
+    hello.user_revisions = read_revision_report(reader.child("user_revisions"));
     return hello;
 }
 
 std::string encode(const HelloReply& reply) {
-    return dump({
+    Json json = {
         {"protocol", reply.protocol},
         {"central_revision", reply.central_revision},
         {"cursor", reply.cursor},
@@ -77,7 +82,11 @@ std::string encode(const HelloReply& reply) {
         {"taps", reply.taps},
         {"released", write(reply.released)},
         {"directives", write(reply.directives)},
-    });
+    };
+    if (reply.user_revisions) {
+        json["user_revisions"] = write(*reply.user_revisions);
+    }
+    return dump(json);
 }
 
 HelloReply decode_hello_reply(std::string_view text) {
@@ -103,6 +112,7 @@ HelloReply decode_hello_reply(std::string_view text) {
     reply.taps = reader.list<std::int64_t>("taps", max_taps, read_tap);
     reply.released = reader.list<Released>("released", max_answer_items, read_released);
     reply.directives = read_directives(reader.child("directives"));
+    reply.user_revisions = read_revision_directives(reader.child("user_revisions"));
     return reply;
 }
 

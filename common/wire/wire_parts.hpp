@@ -23,6 +23,12 @@ void append_evidence(std::string& object, const std::vector<ChargeEvidence>& evi
 /// Skips entries that are unusable or out of order: evidence never keeps a pour from central.
 [[nodiscard]] std::vector<ChargeEvidence> read_evidence(const Json* json);
 
+[[nodiscard]] Json write(const UserRevisionReport& report);
+[[nodiscard]] Json write(const UserRevisionDirectives& directives);
+/// A missing member (nullptr) reads as nullopt.
+[[nodiscard]] std::optional<UserRevisionReport> read_revision_report(const Json* json);
+[[nodiscard]] std::optional<UserRevisionDirectives> read_revision_directives(const Json* json);
+
 /// Of one controller.
 inline constexpr std::size_t max_taps = 500;
 [[nodiscard]] std::int64_t read_tap(const Json& json);

@@ -1,4 +1,4 @@
-// How a SQLite value looks in JSON (docs/wire.md, Values). Only the codec's own units include this.
+// How a SQLite value looks in JSON (docs/wire.md, Values).
 #pragma once
 
 #include <string>
