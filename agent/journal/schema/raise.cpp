@@ -30,6 +30,8 @@ std::optional<int> number_of(std::string_view id) noexcept {
 constexpr std::size_t max_id_bytes = 32;  // of a revision
 constexpr const char* revision_key = "central_revision";
 constexpr const char* minimum_key = "journal_minimum";
+constexpr const char* user_minimum_key = "user_minimum";
+constexpr const char* app_revisions_key = "app_revisions";
 
 std::filesystem::path path_of(const std::filesystem::path& real_journal) {
     return real_journal.string() + ".tapline.central";
@@ -129,17 +131,37 @@ CentralWord read_central_word(const std::filesystem::path& real_journal) {
         );
     }
     const auto json = try_parse_json(text.value_or(""));
-    return json.is_object() ? CentralWord{id_in(json, revision_key), id_in(json, minimum_key)}
-                            : CentralWord{};
+    if (!json.is_object()) {
+        return {};
+    }
+    CentralWord word{
+        id_in(json, revision_key), id_in(json, minimum_key), id_in(json, user_minimum_key)};
+    for (const auto& id : json.value(app_revisions_key, nlohmann::json::array())) {
+        if (id.is_string()) {
+            word.app_revisions.push_back(printable(id.get<std::string>(), max_id_bytes));
+        }
+    }
+    return word;
 }
 
 void remember_central(const std::filesystem::path& real_journal, const CentralWord& word) {
-    const CentralWord cut{
-        printable(word.revision, max_id_bytes), printable(word.minimum, max_id_bytes)};
+    CentralWord cut{
+        printable(word.revision, max_id_bytes),
+        printable(word.minimum, max_id_bytes),
+        printable(word.user_minimum, max_id_bytes)};
+    for (const auto& id : word.app_revisions) {
+        cut.app_revisions.push_back(printable(id, max_id_bytes));
+    }
+    // Another order alone must not cause a write.
+    std::sort(cut.app_revisions.begin(), cut.app_revisions.end());
     if (read_central_word(real_journal) == cut) {
         return;
     }
-    const nlohmann::json json{{revision_key, cut.revision}, {minimum_key, cut.minimum}};
+    const nlohmann::json json{
+        {revision_key, cut.revision},
+        {minimum_key, cut.minimum},
+        {user_minimum_key, cut.user_minimum},
+        {app_revisions_key, cut.app_revisions}};
     try {
         write_secret_file(path_of(real_journal), exact_json_text(json) + "\n");
     } catch (const Error& failure) {

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/revision/lineage.hpp"
 #include "common/revision/plan.hpp"
@@ -14,8 +15,10 @@ namespace tapline::journal {
 // of a technician without a network go by it.
 
 struct CentralWord {
-    std::string revision;  ///< of central's lineage `tapline`; empty: it never said
-    std::string minimum;   ///< journal revision below which it settles nothing; empty: none
+    std::string revision;        ///< of central's lineage `tapline`; empty: it never said
+    std::string minimum;         ///< journal revision below which it settles nothing; empty: none
+    std::string user_minimum{};  ///< the same for user revisions
+    std::vector<std::string> app_revisions{};  ///< applied at central; at least the heads
     bool operator==(const CentralWord&) const = default;
 };
 
