@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 
@@ -24,6 +25,7 @@ class Connection {
     std::filesystem::path file;
     bool is_copy;  ///< `file` is the name of the journal that it was copied from
     std::optional<std::chrono::steady_clock::time_point> deadline;
+    std::function<bool()> should_stop;
     std::chrono::milliseconds longest_lock{0};
     std::chrono::milliseconds last_lock{0};
     WriteDeferral deferral;

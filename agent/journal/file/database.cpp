@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <cstring>
 #include <thread>
+#include <utility>
 #include <variant>
 
 #include <sys/statvfs.h>
@@ -295,6 +296,10 @@ Statement& Statement::bind(int place, const Value& value) {
     return *this;
 }
 
+int Statement::parameter_count() const noexcept {
+    return statement_->getBindParameterCount();
+}
+
 bool Statement::step() {
     try {
         return statement_->executeStep();
@@ -398,16 +403,26 @@ const std::filesystem::path& Database::file() const noexcept {
 
 void Database::set_deadline(std::optional<std::chrono::steady_clock::time_point> deadline) {
     connection_->deadline = deadline;
-    if (!deadline) {
+    if (!deadline && !connection_->should_stop) {
         sqlite3_progress_handler(handle(), 0, nullptr, nullptr);
         return;
     }
     const auto overdue = [](void* context) {
         const auto& connection = *static_cast<const Connection*>(context);
-        return connection.deadline && std::chrono::steady_clock::now() > *connection.deadline ? 1
-                                                                                              : 0;
+        const bool late =
+            connection.deadline && std::chrono::steady_clock::now() > *connection.deadline;
+        return late || (connection.should_stop && connection.should_stop()) ? 1 : 0;
     };
     sqlite3_progress_handler(handle(), progress_steps, overdue, connection_.get());
+}
+
+std::optional<std::chrono::steady_clock::time_point> Database::deadline() const noexcept {
+    return connection_->deadline;
+}
+
+void Database::set_stop_condition(std::function<bool()> should_stop) {
+    connection_->should_stop = std::move(should_stop);
+    set_deadline(deadline());
 }
 
 void Database::interrupt() noexcept {

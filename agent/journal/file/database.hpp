@@ -56,6 +56,8 @@ class Statement {
     /// In its own storage class; the column's affinity may still change it.
     Statement& bind(int place, const Value& value);
 
+    [[nodiscard]] int parameter_count() const noexcept;
+
     /// True when there is a row to read.
     bool step();
     /// For statements without rows: runs to the end, makes ready for the next run, and tells how
@@ -127,6 +129,9 @@ class Database {
 
     /// After this point in time every running statement fails with storage_busy/"deadline".
     void set_deadline(std::optional<std::chrono::steady_clock::time_point> deadline);
+    [[nodiscard]] std::optional<std::chrono::steady_clock::time_point> deadline() const noexcept;
+    /// Long statements poll it, and fail as at a deadline once it is true. It must not throw.
+    void set_stop_condition(std::function<bool()> should_stop);
     /// Statements that run now fail with storage_busy/"deadline". From any thread while this lives;
     /// also where a deadline isn't looked at: an integrity check is one step per b-tree in SQLite
     /// before 3.42.
