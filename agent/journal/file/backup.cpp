@@ -38,11 +38,11 @@ std::int64_t rows_of(Database& database) {
     return database.integer(sql_has_pours) == 0 ? 0 : database.integer(sql_rows);
 }
 
-fs::path free_name(const fs::path& journal) {
+fs::path free_name(const fs::path& journal, std::string_view suffix) {
     const auto base = journal.string() + backup_mark + utc_stamp();
-    fs::path name = base;
+    fs::path name = base + std::string(suffix);
     for (int number = 2; fs::exists(name) && number < max_backups_a_second; ++number) {
-        name = fmt::format("{}-{}", base, number);
+        name = fmt::format("{}-{}{}", base, number, suffix);
     }
     return name;
 }
@@ -161,8 +161,8 @@ fs::path make_backup(Database& database) {
     return make_backup(database, database.file());
 }
 
-fs::path make_backup(Database& database, const fs::path& journal) {
-    const auto final_name = free_name(journal);
+fs::path make_backup(Database& database, const fs::path& journal, std::string_view suffix) {
+    const auto final_name = free_name(journal, suffix);
     const fs::path partial = final_name.string() + partial_suffix;
     std::error_code error;
     remove_partials(journal);

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
@@ -15,9 +16,10 @@ namespace tapline::journal {
 /// changed: storage_full/"disk_full", storage/"backup_failed".
 [[nodiscard]] std::filesystem::path make_backup(Database& database);
 
-/// The same, named and placed as if the journal were at another path.
+/// The same, named and placed as if the journal were at another path. `suffix` ends the name, and
+/// has no dot.
 [[nodiscard]] std::filesystem::path make_backup(
-    Database& database, const std::filesystem::path& journal
+    Database& database, const std::filesystem::path& journal, std::string_view suffix = {}
 );
 
 /// All whole ones of this journal, those with the latest names first.

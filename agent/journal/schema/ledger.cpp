@@ -1,39 +1,43 @@
 #include "agent/journal/schema/ledger.hpp"
 
+#include <fmt/format.h>
+
+#include "agent/journal/file/first_column.hpp"
+
 namespace tapline::journal {
 
 namespace {
 
 constexpr std::string_view sql_create_ledger =
-    "CREATE TABLE IF NOT EXISTS tapline_revision (id INTEGER PRIMARY KEY, revision TEXT NOT NULL, "
+    "CREATE TABLE IF NOT EXISTS {} (id INTEGER PRIMARY KEY, revision TEXT NOT NULL, "
     "revises TEXT NOT NULL, direction TEXT NOT NULL, found TEXT NOT NULL, current_after TEXT NOT "
     "NULL, digest TEXT NOT NULL, applied_at TEXT NOT NULL DEFAULT (strftime('%Y-%m-%dT%H:%M:%fZ', "
     "'now')), first_seq INTEGER NOT NULL, duration_ms INTEGER NOT NULL, agent_version TEXT NOT "
     "NULL, downgrade_sql TEXT NOT NULL)";
 constexpr std::string_view sql_ledger_exists =
-    "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = 'tapline_revision'";
+    "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = ?1";
 constexpr std::string_view sql_append =
-    "INSERT INTO tapline_revision (revision, revises, direction, found, current_after, digest, "
+    "INSERT INTO {} (revision, revises, direction, found, current_after, digest, "
     "first_seq, duration_ms, agent_version, downgrade_sql) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, "
     "?9, ?10)";
 constexpr std::string_view sql_read_ledger =
     "SELECT revision, revises, direction, found, current_after, digest, applied_at, first_seq, "
-    "duration_ms, agent_version, downgrade_sql FROM tapline_revision ORDER BY id";
+    "duration_ms, agent_version, downgrade_sql FROM {} ORDER BY id";
 constexpr std::string_view sql_current =
     "SELECT current_after FROM tapline_revision ORDER BY id DESC LIMIT 1";
 
 }  // namespace
 
-bool has_ledger(Database& database) {
-    return database.integer(sql_ledger_exists) != 0;
+bool has_ledger(Database& database, std::string_view table) {
+    return first_integer(database.prepare(sql_ledger_exists).bind(1, table)) != 0;
 }
 
-std::vector<LogEntry> read_ledger(Database& database) {
+std::vector<LogEntry> read_ledger(Database& database, std::string_view table) {
     std::vector<LogEntry> entries;
-    if (!has_ledger(database)) {
+    if (!has_ledger(database, table)) {
         return entries;
     }
-    auto row = database.prepare(sql_read_ledger);
+    auto row = database.prepare(fmt::format(sql_read_ledger, table));
     while (row.step()) {
         LogEntry entry;
         entry.revision = row.text(0);
@@ -60,9 +64,9 @@ std::optional<std::string> ledger_revision(Database& database) {
     return row.step() ? std::optional(row.text(0)) : std::nullopt;
 }
 
-void append_ledger(Database& database, const LogEntry& entry) {
-    database.exec(sql_create_ledger);
-    database.prepare(sql_append)
+void append_ledger(Database& database, const LogEntry& entry, std::string_view table) {
+    database.exec(fmt::format(sql_create_ledger, table));
+    database.prepare(fmt::format(sql_append, table))
         .bind(1, entry.revision)
         .bind(2, entry.revises)
         .bind(3, entry.direction)

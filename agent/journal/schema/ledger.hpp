@@ -27,12 +27,19 @@ struct LogEntry {
     std::string downgrade_sql;  ///< Section::raw as it was applied; empty when irreversible
 };
 
-[[nodiscard]] bool has_ledger(Database& database);
+/// The user's revisions have a log with the same columns in another table.
+inline constexpr std::string_view ledger_table = "tapline_revision";
+
+[[nodiscard]] bool has_ledger(Database& database, std::string_view table = ledger_table);
 /// Oldest first; empty without a ledger.
-[[nodiscard]] std::vector<LogEntry> read_ledger(Database& database);
+[[nodiscard]] std::vector<LogEntry> read_ledger(
+    Database& database, std::string_view table = ledger_table
+);
 /// The newest entry's current_after; nullopt without a ledger or entry.
 [[nodiscard]] std::optional<std::string> ledger_revision(Database& database);
 /// Makes the table when it is missing. Part of the step's own transaction.
-void append_ledger(Database& database, const LogEntry& entry);
+void append_ledger(
+    Database& database, const LogEntry& entry, std::string_view table = ledger_table
+);
 
 }  // namespace tapline::journal

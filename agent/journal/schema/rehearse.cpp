@@ -49,27 +49,6 @@ constexpr std::string_view new_id = "tapline-rehearsal-new";
 constexpr int max_rows_read = 1000;
 constexpr const char* rehearsal_name = "journal.db";
 
-const std::map<std::string, Value>& plausible_values() {
-    static const std::map<std::string, Value> values{
-        {"short_id", Text{"TAPLINE0"}},
-        {"card_uid", Text{"8c5efc0c"}},
-        {"tap_id", std::int64_t{1}},
-        {"start_ts", Text{"2026-02-12T18:03:11.123456+00:00"}},
-        {"end_ts", Text{"2026-02-12T18:03:14.123456+00:00"}},
-        {"duration_ms", std::int64_t{2900}},
-        {"volume_ml", std::int64_t{250}},
-        {"tail_volume_ml", std::int64_t{7}},
-        {"price_cents", std::int64_t{375}},
-        {"status", Text{"new"}},
-        {"attempts", std::int64_t{0}},
-        {"price_per_ml_at_pour", 1.5},
-        {"data", Text{"{}"}},
-        {"rowid", std::int64_t{1}},
-        {"limit", std::int64_t{20}},
-    };
-    return values;
-}
-
 /// What became of a statement: an error, or how many rows it changed or gave.
 struct Rehearsed {
     std::optional<Error> error;
@@ -415,6 +394,27 @@ void refuse_broken(
 }
 
 }  // namespace
+
+const std::map<std::string, Value>& plausible_values() {
+    static const std::map<std::string, Value> values{
+        {"short_id", Text{"TAPLINE0"}},
+        {"card_uid", Text{"8c5efc0c"}},
+        {"tap_id", std::int64_t{1}},
+        {"start_ts", Text{"2026-02-12T18:03:11.123456+00:00"}},
+        {"end_ts", Text{"2026-02-12T18:03:14.123456+00:00"}},
+        {"duration_ms", std::int64_t{2900}},
+        {"volume_ml", std::int64_t{250}},
+        {"tail_volume_ml", std::int64_t{7}},
+        {"price_cents", std::int64_t{375}},
+        {"status", Text{"new"}},
+        {"attempts", std::int64_t{0}},
+        {"price_per_ml_at_pour", 1.5},
+        {"data", Text{"{}"}},
+        {"rowid", std::int64_t{1}},
+        {"limit", std::int64_t{20}},
+    };
+    return values;
+}
 
 std::vector<Difference> rehearse(
     Database& copy, std::string_view target, const std::vector<WriterStatement>& registered

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <filesystem>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,6 +11,9 @@
 #include "agent/journal/schema/writer_statements.hpp"
 
 namespace tapline::journal {
+
+/// The values that a rehearsal binds, by WriterStatement::columns.
+[[nodiscard]] const std::map<std::string, Value>& plausible_values();
 
 /// Upgrades the copy to `target`, which may be where it is already. Throws
 ///   refused/"breaks_writer"       a statement of a release, or a registered one, worked before and

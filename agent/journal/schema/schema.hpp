@@ -32,6 +32,8 @@ struct StepLimits {
     std::chrono::milliseconds pause{30};
     std::int64_t max_rows = 800;  ///< a slice; keeps the WAL below 1000 frames
     std::chrono::milliseconds swap_deadline = migration_deadline;
+    /// Called before each slice, and may throw to stop there.
+    std::function<void()> before_slice{};
 };
 
 struct MigrateOptions {
@@ -45,6 +47,7 @@ struct MigrateOptions {
     std::function<void(std::string_view)> progress;
     /// Asked with what would run, before anything does; throws to refuse. May be empty.
     std::function<void(const revision::Lineage&, const revision::Plan&)> check;
+    bool allow_other_tables = false;  ///< adopts a file that has other tables but no pours
 };
 
 struct MigrateResult {

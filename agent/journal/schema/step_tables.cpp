@@ -139,6 +139,9 @@ std::chrono::milliseconds Pace::checkpoint_if_long() {
 
 void Pace::run(const std::function<bool(std::int64_t rows)>& slice) {
     for (bool more = true; more;) {
+        if (limits_.before_slice) {
+            limits_.before_slice();
+        }
         database_.wait_for_readers();
         more = slice(rows_);
         ++steps_;

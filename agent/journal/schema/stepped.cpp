@@ -1,6 +1,7 @@
 #include "agent/journal/schema/stepped.hpp"
 
 #include <algorithm>
+#include <memory>
 
 #include <fmt/format.h>
 
@@ -60,20 +61,18 @@ std::string job_of(const Run& run, const Work& work, const Slicer& slicer) {
 
 class Stepped {
   public:
-    /// schema: schema_cookie from before the work was planned.
-    Stepped(const Run& run, const Work& work, std::int64_t schema)
-        : run_(run),
+    Stepped(Database& database, const MigrateOptions& options, const ShadowWork& work)
+        : database_(database),
+          options_(options),
           work_(work),
-          limits_(*run.options.steps),
-          schema_(schema),
-          slicer_(run, work),
-          pace_(run.database, limits_) {}
+          limits_(*options.steps),
+          schema_(work.schema),
+          pace_(database, limits_) {}
 
     void prepare();
     void fill();
     void catch_up();
-    /// Returns where the file is then.
-    std::string swap(const std::vector<Extra>& extras);
+    void swap();
 
     [[nodiscard]] const Pace& pace() const noexcept { return pace_; }
 
@@ -84,57 +83,55 @@ class Stepped {
     void check_same();
     void check_schema();
 
-    const Run& run_;
-    Work work_;
+    Database& database_;
+    const MigrateOptions& options_;
+    const ShadowWork& work_;
     StepLimits limits_;
     std::int64_t schema_;
-    Slicer slicer_;
     Pace pace_;
     std::int64_t through_ = before_all_rows;
 };
 
 std::vector<std::int64_t> Stepped::next_rows(std::int64_t limit) const {
-    return all_integers(run_.database.prepare(sql_next_rows).bind(1, through_).bind(2, limit));
+    return all_integers(database_.prepare(sql_next_rows).bind(1, through_).bind(2, limit));
 }
 
 void Stepped::check_schema() {
-    if (schema_cookie(run_.database) != schema_) {
-        rows_moved(run_.database, "somebody changed the schema meanwhile");
+    if (schema_cookie(database_) != schema_) {
+        rows_moved(database_, "somebody changed the schema meanwhile");
     }
 }
 
 void Stepped::prepare() {
-    auto& database = run_.database;
-    const auto job = job_of(run_, work_, slicer_);
-    const auto state = step_state(database);
+    const auto& job = work_.job;
+    const auto state = step_state(database_);
     if (state && state->job == job && state->schema == schema_ && !state->swapped) {
         through_ = state->through;
         return;
     }
-    if (has_step_leftovers(database)) {
-        discard_steps(database, limits_);
-        schema_ = schema_cookie(database);
+    if (has_step_leftovers(database_)) {
+        discard_steps(database_, limits_);
+        schema_ = schema_cookie(database_);
     }
-    Transaction transaction(database);
+    Transaction transaction(database_);
     check_schema();
-    begin_steps(database, job, slicer_.shadows());
-    schema_ = schema_cookie(database);
+    begin_steps(database_, job, work_.shadows);
+    schema_ = schema_cookie(database_);
     transaction.commit();
     test_stop_at("steps.begin");
 }
 
 void Stepped::fill() {
-    auto& database = run_.database;
-    tell(run_.options, "in steps: copy");
+    tell(options_, "in steps: copy");
     pace_.run([&](std::int64_t limit) {
         const auto rows = next_rows(limit);
         if (rows.empty()) {
             return false;
         }
-        auto slice = slicer_.take(rows);
-        Transaction transaction(database);
-        slicer_.put(slice);
-        database.prepare(sql_through).bind(1, rows.back()).run();
+        const auto put = work_.take(rows);
+        Transaction transaction(database_);
+        put();
+        database_.prepare(sql_through).bind(1, rows.back()).run();
         transaction.commit();
         through_ = rows.back();
         test_stop_at("steps.fill");
@@ -144,13 +141,12 @@ void Stepped::fill() {
 
 /// In the caller's transaction: nothing changes between the reading and the writing.
 std::int64_t Stepped::copy_changed(std::int64_t limit) {
-    auto& database = run_.database;
-    const auto rows = all_integers(database.prepare(sql_changed).bind(1, limit));
+    const auto rows = all_integers(database_.prepare(sql_changed).bind(1, limit));
     if (rows.empty()) {
         return 0;
     }
-    auto exists = database.prepare(sql_pour_exists);
-    auto settled = database.prepare(sql_copied_again);
+    auto exists = database_.prepare(sql_pour_exists);
+    auto settled = database_.prepare(sql_copied_again);
     std::vector<std::int64_t> copied;
     for (const auto row : rows) {
         if (row <= through_ && first_integer(exists.bind(1, row)) != 0) {
@@ -158,19 +154,18 @@ std::int64_t Stepped::copy_changed(std::int64_t limit) {
         }
         settled.bind(1, row).run();
     }
-    auto slice = slicer_.take(copied);
-    slicer_.remove(rows);
-    slicer_.put(slice);
+    const auto put = work_.take(copied);
+    work_.remove(rows);
+    put();
     return static_cast<std::int64_t>(rows.size());
 }
 
 void Stepped::catch_up() {
-    auto& database = run_.database;
-    tell(run_.options, "in steps: catch up");
+    tell(options_, "in steps: catch up");
     int rounds = 0;
     pace_.run([&](std::int64_t limit) {
         const auto share = std::min(limit, rest_rows);
-        Transaction transaction(database);
+        Transaction transaction(database_);
         const auto changed = copy_changed(share);
         transaction.commit();
         test_stop_at("steps.catch_up");
@@ -179,19 +174,18 @@ void Stepped::catch_up() {
 }
 
 void Stepped::check_same() {
-    auto& database = run_.database;
-    tell(run_.options, "in steps: compare");
-    database.exec("BEGIN");
-    const auto before = read_totals(database, pours_table.name, which_copied);
-    const auto after = read_totals(database, pours_table.shadow, which_copied);
-    database.exec("ROLLBACK");
+    tell(options_, "in steps: compare");
+    database_.exec("BEGIN");
+    const auto before = read_totals(database_, pours_table.name, which_copied);
+    const auto after = read_totals(database_, pours_table.shadow, which_copied);
+    database_.exec("ROLLBACK");
     if (!after.same_pours(before)) {
         throw Error(
             ErrorKind::bug,
             "rows_changed",
             fmt::format(
                 "{}: {} rows became {} during the migration",
-                database.file().string(),
+                database_.file().string(),
                 before.rows,
                 after.rows
             ),
@@ -203,45 +197,51 @@ void Stepped::check_same() {
 
 /// In the caller's transaction: what came or changed since the last slice.
 void Stepped::copy_rest() {
-    auto& database = run_.database;
     for (std::int64_t copied = rest_rows; copied == rest_rows;) {
         copied = copy_changed(rest_rows);
     }
     const auto counted = through_;
     for (std::vector<std::int64_t> tail; !(tail = next_rows(rest_rows)).empty();
          through_ = tail.back()) {
-        auto slice = slicer_.take(tail);
-        slicer_.put(slice);
+        const auto put = work_.take(tail);
+        put();
     }
-    if (first_integer(database.prepare(sql_tail_differs).bind(1, counted)) != 0) {
-        rows_moved(database, "rows were added or removed without being tracked");
+    if (first_integer(database_.prepare(sql_tail_differs).bind(1, counted)) != 0) {
+        rows_moved(database_, "rows were added or removed without being tracked");
     }
 }
 
-std::string Stepped::swap(const std::vector<Extra>& extras) {
-    auto& database = run_.database;
+void Stepped::swap() {
     check_same();
-    tell(run_.options, "in steps: swap");
-    Transaction transaction(database);
-    database.set_deadline(std::chrono::steady_clock::now() + limits_.swap_deadline);
+    tell(options_, "in steps: swap");
+    Transaction transaction(database_);
+    database_.set_deadline(std::chrono::steady_clock::now() + limits_.swap_deadline);
     check_schema();
     copy_rest();
-    drop_capture(database);
-    set_aside(database, extras);
-    work_.max_seq = database.integer(sql_top);
-    std::string current;
-    slicer_.swap([&] { current = run_plan(run_, work_); });
-    ensure_identity_after(run_, work_);
-    put_back(database, extras);
-    database.exec(sql_swapped);
+    drop_capture(database_);
+    work_.swap();
+    database_.exec(sql_swapped);
     test_stop_at("steps.swap");
     transaction.commit();
-    database.set_deadline(std::nullopt);
+    database_.set_deadline(std::nullopt);
     test_stop_at("steps.swapped");
-    return current;
 }
 
 }  // namespace
+
+MigrateResult copy_and_swap(
+    Database& database, const MigrateOptions& options, const ShadowWork& work
+) {
+    Stepped stepped(database, options, work);
+    stepped.prepare();
+    stepped.fill();
+    stepped.catch_up();
+    stepped.swap();
+    MigrateResult result;
+    result.steps = stepped.pace().steps();
+    result.longest_lock = stepped.pace().longest_checkpoint();
+    return result;
+}
 
 bool can_go_in_steps(const Run& run, const std::function<Work(const Run&)>& planner) {
     if (!run.options.steps || !has_table(run.database, pours_table.name)) {
@@ -269,13 +269,28 @@ MigrateResult run_in_steps(const Run& run, const std::function<Work(const Run&)>
     if (work.plan.steps.empty()) {
         return result;
     }
-    Stepped stepped(run, work, schema);
-    stepped.prepare();
-    stepped.fill();
-    stepped.catch_up();
-    result.current = stepped.swap(result.kept);
-    result.steps = stepped.pace().steps();
-    result.longest_lock = stepped.pace().longest_checkpoint();
+    const Slicer slicer(run, work);
+    const ShadowWork shadow{
+        .job = job_of(run, work, slicer),
+        .schema = schema,
+        .shadows = slicer.shadows(),
+        .take = [&](const ShadowWork::RowIds& rows) -> std::function<void()> {
+            return [&slicer, slice = std::make_shared<Database>(slicer.take(rows))] {
+                slicer.put(*slice);
+            };
+        },
+        .remove = [&](const ShadowWork::RowIds& rows) { slicer.remove(rows); },
+        .swap =
+            [&] {
+                set_aside(database, result.kept);
+                work.max_seq = database.integer(sql_top);
+                slicer.swap([&] { result.current = run_plan(run, work); });
+                ensure_identity_after(run, work);
+                put_back(database, result.kept);
+            }};
+    const auto copied = copy_and_swap(database, run.options, shadow);
+    result.steps = copied.steps;
+    result.longest_lock = copied.longest_lock;
     return result;
 }
 

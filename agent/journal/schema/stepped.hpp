@@ -12,10 +12,31 @@
 #pragma once
 
 #include <functional>
+#include <string>
+#include <vector>
 
 #include "agent/journal/schema/schema_run.hpp"
 
 namespace tapline::journal {
+
+/// What a migration in steps leaves to its caller. Rows are given by rowid.
+struct ShadowWork {
+    using RowIds = std::vector<std::int64_t>;
+
+    std::string job;                   ///< only a run with the same job resumes this one
+    std::int64_t schema = 0;           ///< schema_cookie from before the work was planned
+    std::vector<std::string> shadows;  ///< CREATE statements
+    /// May read the rows without the write lock. Its result writes them into the shadows.
+    std::function<std::function<void()>(const RowIds&)> take;
+    std::function<void(const RowIds&)> remove;
+    /// Puts the complete shadows in place, in the last transaction.
+    std::function<void()> swap;
+};
+
+/// Steps 1 to 3; it throws as run_in_steps does. Of the result it fills `steps` and `longest_lock`.
+MigrateResult copy_and_swap(
+    Database& database, const MigrateOptions& options, const ShadowWork& work
+);
 
 /// Whether that plan rebuilds `pours`, and every old rowid may be a seq: rows that must be numbered
 /// anew can't be taken one slice after the other.
