@@ -1,0 +1,54 @@
+#include "agent/journal/revisions/rehearsal_copy.hpp"
+
+#include <cerrno>
+#include <cstring>
+#include <system_error>
+
+#include <sys/stat.h>
+
+#include <fmt/format.h>
+
+#include "agent/journal/schema/step_tables.hpp"
+
+namespace tapline::journal {
+
+Database make_rehearsal_copy(Database& journal, const std::filesystem::path& directory) {
+    const auto file = directory / "journal.db";
+    journal.prepare("VACUUM INTO ?1").bind(1, file.string()).run();
+    OpenOptions options;
+    options.shown_as = journal.file();
+    Database copy(file, options);
+    copy.exec("PRAGMA synchronous=OFF");
+    copy.exec(sql_small_cache);
+    drop_capture(copy);
+    copy.exec(fmt::format(
+        "DROP TABLE IF EXISTS {}; DROP TABLE IF EXISTS {}; DROP TABLE IF EXISTS tapline_step",
+        pours_table.shadow,
+        pours_table.gone
+    ));
+    return copy;
+}
+
+RehearsalDirectory::RehearsalDirectory(const std::filesystem::path& journal)
+    : path_(
+          journal.parent_path() / fmt::format(".{}.tapline-rehearsal", journal.filename().string())
+      ) {
+    std::error_code ignored;
+    std::filesystem::remove_all(path_, ignored);
+    if (::mkdir(path_.c_str(), S_IRWXU) != 0) {
+        const int reason = errno;
+        throw Error(
+            reason == ENOSPC ? ErrorKind::storage_full : ErrorKind::storage,
+            reason == ENOSPC ? "disk_full" : "io_error",
+            fmt::format("{}: {}", path_.string(), std::strerror(reason)),
+            "The journal's directory must be writable and have free space: see df and ls -l."
+        );
+    }
+}
+
+RehearsalDirectory::~RehearsalDirectory() {
+    std::error_code ignored;
+    std::filesystem::remove_all(path_, ignored);
+}
+
+}  // namespace tapline::journal
