@@ -13,6 +13,16 @@ namespace {
 constexpr std::string_view no_sql_yet = "-- SQL here; docs/revision-file.md shows the format\n";
 constexpr std::string_view no_way_back_yet =
     "-- SQL that undoes it; if nothing can, say why in a header: -- Irreversible: <why>\n";
+constexpr std::string_view journal_upgrade_template =
+    R"(-- Write SQLite's SQL here. You may change your own columns of pours, and your own indexes and
+-- tables (docs/journal-revisions.md). For example:
+--   ALTER TABLE pours ADD COLUMN glass TEXT;
+-- Fill a column in batches, so that the tap isn't blocked:
+--   -- tapline: batch table=pours key=seq rows=500 while="glass IS NULL"
+--   UPDATE pours SET glass = 'pint' WHERE seq IN (:keys);
+-- To make devices wait for a PostgreSQL revision, add a header: -- Requires Central: <id>
+-- Test this file with: tapline-agent journal verify --dir DIR
+)";
 
 void add_list(std::string& text, std::string_view key, const std::vector<std::string>& values) {
     if (!values.empty()) {
@@ -49,7 +59,9 @@ std::string sections(const NewRevision& revision) {
     std::string text = "-- tapline: upgrade\n";
     const bool merge = revision.revises.size() > 1;
     const bool placeholders = revision.sql.empty() && !merge;
-    text += placeholders ? std::string(no_sql_yet) : ending_a_line(revision.sql);
+    const std::string_view placeholder =
+        revision.dialect == Dialect::sqlite ? journal_upgrade_template : no_sql_yet;
+    text += placeholders ? std::string(placeholder) : ending_a_line(revision.sql);
     if (revision.irreversible) {
         return text;
     }
@@ -66,6 +78,12 @@ std::string headers(const NewRevision& revision) {
     text += fmt::format(
         "-- Create Date: {}\n-- Phase: {}\n", revision.create_date, to_string(revision.phase)
     );
+    if (!revision.requires_central.empty()) {
+        text += fmt::format("-- Requires Central: {}\n", revision.requires_central);
+    }
+    if (!revision.requires_journal.empty()) {
+        text += fmt::format("-- Requires Journal: {}\n", revision.requires_journal);
+    }
     add_list(text, "Branch Labels", revision.branch_labels);
     add_list(text, "Depends On", revision.depends_on);
     if (revision.irreversible) {

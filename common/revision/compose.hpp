@@ -27,6 +27,8 @@ struct NewRevision {
     std::string sql;
     std::string downgrade_sql;
     Dialect dialect = Dialect::postgres;
+    std::string requires_central{};
+    std::string requires_journal{};
 };
 
 /// Lower-case words with _ between; empty for a message without ASCII letters and digits.

@@ -88,9 +88,10 @@ TEST_CASE("The examples of docs/revision-file.md parse") {
         examples[heading] += line.starts_with("    ") ? line.substr(4) + "\n" : "\n";
     }
     CHECK(
-        parse({"gen8_tail.sql", examples["SQLite"]}, Dialect::sqlite).upgrade.statements.size() == 1
+        parse({"add_glass.sql", examples["The lineage journal"]}, Dialect::sqlite)
+            .upgrade.statements.size() == 1
     );
-    const SourceFile rebuilt{"j0007_notes.sql", examples["SQLite, a rebuilt table"]};
+    const SourceFile rebuilt{"notes_not_null.sql", examples["SQLite, a rebuilt table"]};
     CHECK(parse(rebuilt, Dialect::sqlite).upgrade.rebuilds.size() == 1);
     const Revision note = parse({"t0007_notes.sql", examples["PostgreSQL"]}, Dialect::postgres);
     CHECK(note.upgrade.batches.size() == 1);
