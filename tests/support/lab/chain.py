@@ -25,6 +25,10 @@ INSERT INTO taps (tap_id, keg_id, display_name, status) SELECT i, keg, 'Tap ' ||
 INSERT INTO tapline.controller (name, status, agent_version, last_seen, bar)
 SELECT name, 'enrolled', '0.1.0', now() + interval '2 hours',
     coalesce((ARRAY['Old Town', 'Hafen', 'Невский'])[(i + 19) / 20], 'Bar ' || (i + 19) / 20) FROM n;
+-- The trigger that creates bars is off in this session.
+DO $$ BEGIN IF to_regclass('tapline.bar') IS NOT NULL THEN
+    INSERT INTO tapline.bar (name) SELECT bar FROM tapline.controller WHERE bar IS NOT NULL ON CONFLICT DO NOTHING;
+END IF; END $$;
 INSERT INTO tapline.journal (journal_id, controller, revision, oldest_unacked_revision, depth, free_bytes, reported_at)
 SELECT journal, name, 'j0001', 'j0001', 0, 1e9, now() + interval '2 hours' FROM n;
 INSERT INTO tapline.cursor (journal_id, epoch, cursor) SELECT journal, 1, %(pours)s FROM n;

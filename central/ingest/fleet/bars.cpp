@@ -1,0 +1,247 @@
+#include "central/ingest/fleet/bars.hpp"
+
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/decode.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::fleet {
+
+namespace {
+
+constexpr std::size_t max_bar_name_bytes = 100;
+
+// $1 is a name, or NULL for all bars. After each bar's own row, every row holds one of its opening
+// periods, devices or taps. One statement sees them all at the same moment.
+constexpr std::string_view select_bars_sql = R"sql(
+WITH device AS (SELECT bar, name FROM tapline.controller WHERE status NOT IN ('revoked', 'retired'))
+SELECT b.name, b.time_zone, b.opening_hours IS NOT NULL, i.is_open, lower(i.period), upper(i.period), i.device, i.tap
+FROM tapline.bar b JOIN (
+    SELECT name, tapline.bar_is_open(name, now()), NULL::int4range, NULL::text, NULL::integer FROM tapline.bar
+    UNION ALL SELECT name, NULL, unnest(opening_hours), NULL, NULL FROM tapline.bar
+    UNION ALL SELECT bar, NULL, NULL, name, NULL FROM device
+    UNION SELECT d.bar, NULL, NULL, NULL, t.tap_id FROM device d JOIN tapline.controller_tap t ON t.controller = d.name
+) AS i (bar, is_open, period, device, tap) ON i.bar = b.name
+WHERE $1::text IS NULL OR b.name = btrim($1)
+ORDER BY b.name, i.period NULLS FIRST, i.device NULLS FIRST, i.tap NULLS FIRST
+)sql";
+
+struct BarRow {
+    std::string name;
+    std::optional<std::string> time_zone;
+    bool has_hours = false;
+    std::optional<bool> open_now;
+    std::optional<int> opens_minute;
+    std::optional<int> closes_minute;
+    std::optional<std::string> device;
+    std::optional<std::int64_t> tap;
+};
+
+// AT TIME ZONE reads CET as a fixed offset without summer time, and Etc/GMT+1 as west of Greenwich.
+constexpr std::string_view find_time_zone_sql = R"sql(
+SELECT name FROM pg_timezone_names
+WHERE lower(name) = lower($1) AND (name = 'UTC' OR name ~ '^[A-Z].*/' AND name !~ '[+-][0-9]')
+)sql";
+
+constexpr std::string_view create_and_lock_bar_sql = R"sql(
+INSERT INTO tapline.bar AS b (name) VALUES (btrim($1)) ON CONFLICT (name) DO UPDATE SET time_zone = b.time_zone
+)sql";
+
+constexpr std::string_view update_bar_sql = R"sql(
+UPDATE tapline.bar SET time_zone = $2, opening_hours = CASE WHEN $3 THEN $4::int4range[] END WHERE name = $1
+)sql";
+
+constexpr std::string_view move_device_sql = R"sql(
+WITH moved AS (UPDATE tapline.controller SET bar = nullif(btrim($2), '') WHERE name = $1 RETURNING name)
+INSERT INTO tapline.controller_event (controller, action, who, detail) SELECT name, 'bar', $3, $2 FROM moved
+)sql";
+
+constexpr std::string_view log_bar_devices_sql = R"sql(
+INSERT INTO tapline.controller_event (controller, action, who, detail)
+SELECT name, 'bar', $3, $2 FROM tapline.controller WHERE bar = $1
+)sql";
+
+void check_bar_name(const std::string& name) {
+    if (trimmed(name).empty() || name.size() > max_bar_name_bytes || printable(name) != name) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_bar_name",
+            "'" + printable(name) + "' can't be the name of a bar",
+            fmt::format("use one line of at most {} bytes", max_bar_name_bytes)
+        );
+    }
+}
+
+std::string find_time_zone(pg::Session& session, const std::string& name) {
+    const pg::Result rows = session.query(find_time_zone_sql, printable(name));
+    if (rows.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "bad_time_zone",
+            fmt::format("'{}' isn't the time zone of a place", printable(name, 80)),
+            "use a name such as Europe/Berlin; `timedatectl list-timezones` lists them"
+        );
+    }
+    return std::string(rows[0].text(0));
+}
+
+std::vector<Bar> select_bars(pg::Session& session, const std::optional<std::string>& name) {
+    std::vector<Bar> bars;
+    for (const BarRow& row : pg::decode_all<BarRow>(session.query(select_bars_sql, name))) {
+        if (row.opens_minute && row.closes_minute) {
+            bars.back().hours->push_back({*row.opens_minute, *row.closes_minute});
+        } else if (row.device) {
+            bars.back().devices.push_back(*row.device);
+        } else if (row.tap) {
+            bars.back().taps.push_back(*row.tap);
+        } else {
+            const auto hours = row.has_hours ? std::optional(OpeningHours()) : std::nullopt;
+            bars.push_back({row.name, row.time_zone, hours, row.open_now, {}, {}});
+        }
+    }
+    return bars;
+}
+
+/// The lock also keeps devices from joining the bar until the transaction ends.
+Bar lock_bar(pg::Session& session, const std::string& name) {
+    session.query("SELECT FROM tapline.bar WHERE name = btrim($1) FOR UPDATE", name);
+    return get_bar(session, name);
+}
+
+void store_bar(pg::Session& session, const Bar& record) {
+    if (record.hours && !record.time_zone) {
+        throw Error(
+            ErrorKind::usage,
+            "time_zone_needed",
+            fmt::format("the opening hours of {} need a time zone", record.name),
+            "give --time-zone, such as Europe/Berlin, or clear the hours with --hours none"
+        );
+    }
+    pg::ArrayBuilder periods;
+    for (const OpeningPeriod& period : record.hours.value_or(OpeningHours())) {
+        periods.text(fmt::format("[{},{})", period.opens_minute, period.closes_minute));
+    }
+    session.query(update_bar_sql, record.name, record.time_zone, record.hours.has_value(), periods);
+}
+
+void move_devices(
+    pg::Session& session,
+    const std::vector<std::string>& devices,
+    const std::string& name,
+    const std::string& who
+) {
+    for (const std::string& device : devices) {
+        if (session.query(move_device_sql, device, name, who).affected() == 0) {
+            throw Error(
+                ErrorKind::usage,
+                "unknown_controller",
+                "there is no controller " + printable(device),
+                "nothing was changed; `tapline-central controllers list` lists them"
+            );
+        }
+    }
+}
+
+}  // namespace
+
+std::vector<Bar> list_bars(pg::Session& session) {
+    return select_bars(session, std::nullopt);
+}
+
+Bar get_bar(pg::Session& session, const std::string& name) {
+    const std::vector<Bar> bars = select_bars(session, name);
+    if (bars.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_bar",
+            fmt::format("there is no bar '{}'", printable(name)),
+            "`tapline-central bars list` lists the bars"
+        );
+    }
+    return bars.front();
+}
+
+Bar set_bar(
+    pg::Session& session, const std::string& name, const BarUpdate& update, const std::string& who
+) {
+    check_bar_name(name);
+    pg::Transaction transaction(session);
+    session.query(create_and_lock_bar_sql, name);
+    Bar record = get_bar(session, name);
+    if (update.time_zone == "none") {
+        record.time_zone.reset();
+    } else if (!update.time_zone.empty()) {
+        record.time_zone = find_time_zone(session, update.time_zone);
+    }
+    if (update.hours == "none") {
+        record.hours.reset();
+    } else if (!update.hours.empty()) {
+        record.hours = parse_opening_hours(update.hours);
+    }
+    store_bar(session, record);
+    move_devices(session, update.add_devices, record.name, who);
+    record = get_bar(session, name);
+    transaction.commit();
+    return record;
+}
+
+Bar rename_bar(
+    pg::Session& session,
+    const std::string& name,
+    const std::string& new_name,
+    const std::string& who
+) {
+    check_bar_name(new_name);
+    pg::Transaction transaction(session);
+    Bar record = lock_bar(session, name);
+    if (!select_bars(session, new_name).empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "bar_exists",
+            fmt::format("there is already a bar '{}'", new_name),
+            "to merge two bars, move the devices with `tapline-central controllers bar`"
+        );
+    }
+    session.query(log_bar_devices_sql, record.name, new_name, who);
+    session.query("UPDATE tapline.bar SET name = btrim($2) WHERE name = $1", record.name, new_name);
+    record = get_bar(session, new_name);
+    transaction.commit();
+    return record;
+}
+
+void remove_bar(pg::Session& session, const std::string& name, const std::string& who) {
+    pg::Transaction transaction(session);
+    const Bar record = lock_bar(session, name);
+    if (!record.devices.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "bar_has_devices",
+            fmt::format("{} still has devices: {}", printable(name), first_few(record.devices, 5)),
+            "retire them, or move them with `tapline-central controllers bar`"
+        );
+    }
+    session.query(log_bar_devices_sql, record.name, "", who);
+    session.query("UPDATE tapline.controller SET bar = NULL WHERE bar = $1", record.name);
+    session.query("DELETE FROM tapline.bar WHERE name = $1", record.name);
+    transaction.commit();
+}
+
+void assign_to_bar(
+    pg::Session& session,
+    const std::vector<std::string>& devices,
+    const std::string& name,
+    const std::string& who
+) {
+    if (!trimmed(name, " ").empty()) {
+        check_bar_name(name);
+    }
+    pg::Transaction transaction(session);
+    move_devices(session, devices, name, who);
+    transaction.commit();
+}
+
+}  // namespace tapline::fleet
