@@ -76,13 +76,21 @@ constexpr std::string_view ours_sql =
     "to_regclass('tapline.settling_rules') IS NOT NULL";
 // `grants` gives the rights on all these tables at once, so a few stand for the rest. A role that
 // creates cursors is that of `serve`, which needs more than to read.
-constexpr std::string_view charge_records_sql = R"sql(
+constexpr std::string_view optional_tables_sql = R"sql(
 SELECT (to_regclass('tapline.period') IS NOT NULL
     AND has_table_privilege(to_regclass('tapline.correction'), 'SELECT')
     AND has_table_privilege(to_regclass('tapline.gap'), 'SELECT')
     AND (NOT has_table_privilege(to_regclass('tapline.cursor'), 'INSERT')
         OR has_any_column_privilege(to_regclass('tapline.gap'), 'INSERT')
-        AND has_any_column_privilege(to_regclass('tapline.evidence_key'), 'SELECT'))) IS TRUE
+        AND has_any_column_privilege(to_regclass('tapline.evidence_key'), 'SELECT'))) IS TRUE,
+    (has_table_privilege(to_regclass('tapline.user_journal_minimum'), 'SELECT')
+    AND has_table_privilege(to_regclass('tapline.pour_value'), 'SELECT')
+    AND (NOT has_table_privilege(to_regclass('tapline.receipt'), 'INSERT')
+        OR has_table_privilege(to_regclass('tapline.pour_value'), 'INSERT'))) IS TRUE
+)sql";
+// The runner may have made pour_value ahead of its revision.
+constexpr std::string_view rollout_tables_exist_sql = R"sql(
+SELECT to_regclass('tapline.user_journal_minimum') IS NOT NULL AND to_regclass('tapline.pour_value') IS NOT NULL
 )sql";
 constexpr std::string_view stored_sql =
     "SELECT name, body FROM tapline.settling_rules ORDER BY place LIMIT 100";
@@ -200,7 +208,10 @@ void refuse_missing_rights(pg::Session& session, const Rules& rules) {
         for (const auto& column : parsed.columns) {
             tables.text(right.table);
             privileges.text(parsed.privilege);
-            columns.text(column);
+            // has_column_privilege takes a bare name, but GRANT may need it in quotes.
+            std::string name = column;
+            std::erase(name, '"');
+            columns.text(name);
         }
     }
     const pg::Result missing = session.query(missing_rights_sql, tables, privileges, columns);
@@ -259,13 +270,16 @@ const Rules* adapt_to_database(pg::Session& session, const Rules& general, const
         }
         rules.price_is_rounded = answer[0].boolean(0);
     }
-    rules.has_charge_records = has_charge_records(session);
+    const OptionalTables tables = optional_tables(session);
+    rules.has_charge_records = tables.charge_records;
+    rules.has_rollout_tables = tables.rollouts;
     rules.charge_records_denied =
         !rules.has_charge_records &&
         session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0);
     std::string variant = fmt::format(
-        "{};{};{};{};{};{};{}",
+        "{};{};{};{};{};{};{};{}",
         rules.price_is_rounded,
+        rules.has_rollout_tables,
         rules.has_charge_records,
         rules.charge_records_denied,
         rules.has_price_history,
@@ -311,8 +325,37 @@ void warn_of_limits(const Rules& rules) {
 
 }  // namespace
 
+OptionalTables optional_tables(pg::Session& session) {
+    const pg::Result usable = session.run(optional_tables_sql);
+    return {usable[0].boolean(0), usable[0].boolean(0) && usable[0].boolean(1)};
+}
+
 bool has_charge_records(pg::Session& session) {
-    return session.run(charge_records_sql)[0].boolean(0);
+    return optional_tables(session).charge_records;
+}
+
+bool has_rollout_tables(pg::Session& session) {
+    return optional_tables(session).rollouts;
+}
+
+void require_rollout_tables(pg::Session& session) {
+    if (has_rollout_tables(session)) {
+        return;
+    }
+    if (session.run(rollout_tables_exist_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            "this role has no privileges on the tables of bars, rollouts and added values",
+            "as the database's owner, repeat `tapline-central grants` for this role"
+        );
+    }
+    throw Error(
+        ErrorKind::refused,
+        "behind_head",
+        "this command needs the revision t0017_pour_values, which this database lacks",
+        "run `tapline-central upgrade`, on production in a change (`tapline-central change plan`)"
+    );
 }
 
 Situation inspect_schema(pg::Session& session) {

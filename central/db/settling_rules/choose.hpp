@@ -23,6 +23,22 @@ struct Situation {
 /// the catalog; Rules::has_charge_records caches the answer.
 [[nodiscard]] bool has_charge_records(pg::Session& session);
 
+/// Whether the revisions t0015 to t0017 (bars, rollouts, added values) are applied, and this role
+/// may use their tables. It implies has_charge_records(). It asks the catalog;
+/// Rules::has_rollout_tables caches the answer.
+[[nodiscard]] bool has_rollout_tables(pg::Session& session);
+
+/// Throws Error{refused, "behind_head" | "missing_grants"} unless has_rollout_tables().
+void require_rollout_tables(pg::Session& session);
+
+struct OptionalTables {
+    bool charge_records = false;
+    bool rollouts = false;
+};
+
+/// Answers has_charge_records() and has_rollout_tables() with one statement.
+[[nodiscard]] OptionalTables optional_tables(pg::Session& session);
+
 struct Chosen {
     const Rules* rules = nullptr;
     /// Another text after each ALTER of the bar's tables. `facts` ends with the mark of the schema

@@ -71,7 +71,8 @@ void remove_rights_on_dropped_columns(Rules& rules, const Schema& schema) {
     for (const Right& right : rules.rights) {
         ParsedRight parsed = parse_right(right);
         const auto dropped = std::erase_if(parsed.columns, [&](const std::string& column) {
-            const std::string name = right.table + "." + column;
+            std::string name = right.table + "." + column;
+            std::erase(name, '"');
             return has_item(rules.no_longer_needs, name) && !schema.columns.contains(name);
         });
         if (dropped == 0) {

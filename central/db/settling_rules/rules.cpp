@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/added_columns.hpp"
 #include "central/db/settling_rules/schema_mark.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
@@ -122,7 +123,7 @@ Right read_right(std::string_view text) {
 Rules read_header(std::string_view head, std::string_view file, const std::vector<Rules>& known) {
     Rules rules;
     std::string title;
-    std::vector<std::string> obsolete;
+    std::vector<std::string> obsolete, added_lines;
     for (const std::string& untrimmed : split_at(head, '\n')) {
         const auto line = trimmed(untrimmed);
         if (const auto name = value_of(line, "-- Rules:"); !name.empty()) {
@@ -146,6 +147,8 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
         } else if (const auto gone = value_of(line, "-- No Longer Needs:"); !gone.empty()) {
             const auto names = split_list(gone);
             obsolete.insert(obsolete.end(), names.begin(), names.end());
+        } else if (line.starts_with("-- Added Column:")) {
+            added_lines.emplace_back(value_of(line, "-- Added Column:"));
         } else if (title.empty()) {
             title = value_of(line, "--");
         }
@@ -154,6 +157,10 @@ Rules read_header(std::string_view head, std::string_view file, const std::vecto
     for (const std::string& column : obsolete) {
         std::erase(rules.needs, column);
         rules.no_longer_needs.push_back(column);
+        forget_added_column(rules, column);
+    }
+    for (const std::string& line : added_lines) {
+        read_added_column(rules, line, file);
     }
     if (rules.name.empty()) {
         throw_invalid_rules(file, "the line `-- Rules: NAME` is missing");
@@ -256,6 +263,7 @@ Rules read_one(const RulesFile& file, const std::vector<Rules>& known) {
             throw_invalid_rules(file.name, fmt::format("the section `{}` is missing", name));
         }
     }
+    rules.copy_added = make_statement("Added Column", resolve_added_columns(rules, file.name));
     if (rules.mark.empty()) {
         rules.mark = make_statement("mark", schema_mark_sql(tables_of(rules.needs)));
     }
@@ -332,6 +340,9 @@ std::vector<const SqlStatement*> sections_of(const Rules& rules) {
         if (const SqlStatement& text = rules.*(section.text); !text.empty()) {
             texts.push_back(&text);
         }
+    }
+    if (!rules.copy_added.empty()) {
+        texts.push_back(&rules.copy_added);
     }
     return texts;
 }

@@ -3,6 +3,7 @@
 // They are in migrations/postgres/rules, and one file may inherit the rules of another.
 #pragma once
 
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -63,6 +64,10 @@ struct Rules {
     SqlStatement proof;        ///< what is wrong with pours that were settled by way of trial
     SqlStatement tell;         ///< whom else the bar tells of a paid pour
 
+    /// The `Added Column` lines: for each column of the pours, the SQL of its value.
+    std::map<std::string, std::string> added_columns;
+    SqlStatement copy_added;  ///< made from them; $1 client_tx_id, $2 added values
+
     SqlStatement accounts;  ///< for `reconcile`, as those below: balances and kegs
     SqlStatement pours;     ///< rows of pours, whoever wrote them
     SqlStatement changes;   ///< what else the bar's programs changed in balances and kegs
@@ -104,6 +109,7 @@ struct Rules {
     bool has_price_history = true;       ///< false before t0008
     bool has_charge_records = false;     ///< see has_charge_records() in choose.hpp
     bool charge_records_denied = false;  ///< they are off only for lack of privileges
+    bool has_rollout_tables = false;     ///< see has_rollout_tables() in choose.hpp
 };
 
 /// The privilege and columns of "SELECT (a, b)". A whole table has one empty column name.

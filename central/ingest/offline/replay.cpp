@@ -80,6 +80,7 @@ std::string first_invalid_statement(pg::Session& copy) {
           &rules.lock_visits,
           &rules.open_pours,
           &rules.fill,
+          &rules.copy_added,
           &rules.empty_taps,
           &rules.idle_taps,
           &rules.reported_flow,
