@@ -42,6 +42,7 @@ Json import_json(const offline::ImportResult& result, bool dry_run) {
         {"acked_through", result.acked_through},
         {"already_there", result.known_rows},
         {dry_run ? "would_settle" : "taken", result.fresh_rows},
+        {"values_completed", result.completed_rows},
         {"quarantined", result.quarantined},
         {"dry_run", dry_run}};
 }
@@ -63,6 +64,13 @@ void print_import(const offline::ImportResult& result, bool dry_run) {
         counted(result.fresh_rows, "pour"),
         counted(result.known_rows, "was", "were")
     );
+    if (result.completed_rows > 0) {
+        std::cout << fmt::format(
+            "{} the missing added values of {}\n",
+            dry_run ? "would store" : "stored",
+            counted(result.completed_rows, "pour")
+        );
+    }
     for (const auto& [code, rows] : result.quarantined) {
         std::cout << fmt::format("  {} in quarantine: {}\n", rows, code);
     }

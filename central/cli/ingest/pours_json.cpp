@@ -3,6 +3,7 @@
 
 #include "central/cli/ingest/pours_output.hpp"
 #include "common/json_mapping.hpp"
+#include "common/json_text.hpp"
 #include "common/system/clock.hpp"
 
 namespace tapline::cli::pours_output {
@@ -79,7 +80,11 @@ Json explanation_json(const pours::Explanation& explanation) {
         {"quarantine", nullptr},
         {"corrections", Json::array()},
         {"seen", Json::array()},
+        {"added_values", Json::object()},
     };
+    for (const pours::AddedValue& value : explanation.added_values) {
+        json["added_values"][value.column] = parse_json<Json>(value.json);
+    }
     if (const auto& decision = explanation.resolution) {
         json["quarantine"] = {
             {"code", decision->code},

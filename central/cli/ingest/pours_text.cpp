@@ -255,6 +255,10 @@ std::string explanation_text(pg::Session& session, const Explanation& explanatio
         pours::to_string(pour.receipt)
     );
     text += time_sentences(session, explanation);
+    for (const pours::AddedValue& value : explanation.added_values) {
+        text +=
+            fmt::format("Added column {}: {}\n", printable(value.column), printable(value.json));
+    }
     text += fmt::format(
         "\nCentral charged {}{}.\n{}\n",
         charge_text(explanation.first_charge, explanation),

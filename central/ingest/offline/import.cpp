@@ -17,6 +17,8 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
 #include "central/ingest/fleet/registry.hpp"
+#include "central/ingest/pours/store.hpp"
+#include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/other_epochs.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -267,6 +269,29 @@ void add_waiting(pg::Session& session, const wire::Batch& batch, ImportResult& r
     }
 }
 
+/// Reads the file once more, after all of it has been compared with what central has.
+std::int64_t complete_values(
+    const std::filesystem::path& file, pg::Session& session, const Place& place, bool dry_run
+) {
+    std::int64_t completed = 0;
+    ExportReader reader(file);
+    for (auto batch = reader.next(); batch && batch->first_seq <= place.cursor;
+         batch = reader.next()) {
+        if (std::ranges::all_of(batch->rows, [](const RawPour& row) { return row.more.empty(); })) {
+            continue;
+        }
+        pg::Transaction transaction(session);
+        if (!dry_run) {
+            pours::begin_writing(session);
+        }
+        completed += settle::store_missing_values(session, *batch, place.cursor);
+        if (!dry_run) {
+            transaction.commit();
+        }
+    }
+    return completed;
+}
+
 /// Before the first pour, and not before all that can be compared was: a refusal leaves no trace.
 void begin(
     pg::Session& session, const Place& place, const Verified& file, const ImportOptions& options
@@ -342,6 +367,7 @@ ImportResult import_pours(const std::filesystem::path& file, const ImportOptions
     result.acked_through = place.cursor;
     ExportReader reader(file);
     settle_rest(reader, session, place, result, options);
+    result.completed_rows = complete_values(file, session, place, options.dry_run);
     return result;
 }
 

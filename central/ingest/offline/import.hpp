@@ -27,7 +27,8 @@ struct ImportResult {
     Seq cursor = 0;               ///< of the journal at central, before
     std::int64_t known_rows = 0;  ///< central had them, whoever brought them, also meanwhile
     std::int64_t fresh_rows = 0;  ///< settled or quarantined now; dry_run: would be, by their ids
-    Seq acked_through = 0;        ///< afterwards
+    std::int64_t completed_rows = 0;  ///< known rows whose missing added values were stored
+    Seq acked_through = 0;            ///< afterwards
     std::map<std::string, std::int64_t> quarantined;  ///< by code: wait there now
 };
 

@@ -35,6 +35,10 @@ SELECT s.flag, s.who, (extract(epoch FROM s.seen_at) * 1000000)::bigint
 FROM tapline.flag_seen s WHERE (s.journal_id, s.epoch, s.seq) = ($1::uuid, $2::bigint, $3::bigint) ORDER BY s.flag
 )sql";
 
+constexpr std::string_view added_values_sql = R"sql(
+SELECT a.key, a.value::text FROM tapline.pour_value v, jsonb_each(v.added) AS a WHERE v.pour_id = $1::text ORDER BY a.key
+)sql";
+
 // $1 card, $2 guest_id, $3 tap, $4 keg_id, $5 the pour's time -> a Tenure of the card, then one of
 // the keg. A neighbouring change counts only if it is about this guest or keg.
 constexpr std::string_view tenures_sql = R"sql(
@@ -111,6 +115,11 @@ Explanation explain(const Store& store, const std::string& id) {
     result.corrections = pg::decode_all<PastCorrection>(read(past_corrections_sql));
     result.seen = pg::decode_all<SeenMark>(read(seen_marks_sql));
     add_tenures(store, result);
+    if (store.rules().has_rollout_tables) {
+        result.added_values =
+            pg::decode_all<AddedValue>(store.session().query(added_values_sql, result.pour.pour_id)
+            );
+    }
 
     std::vector<std::string> guest_ids{result.first_charge.guest_id};
     std::vector<std::string> keg_ids{result.first_charge.keg_id};

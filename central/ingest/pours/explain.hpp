@@ -43,6 +43,11 @@ struct Tenure {
     std::optional<std::int64_t> until_us;
 };
 
+struct AddedValue {
+    std::string column;
+    std::string json;  ///< as tapline.pour_value has it
+};
+
 struct Explanation {
     SettledPour pour;
     ChargeValues first_charge;  ///< as on the receipt
@@ -57,6 +62,7 @@ struct Explanation {
     std::optional<Resolution> resolution;
     std::vector<PastCorrection> corrections;  ///< the oldest first
     std::vector<SeenMark> seen;
+    std::vector<AddedValue> added_values;
     NamesByKey guest_names;  ///< of all guests above, as far as they can be read
     NamesByKey beer_names;   ///< by keg
 };

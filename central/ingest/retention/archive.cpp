@@ -7,6 +7,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/flags.hpp"
+#include "central/ingest/pours/store.hpp"
 #include "central/ingest/reconcile/books.hpp"
 #include "central/ingest/reconcile/write_transaction.hpp"
 #include "central/ingest/retention/archive_file.hpp"
@@ -133,6 +134,9 @@ class Archiver {
     ArchiveResult run() {
         prepare_file();
         move_receipts();
+        if (books_.rules().has_rollout_tables) {
+            move_added_values();
+        }
         const std::string history_end(session_.query(history_end_sql, result_.ends_at)[0].text(0));
         for (const ArchivedTable& table : archived_tables) {
             move_table(table, table.is_read_by_settling ? history_end : result_.ends_at);
@@ -183,6 +187,17 @@ class Archiver {
             std::string_view table, json;
             pg::decode_into(rows[rows.rows() - 1], table, json, last);
         }
+    }
+
+    /// The values of a receipt that stays remain with it.
+    void move_added_values() {
+        const std::string key_type = pours::column_type(session_, "tapline.receipt", "pour_id");
+        const std::string time = fmt::format(
+            "CASE WHEN t.settled_at > $1::timestamptz THEN NULL "
+            "WHEN (SELECT true FROM tapline.receipt r WHERE {}) IS NULL THEN t.settled_at END",
+            pours::key_equals("r.pour_id", key_type, "t.pour_id")
+        );
+        move_table({"pour_value", time}, result_.ends_at);
     }
 
     void move_table(const ArchivedTable& table, const std::string& until) {

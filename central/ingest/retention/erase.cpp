@@ -63,6 +63,20 @@ AND NOT EXISTS (SELECT FROM tapline.receipt r WHERE r.pour_id = p.pour_id)
 ON CONFLICT DO NOTHING
 )sql";
 
+// Added values may repeat the card or name the guest. {} adds the pours that have no receipt.
+constexpr std::string_view erase_values_sql = R"sql(
+DELETE FROM tapline.pour_value WHERE pour_id IN (
+    SELECT r.pour_id::text FROM tapline.receipt r WHERE r.guest_id::text = $1::text
+    UNION ALL
+    SELECT k.pour_id FROM tapline.correction k WHERE k.new_guest_id = $1::text
+    {})
+)sql";
+constexpr std::string_view guest_pours_sql = R"sql(
+UNION ALL
+SELECT p.key::text FROM ({}
+) AS p (key, tap, payer) WHERE p.payer::text = $1::text
+)sql";
+
 struct EraseStep {
     std::string_view table;
     std::string_view sql;  ///< {0} is erased_guest_id
@@ -185,6 +199,17 @@ void remember_own_pours(const pours::Store& store, const std::string& guest_id) 
     }
 }
 
+void erase_added_values(const pours::Store& store, const std::string& guest_id, RowsByTable& rows) {
+    if (store.session().run("SELECT to_regclass('tapline.pour_value')")[0].is_null(0)) {
+        return;
+    }
+    const bar::SqlStatement& bar_pours = store.rules().pours;
+    const std::string sql = fmt::format(
+        erase_values_sql, bar_pours.empty() ? "" : fmt::format(guest_pours_sql, bar_pours.sql)
+    );
+    count_rows(rows, "pour_value", store.session().query(sql, guest_id));
+}
+
 void erase_mentions(
     pg::Session& session,
     const std::string& guest_id,
@@ -226,6 +251,7 @@ EraseResult erase_guest(pg::Session& session, const EraseRequest& request) {
     result.name = pours::guest_names(session, store.rules(), {guest_id})[guest_id];
     result.rows = erase_raw_rows(store, guest_id, cards);
     remember_own_pours(store, guest_id);
+    erase_added_values(store, guest_id, result.rows);
     for (const auto& [table, sql] : erase_steps) {
         const std::string statement = fmt::format(fmt::runtime(sql), pours::erased_guest_id);
         count_rows(result.rows, table, session.query(statement, guest_id));

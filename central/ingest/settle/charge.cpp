@@ -8,9 +8,9 @@
 #include <unordered_set>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
 #include "central/db/settling_rules/analysis.hpp"
+#include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/bookings.hpp"
 #include "central/ingest/settle/claims.hpp"
 #include "central/ingest/settle/facts.hpp"
@@ -18,7 +18,6 @@
 #include "central/ingest/settle/statements.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
-#include "common/json_text.hpp"
 #include "common/system/clock.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -45,24 +44,6 @@ void sort_by_id(Charged& charged) {
             return pour_of(*left).client_tx_id < pour_of(*right).client_tx_id;
         }
     );
-}
-
-/// Columns that somebody added to the journal, by name. What JSON can't hold is null.
-std::string added_columns(const RawPour& row) {
-    nlohmann::json columns = nlohmann::json::object();
-    for (const Column& column : row.more) {
-        nlohmann::json& value = columns[column.name];
-        if (const auto* whole = std::get_if<std::int64_t>(&column.value)) {
-            value = *whole;
-        } else if (const auto* real = std::get_if<double>(&column.value)) {
-            value = *real;
-        } else if (const auto* text = std::get_if<Text>(&column.value)) {
-            const bool storable =
-                is_valid_utf8(text->bytes) && text->bytes.find('\0') == std::string::npos;
-            value = storable ? nlohmann::json(text->bytes) : nlohmann::json();
-        }
-    }
-    return json_text(columns);
 }
 
 /// The arrays of `book` and `fill`.
@@ -94,7 +75,7 @@ pg::Result write_pours(
         has_short_ids ? short_ids.text(short_id_of(pour)) : short_ids.null();
         durations.integer(duration_ms_of(pour));
         if (names_added) {
-            added.text(added_columns(*row->raw));
+            added.text(added_values_for_rules(*row->raw));
         }
     }
     pg::Params params;

@@ -35,6 +35,11 @@ constexpr std::string_view to_old_sql =
     "(SELECT max(m.old_id)::text FROM {0} m WHERE m.new_key = CASE WHEN length(t.{1}) = 36 THEN "
     "t.{1}::uuid END)";
 
+// {0} one of those two. A resent pour may have stored its values under the other key already.
+constexpr std::string_view unless_stored_sql =
+    "(SELECT k.id FROM {0} AS k (id) WHERE NOT EXISTS (SELECT FROM tapline.pour_value v WHERE "
+    "v.pour_id = k.id))";
+
 struct StoredKey {
     const char* table;
     const char* column;
@@ -45,6 +50,7 @@ constexpr StoredKey stored_keys[] = {
     {"tapline.receipt", "pour_id", "pour_id"},
     {"tapline.receipt", "guest_id", "guest_id"},
     {"tapline.receipt", "keg_id", "keg_id"},
+    {"tapline.pour_value", "pour_id", "pour_id"},
     {"tapline.correction", "pour_id", "pour_id"},
     {"tapline.correction", "old_guest_id", "guest_id"},
     {"tapline.correction", "new_guest_id", "guest_id"},
@@ -167,6 +173,11 @@ std::vector<Translation> receipt_translations(pg::Session& session, const Conver
             if (const auto back = map_with(session, conversion, stored); !back.empty()) {
                 all.push_back({table, column, fmt::format(to_old_sql, back, column)});
             }
+        }
+    }
+    for (Translation& translation : all) {
+        if (translation.table == "tapline.pour_value") {
+            translation.value = fmt::format(unless_stored_sql, translation.value);
         }
     }
     return all;
