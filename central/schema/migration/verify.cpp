@@ -5,6 +5,7 @@
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/revision/plan_set.hpp"
+#include "central/schema/revision/rules_table.hpp"
 #include "central/schema/revision/step.hpp"
 
 namespace tapline::migration {
@@ -39,6 +40,7 @@ class RoundTripRunner {
         result.reversible = !lineage.lineage.at(step.step.id).irreversible;
         const std::vector<std::string> heads_before = heads_[step.part];
         const revision::Step down{step.step.id, revision::Direction::downgrade, heads_before};
+        prepare_early_tables(step);
         const catalog::Catalog before = catalog::read_catalog(session_);
         run(step.part, step.step);
         if (result.reversible) {
@@ -57,6 +59,19 @@ class RoundTripRunner {
     [[nodiscard]] pg::ConnectOptions connect() const { return scratch_.connect(); }
 
   private:
+    /// A table that the runner makes ahead of its revision is no leftover of either lineage.
+    void prepare_early_tables(const revision::PartStep& step) {
+        const revision::DatabaseLineage& part = set_[step.part];
+        if (part.name == revision::LineageName::app) {
+            const auto tables = revision::early_tables_sql(part.lineage.at(step.step.id).upgrade);
+            if (!tables.empty()) {
+                session_.run(tables);
+            }
+        } else if (heads_[step.part].empty()) {
+            session_.run("DROP TABLE IF EXISTS tapline.settling_rules, tapline.pour_value");
+        }
+    }
+
     void run(std::size_t part, const revision::Step& step) {
         revision::StepRunner(session_, options_, set_[part], step, heads_[part], state_).run();
         heads_[part] = step.heads_after;

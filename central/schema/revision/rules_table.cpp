@@ -18,4 +18,21 @@ CREATE TABLE IF NOT EXISTS tapline.settling_rules (
     return brings ? create : std::string_view();
 }
 
+std::string early_tables_sql(const Section& section) {
+    // As migrations/postgres/tapline/t0017_pour_values.sql has it.
+    constexpr std::string_view create_values = R"sql(
+CREATE TABLE IF NOT EXISTS tapline.pour_value (
+    pour_id text PRIMARY KEY,
+    added jsonb NOT NULL,
+    settled_at timestamptz NOT NULL
+)
+)sql";
+    std::string statements(rules_table_sql(section));
+    if (sql::mentions(section.raw, {"tapline", "pour_value"})) {
+        statements += statements.empty() ? "" : ";";
+        statements += create_values;
+    }
+    return statements;
+}
+
 }  // namespace tapline::revision

@@ -194,9 +194,9 @@ std::string one_step(
     );
     // Each step has it: a client that goes on after errors would skip the one at the top.
     text += std::string(access::production_guard()) + guard(one.name, before) + rows_guard(guarded);
-    if (const auto rules = rules_table_sql(section);
-        !rules.empty() && one.name == LineageName::app) {
-        text += fmt::format("{};\n", rules);
+    if (const auto tables = early_tables_sql(section);
+        !tables.empty() && one.name == LineageName::app) {
+        text += fmt::format("{};\n", tables);
     }
     for (const Statement& statement : section.statements) {
         text += statement.text + ";\n";

@@ -104,6 +104,13 @@ void StepRunner::bootstrap() {
     half_done_.bootstrap();
 }
 
+void StepRunner::create_early_tables() {
+    const std::string tables = lineage_.name == LineageName::app ? early_tables_sql(section_) : "";
+    if (!tables.empty()) {
+        session_.run(tables);
+    }
+}
+
 void StepRunner::statement(std::size_t index) {
     const Statement& one = section_.statements[index];
     stop_if_asked(options_, step_.id);
@@ -172,10 +179,7 @@ std::set<std::string> StepRunner::attempt_whole(const std::set<std::string>& may
     if (options_.inside) {
         options_.inside(session_, step_.id, false);
     }
-    if (const auto rules = rules_table_sql(section_);
-        !rules.empty() && lineage_.name == LineageName::app) {
-        session_.run(rules);
-    }
+    create_early_tables();
     NewObjects made(session_, lineage_.name);
     for (std::size_t i = 0; i < section_.statements.size(); ++i) {
         statement(i);

@@ -70,6 +70,7 @@ class StepRunner {
     /// SET LOCAL … of every transaction of this step.
     [[nodiscard]] std::string settings() const;
     void bootstrap();
+    void create_early_tables();
     void write_version_and_log();
     void advance(HalfDone& at);
     void statement(std::size_t index);

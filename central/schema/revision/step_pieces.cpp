@@ -239,6 +239,7 @@ HalfDone StepRunner::begin_or_resume() {
     }
     pg::Transaction transaction(session_, settings());
     bootstrap();
+    create_early_tables();
     // Before any piece: from the first one on nothing of an older shape may be settled.
     if (contract_ && step_.direction == Direction::upgrade) {
         compat::fix_minimum(session_, *contract_, who());
