@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/texts.hpp"
 #include "common/counted.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::compat {
 
@@ -29,23 +31,21 @@ constexpr std::string_view no_sides_sql =
     "SELECT NULL::uuid AS journal_id, NULL::bigint AS epoch, NULL::text AS revision, "
     "NULL::text AS oldest_unacked_revision, NULL::bigint AS depth, NULL::bigint AS max_seq, "
     "NULL::timestamptz AS last_seen, NULL::bigint AS cursor WHERE false";
-// $1 journal revision, {} the copies that are told apart
-constexpr std::string_view blockers_sql = R"sql(
-WITH wanted AS (
-    SELECT r.place FROM tapline.journal_revision r WHERE r.revision = $1
-), side AS ({}), shared AS (
+// {} the copies that are told apart. A stream has an epoch only if its journal has several copies.
+constexpr std::string_view streams_sql = R"sql(
+WITH side AS ({}), shared AS (
     SELECT s.journal_id FROM side s GROUP BY s.journal_id HAVING count(*) > 1
 ), copy AS (
     SELECT j.journal_id, j.revision, j.oldest_unacked_revision, j.depth, j.max_seq, j.reported_at,
         (SELECT c.cursor FROM tapline.cursor c WHERE c.journal_id = j.journal_id
          ORDER BY coalesce(c.epoch = (SELECT s.epoch FROM side s
                                       WHERE s.journal_id = j.journal_id), false) DESC,
-             c.epoch DESC LIMIT 1) AS cursor
+             c.epoch DESC LIMIT 1) AS cursor, NULL::bigint AS epoch
     FROM tapline.journal j
     WHERE j.reported_at IS NOT NULL AND j.journal_id NOT IN (SELECT h.journal_id FROM shared h)
     UNION ALL
     SELECT s.journal_id, s.revision, s.oldest_unacked_revision, s.depth, s.max_seq, s.last_seen,
-        s.cursor
+        s.cursor, s.epoch
     FROM side s WHERE s.journal_id IN (SELECT h.journal_id FROM shared h)
 ), stream AS (
     SELECT p.*, j.controller, j.shape_since, j.created_at, n.place AS now_place,
@@ -58,6 +58,9 @@ WITH wanted AS (
     LEFT JOIN tapline.journal_revision o ON o.revision = p.oldest_unacked_revision
     WHERE to_jsonb(j) ->> 'retired_at' IS NULL OR p.reported_at > (to_jsonb(j) ->> 'retired_at')::timestamptz
 )
+)sql";
+// $1 a built-in revision. The last column is a Reason, here and in user_blockers_sql.
+constexpr std::string_view blockers_sql = R"sql(
 SELECT c.name, c.status, coalesce(c.agent_version, ''),
     to_char(s.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
     coalesce(s.journal_id::text, ''), coalesce(s.revision, ''),
@@ -70,7 +73,7 @@ SELECT c.name, c.status, coalesce(c.agent_version, ''),
         WHEN s.old_place IS NULL THEN 3
         ELSE 2 END
 FROM tapline.controller c
-CROSS JOIN wanted w
+JOIN tapline.journal_revision w ON w.revision = $1
 LEFT JOIN stream s ON s.controller = c.name
 WHERE c.status NOT IN ('revoked', 'retired')
 AND (c.status = 'enrolled' OR s.pours > 0)
@@ -79,17 +82,71 @@ AND (s.journal_id IS NULL OR s.now_place IS NULL OR s.now_place < w.place
 ORDER BY c.name, s.journal_id
 )sql";
 
-Reason reason_of(std::int64_t number) noexcept {
-    switch (number) {
-        case 0:
-            return Reason::never_seen;
-        case 1:
-            return Reason::writes_old;
-        case 2:
-            return Reason::holds_old;
-        default:
-            return Reason::unknown;
-    }
+// Each journal that counts, with its last report about user revisions. A central of an earlier
+// release takes hellos without recording that report, which is then out of date.
+constexpr std::string_view user_reports_sql = R"sql(
+, chain AS (
+    SELECT u.revision, u.ordinal, u.chain_digest FROM tapline.user_revision u UNION ALL SELECT '', 0, ''
+), report AS (
+    SELECT c.name, c.status, c.agent_version, s.journal_id, s.reported_at, s.behind, s.depth,
+        coalesce(r.attempt_changed_at, s.created_at, c.status_at, c.first_seen) AS since,
+        r.supported, r.head, r.oldest_unacked, r.attempt_state,
+        r.reported_at IS NULL OR (s.epoch IS NULL AND r.reported_at < s.reported_at) AS is_outdated,
+        h.chain_digest IS DISTINCT FROM r.chain_digest AS has_other_chain,
+        h.ordinal AS head_ordinal, coalesce(o.ordinal, 0) AS oldest_ordinal, t.ordinal AS ordered_ordinal
+    FROM tapline.controller c
+    LEFT JOIN stream s ON s.controller = c.name
+    LEFT JOIN LATERAL (SELECT r.* FROM tapline.journal_report r
+        WHERE r.journal_id = s.journal_id AND r.epoch = coalesce(s.epoch, r.epoch) ORDER BY r.reported_at DESC LIMIT 1) r ON true
+    LEFT JOIN chain h ON h.revision = r.head
+    LEFT JOIN chain o ON o.revision = r.oldest_unacked
+    LEFT JOIN chain t ON t.revision = r.attempt_target AND r.attempt_state IN ('running', 'waiting')
+    WHERE c.status NOT IN ('revoked', 'retired') AND (c.status = 'enrolled' OR s.pours > 0)
+), in_force AS (
+    SELECT r.is_rollback, t.ordinal FROM tapline.rollout r JOIN chain t ON t.revision = r.target
+    WHERE r.ended_at IS NULL
+)
+)sql";
+
+// $1 a published user revision
+constexpr std::string_view user_blockers_sql = R"sql(
+SELECT r.name, r.status, coalesce(r.agent_version, ''),
+    to_char(r.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), coalesce(r.journal_id::text, ''),
+    CASE WHEN r.supported THEN coalesce(nullif(r.head, ''), 'j0001') ELSE '' END,
+    CASE WHEN r.supported THEN coalesce(nullif(r.oldest_unacked, ''), 'j0001') ELSE '' END,
+    coalesce(least(r.depth, r.behind), 0), to_char(r.since AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), b.reason
+FROM report r JOIN tapline.user_revision w ON w.revision = $1,
+LATERAL (SELECT CASE WHEN r.journal_id IS NULL THEN 0
+    WHEN NOT r.supported THEN 4
+    WHEN r.is_outdated THEN 5
+    WHEN r.has_other_chain THEN 6
+    WHEN r.head_ordinal < w.ordinal THEN 1
+    WHEN r.behind > 0 AND r.oldest_ordinal < w.ordinal THEN 2
+    WHEN r.ordered_ordinal < w.ordinal OR EXISTS (SELECT FROM in_force f WHERE f.is_rollback AND f.ordinal < w.ordinal) THEN 7
+    WHEN r.attempt_state = 'running' THEN 8 END AS reason) b
+WHERE b.reason IS NOT NULL ORDER BY r.name, r.journal_id
+)sql";
+
+// $1 PostgreSQL revisions
+constexpr std::string_view dependent_sql = R"sql(
+SELECT u.revision, u.requires_central, coalesce(nullif(p.revision, ''), 'j0001'), d.devices, d.example
+FROM tapline.user_revision u JOIN chain p ON p.ordinal = u.ordinal - 1,
+LATERAL (SELECT count(DISTINCT r.name) AS devices, coalesce(min(r.name), '') AS example FROM report r
+    WHERE greatest(r.head_ordinal, r.ordered_ordinal) >= u.ordinal) d
+WHERE u.requires_central = ANY ($1::text[]) AND (d.devices > 0 OR EXISTS (SELECT FROM in_force f WHERE NOT f.is_rollback AND f.ordinal >= u.ordinal))
+ORDER BY u.ordinal LIMIT 1
+)sql";
+
+constexpr std::string_view reads_published_sql =
+    "SELECT has_table_privilege(to_regclass('tapline.user_revision'), 'SELECT') IS TRUE";
+
+std::string streams(pg::Session& session) {
+    const bool has_sides = session.run(has_sides_sql)[0].boolean(0);
+    return fmt::format(fmt::runtime(streams_sql), has_sides ? sides_sql : no_sides_sql);
+}
+
+std::string with_user_reports(pg::Session& session, std::string_view select) {
+    return fmt::format("{}{}{}", streams(session), user_reports_sql, select);
 }
 
 }  // namespace
@@ -104,6 +161,16 @@ const char* to_string(Reason reason) noexcept {
             return "holds_old";
         case Reason::unknown:
             return "unknown";
+        case Reason::old_agent:
+            return "old_agent";
+        case Reason::not_reported:
+            return "not_reported";
+        case Reason::other_chain:
+            return "other_chain";
+        case Reason::rolling_back:
+            return "rolling_back";
+        case Reason::migrating:
+            return "migrating";
     }
     return "unknown";
 }
@@ -132,16 +199,65 @@ std::string why(const Blocker& blocker) {
                 blocker.revision.empty() ? "no revision" : blocker.revision,
                 blocker.oldest_unacked.empty() ? "no revision" : blocker.oldest_unacked
             );
+        case Reason::old_agent:
+            return "has an agent that is too old for user revisions";
+        case Reason::not_reported:
+            return "hasn't reported its user revision to a central of this release";
+        case Reason::other_chain:
+            return fmt::format(
+                "is at {}, but its revisions aren't the published ones", blocker.revision
+            );
+        case Reason::rolling_back:
+            return fmt::format("is at {}, which is being rolled back", blocker.revision);
+        case Reason::migrating:
+            return "is still migrating, and may return to its previous revision";
     }
     return {};
 }
 
+std::vector<std::string> published_revisions(pg::Session& session) {
+    if (!session.run(reads_published_sql)[0].boolean(0)) {
+        return {};
+    }
+    return pg::first_column(
+        session.run("SELECT revision FROM tapline.user_revision ORDER BY ordinal")
+    );
+}
+
+std::optional<Dependent> find_dependent(
+    pg::Session& session, const std::vector<std::string>& removed
+) {
+    if (removed.empty() || published_revisions(session).empty()) {
+        return std::nullopt;
+    }
+    pg::ArrayBuilder ids;
+    for (const std::string& id : removed) {
+        ids.text(id);
+    }
+    const pg::Result rows = session.query(with_user_reports(session, dependent_sql), ids);
+    return rows.empty() ? std::nullopt : std::optional(pg::decode<Dependent>(rows[0]));
+}
+
+std::string why(const Dependent& dependent) {
+    return fmt::format(
+        "the journal revision {} requires {}, and {}",
+        dependent.revision,
+        dependent.requires_central,
+        dependent.devices == 0 ? "its rollout is in force"
+                               : fmt::format(
+                                     "{} it, such as {}",
+                                     counted(dependent.devices, "device has", "devices have"),
+                                     dependent.example
+                                 )
+    );
+}
+
 std::vector<Blocker> blockers(pg::Session& session, const std::string& required) {
     std::vector<Blocker> found;
-    const bool has_sides = session.run(has_sides_sql)[0].boolean(0);
-    const pg::Result rows = session.query(
-        fmt::format(fmt::runtime(blockers_sql), has_sides ? sides_sql : no_sides_sql), required
-    );
+    const std::string sql = has_item(published_revisions(session), required)
+                                ? with_user_reports(session, user_blockers_sql)
+                                : streams(session) + std::string(blockers_sql);
+    const pg::Result rows = session.query(sql, required);
     for (const pg::Row row : rows) {
         Blocker& blocker = found.emplace_back();
         std::int64_t reason = 0;
@@ -158,7 +274,7 @@ std::vector<Blocker> blockers(pg::Session& session, const std::string& required)
             blocker.since,
             reason
         );
-        blocker.reason = reason_of(reason);
+        blocker.reason = static_cast<Reason>(reason);
     }
     return found;
 }

@@ -15,11 +15,18 @@
 
 namespace tapline::compat {
 
+/// The queries in blockers.cpp return these numbers.
 enum class Reason {
-    never_seen,  ///< enrolled, and hasn't said hello
-    writes_old,  ///< its journal is below what is required, so its next pour will be
-    holds_old,   ///< raised already, with un-acked pours from before
-    unknown,     ///< its journal is at a revision that this database doesn't know
+    never_seen = 0,  ///< enrolled, and hasn't said hello
+    writes_old = 1,  ///< its journal is below what is required, so its next pour will be
+    holds_old = 2,   ///< raised already, with un-acked pours from before
+    unknown = 3,     ///< its journal is at a revision that this database doesn't know
+    // The rest concern user revisions only.
+    old_agent = 4,
+    not_reported = 5,
+    other_chain = 6,
+    rolling_back = 7,
+    migrating = 8,
 };
 
 [[nodiscard]] const char* to_string(Reason reason) noexcept;
@@ -41,8 +48,26 @@ struct Blocker {
 /// "writes j0001, 12 pours wait".
 [[nodiscard]] std::string why(const Blocker& blocker);
 
-/// required: a revision of tapline.journal_revision. Reads only; the answer holds for as long as
-/// the caller has the lock of lock.hpp.
+/// The published user revisions, oldest first. Empty before t0016, or if the role can't read them.
+[[nodiscard]] std::vector<std::string> published_revisions(pg::Session& session);
+
+/// A user revision that devices have or will get, and that requires a PostgreSQL revision.
+struct Dependent {
+    std::string revision;
+    std::string requires_central;
+    std::string parent;  ///< the revision to roll back to
+    std::int64_t devices = 0;
+    std::string example;  ///< one of those devices
+};
+
+/// Returns the oldest user revision in use that requires one of the `removed` revisions.
+[[nodiscard]] std::optional<Dependent> find_dependent(
+    pg::Session& session, const std::vector<std::string>& removed
+);
+[[nodiscard]] std::string why(const Dependent& dependent);
+
+/// required: a revision of tapline.journal_revision, or a published one. Reads only; the answer
+/// holds for as long as the caller has the lock of lock.hpp.
 [[nodiscard]] std::vector<Blocker> blockers(pg::Session& session, const std::string& required);
 
 }  // namespace tapline::compat

@@ -4,7 +4,8 @@
 // Errors besides pg::Session's:
 //   refused/"fleet_behind"         controllers write, or keep, pours of an older shape (Blocked)
 //   refused/"journal_unknown"      it requires a journal revision that this database can't settle
-//   refused/"fleet_unknown"        controllers are registered, and t0006_compat isn't applied yet
+//   refused/"fleet_unknown"        controllers are registered, and t0006 or t0016 isn't applied yet
+//   refused/"required_by_journal"  a user revision in use requires what a downgrade would remove
 #pragma once
 
 #include <string>
@@ -32,6 +33,9 @@ class Blocked : public Error {
     std::vector<Blocker> blockers_;
 };
 
+/// Throws "journal_unknown" unless the required revision is one that blockers() can judge.
+void refuse_unknown(pg::Session& session, const Contract& contract);
+
 /// Before anything runs; nothing is locked or changed, so it may be otherwise a moment later. A
 /// contract whose minimum stands already (a half-done one) isn't asked again. A database that no
 /// controller has ever talked to has no fleet to wait for. ours_follow: revisions of the lineage
@@ -50,5 +54,8 @@ void give_back(pg::Session& session, const Contract& contract);
 void note_applied(
     pg::Session& session, const std::vector<Contract>& contracts, const std::string& who
 );
+
+/// Throws "required_by_journal" if find_dependent() finds one for these PostgreSQL revisions.
+void refuse_removal(pg::Session& session, const std::vector<std::string>& removed);
 
 }  // namespace tapline::compat

@@ -309,7 +309,12 @@ std::optional<RunReport> Runner::stamp_if(const StampRequest& request) {
     for (std::size_t i = 0; i < set_.size(); ++i) {
         if (parts[i].named && set_[i].name == LineageName::app) {
             const std::vector<std::string>& after = parts[i].plan.heads_after;
-            check_dependents(unstamped(set_[i].lineage, ledger_.heads(set_[i].name), after));
+            const IdSet gone = unstamped(set_[i].lineage, ledger_.heads(set_[i].name), after);
+            check_dependents(gone);
+            // --purge records a repair by hand, which has already happened.
+            if (!request.purge) {
+                compat::refuse_removal(session_, {gone.begin(), gone.end()});
+            }
         }
     }
     if (request.look && !request.look(parts)) {

@@ -22,7 +22,10 @@ std::optional<compat::Contract> contract_of(LineageName lineage, const Revision&
 }
 
 std::string required_journal(
-    const LineageSet& set, const std::string& id, const std::vector<std::string>& known
+    pg::Session& session,
+    const LineageSet& set,
+    const std::string& id,
+    const std::vector<std::string>& known
 ) {
     for (const DatabaseLineage& member : set) {
         for (const Revision& revision : member.lineage.revisions()) {
@@ -30,18 +33,7 @@ std::string required_journal(
             if (!contract || revision.id != id) {
                 continue;
             }
-            if (!has_item(known, contract->journal)) {
-                throw Error(
-                    ErrorKind::refused,
-                    "journal_unknown",
-                    fmt::format(
-                        "{} requires journals at {}, which this central can't settle",
-                        revision.id,
-                        contract->journal
-                    ),
-                    fmt::format("this central can settle journals at: {}", joined(known))
-                );
-            }
+            compat::refuse_unknown(session, *contract);
             return contract->journal;
         }
     }
@@ -65,13 +57,17 @@ void check_contracts(
     const bool ours_follow = std::any_of(steps.begin(), steps.end(), [&](const PartStep& step) {
         return set[step.part].name == LineageName::tapline;
     });
+    std::vector<std::string> removed;
     for (const PartStep& step : steps) {
         const DatabaseLineage& one = set[step.part];
         const auto contract = contract_of(one.name, one.lineage.at(step.step.id));
-        if (contract && step.step.direction == Direction::upgrade) {
+        if (step.step.direction == Direction::downgrade) {
+            removed.push_back(step.step.id);
+        } else if (contract) {
             compat::check_fleet(session, *contract, ours_follow);
         }
     }
+    compat::refuse_removal(session, removed);
 }
 
 void note_minimums(pg::Session& session, const LineageSet& set, const AppliedHeads& heads) {

@@ -17,13 +17,17 @@ namespace tapline::revision {
 );
 
 /// Returns the journal revision that the contract `id` requires. Throws Error{usage, "not_found"},
-/// or Error{refused, "journal_unknown"} if that revision isn't among the `known` ones.
+/// whose hint lists the `known` revisions, or Error{refused, "journal_unknown"}.
 [[nodiscard]] std::string required_journal(
-    const LineageSet& set, const std::string& id, const std::vector<std::string>& known
+    pg::Session& session,
+    const LineageSet& set,
+    const std::string& id,
+    const std::vector<std::string>& known
 );
 
 /// Before the first step, so that a fleet that is behind stops everything and not half of it. Asked
-/// again, under the lock, in the contract's own transaction.
+/// again, under the lock, in the contract's own transaction. It also refuses to downgrade a
+/// revision that a user revision in use requires.
 void check_contracts(
     pg::Session& session, const LineageSet& set, const std::vector<PartStep>& steps
 );
