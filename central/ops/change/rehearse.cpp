@@ -9,6 +9,7 @@
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/schema/rekey/status.hpp"
+#include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/settling_heads.hpp"
 #include "common/error.hpp"
@@ -78,6 +79,25 @@ void must_settle(const pg::ConnectOptions& connect) {
     }
 }
 
+/// The copy's fleet is as old as the backup, so its contracts don't wait for it. The gate `fleet`
+/// checks the live one.
+revision::RunReport upgrade_copy(const RehearsedCopy& copy) {
+    std::vector<compat::Contract> contracts;
+    for (const revision::DatabaseLineage& part : copy.set) {
+        for (const PlannedStep& step : copy.plan.steps) {
+            const revision::Revision* file = part.lineage.find(step.id);
+            const auto contract =
+                file == nullptr ? std::nullopt : revision::contract_of(part.name, *file);
+            if (contract) {
+                contracts.push_back(*contract);
+            }
+        }
+    }
+    revision::Runner runner(copy.set, copy.run);
+    compat::note_applied(runner.session(), contracts, revision::who());
+    return runner.upgrade(copy.plan.target);
+}
+
 /// Down to where the change begins and up again: what a downgrade loses is seen in the rows.
 /// -> why not; empty: it is proven
 std::string verify_downgrade(const RehearsedCopy& copy, const Before& before) {
@@ -93,7 +113,7 @@ std::string verify_downgrade(const RehearsedCopy& copy, const Before& before) {
             why = "the downgrade doesn't restore the previous settling rules";
         }
         must_settle(copy.run.connect);
-        revision::Runner(copy.set, copy.run).upgrade(copy.plan.target);
+        upgrade_copy(copy);
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::unreachable) {
             throw;
@@ -139,8 +159,7 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     Rehearsal result;
     write_stamp(copy.plan, copy.set, copy.run);
     const Before before{bar_sums(copy), settling_rules(copy.run.connect)};
-    const revision::RunReport report =
-        revision::Runner(copy.set, copy.run).upgrade(copy.plan.target);
+    const revision::RunReport report = upgrade_copy(copy);
     for (const auto& step : report.steps) {
         result.steps.push_back({step.id, step.duration.count()});
     }
