@@ -272,6 +272,7 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
     settle::Carried pours = settle::carry_pours(
         failed, copy, before, known_tables ? pours_ : settle::Pours::sent_again
     );
+    values_.carry(failed, copy, since_);
     for (const char* table : settle::tables_with_states) {
         const bool there = known_tables && in_both(table);
         const std::int64_t rows = !there || is_written(writes_, table)

@@ -12,6 +12,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/ingest/settle/carry.hpp"
 #include "central/ops/plan/plan.hpp"
+#include "central/ops/rollback/carry_values.hpp"
 
 namespace tapline::change {
 
@@ -65,6 +66,7 @@ class Carrier {
     const std::vector<std::string>& tables_;
     const Writes& writes_;
     settle::Pours pours_;
+    ValueCarrier values_;
     CarriedSince carried_;
     std::map<std::string, std::string> reasons_;
     std::map<std::string, std::vector<std::string>> keys_;  ///< by table, of rows that came along

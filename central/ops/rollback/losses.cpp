@@ -5,8 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "central/db/compat/blockers.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/rollback/carry_page.hpp"
+#include "central/ops/rollback/carry_rollouts.hpp"
 #include "central/ops/rollback/edited_pours.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
 #include "common/counted.hpp"
@@ -214,6 +216,7 @@ void Losses::check_restored(
         }
     }
     add_lost_records(failed, copy, all);
+    add_lost_requirement(failed, all);
     add_lost_decisions(decisions, all);
     refuse(all);
 }
@@ -243,6 +246,16 @@ void Losses::add_lost_decisions(
     }
 }
 
+void Losses::add_lost_requirement(pg::Session& failed, std::vector<Loss>& all) const {
+    std::vector<std::string> undone;
+    for (const PlannedStep& step : change_.planned().steps) {
+        undone.push_back(step.id);
+    }
+    if (const auto dependent = compat::find_dependent(failed, undone)) {
+        all.push_back({"required-by-journal", compat::why(*dependent)});
+    }
+}
+
 void Losses::add_lost_records(pg::Session& failed, pg::Session& copy, std::vector<Loss>& all) {
     for (const std::string& each : not_sent_again(failed, copy)) {
         all.push_back({"pours", each});
@@ -258,6 +271,9 @@ void Losses::add_lost_records(pg::Session& failed, pg::Session& copy, std::vecto
                  counted(decisions, "decision")
              )}
         );
+    }
+    for (const LostTable& table : find_lost_tables(failed, copy)) {
+        all.push_back({table.name, table.description});
     }
     if (loses_people(failed, copy)) {
         all.push_back(

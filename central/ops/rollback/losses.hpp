@@ -60,6 +60,7 @@ class Losses {
     };
 
     static void add_lost_records(pg::Session& failed, pg::Session& copy, std::vector<Loss>& all);
+    void add_lost_requirement(pg::Session& failed, std::vector<Loss>& all) const;
     void add_lost_decisions(const std::vector<LostDecisions>& decisions, std::vector<Loss>& all);
     void refuse(const std::vector<Loss>& lost);
     [[nodiscard]] std::string others_since(const std::string& name) const;

@@ -19,6 +19,7 @@
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/carry_page.hpp"
+#include "central/ops/rollback/carry_rollouts.hpp"
 #include "central/ops/rollback/lost_decisions.hpp"
 #include "central/ops/rollback/swap.hpp"
 #include "common/error.hpp"
@@ -170,6 +171,7 @@ class RestoreSequence {
         fleet::carry_fleet(failed, copy, carrier_->carry(failed, copy));
         settle::expect_resends(failed, copy, options_.charge_again);
         carry_page(failed, copy);
+        carry_rollouts(failed, copy);
     }
 
     void carry_ahead(pg::Session& copy) {
