@@ -1,19 +1,18 @@
 // lint: what revisions and SQL files would do to a bar that is open.
 #include "central/schema/lint/lint.hpp"
 
-#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/context.hpp"
+#include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/lint_targets.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
-#include "common/json_text.hpp"
 
 namespace tapline::cli {
 
@@ -50,10 +49,30 @@ std::string lint_text(const lint::Report& report) {
                   );
 }
 
+struct LintArguments : preflight::LintOptions {
+    std::string writer_sql;
+};
+
+void run_lint(Context& context, LintArguments& options) {
+    const auto journal_directory = preflight::take_journal_targets(options);
+    const lint::Report report = preflight::lint_targets(options);
+    nlohmann::ordered_json body = preflight::lint_json(report);
+    std::string text = options.targets.empty() ? "" : lint_text(report);
+    bool blocks = report.blocks();
+    if (journal_directory) {
+        const JournalCheck check = verify_journal_revisions(*journal_directory, options.writer_sql);
+        body["journal"] = journal_check_json(check);
+        text += check.summary;
+        blocks = blocks || check.failure.has_value();
+    }
+    print(context, body, text);
+    context.exit_code = blocks ? 1 : 0;
+}
+
 }  // namespace
 
 void add_lint_verb(Command& app, Context& context) {
-    const auto options = std::make_shared<preflight::LintOptions>();
+    const auto options = std::make_shared<LintArguments>();
     options->on_directory = tell_passed_over;
     Command* verb =
         app.add_subcommand("lint", "find migrations that are unsafe on a live database");
@@ -71,7 +90,10 @@ void add_lint_verb(Command& app, Context& context) {
     );
     verb->add_option("--dir", options->files.directory, "directory of revision files")
         ->type_name("DIR");
-    verb->add_option("--lineage", options->files.lineage, "only this lineage: app or tapline");
+    verb->add_option(
+        "--lineage", options->files.lineage, "only this lineage: app, tapline or journal"
+    );
+    add_writer_sql_option(*verb, options->writer_sql);
     verb->add_option("target", options->targets, "SQL files, revision files, ids of revisions")
         ->required()
         ->type_name("FILE.sql|REVISION");
@@ -79,19 +101,11 @@ void add_lint_verb(Command& app, Context& context) {
         "Examples:\n"
         "  tapline-central lint migrations/postgres/app/0002_tail.sql\n"
         "  tapline-central lint --schema schema.sql --json change.sql\n"
+        "  tapline-central lint head --lineage journal --dir migrations\n"
         "A finding is silenced by '-- tapline: allow <hazard>: <reason>' before its statement.\n"
         "Exit codes: 0 nothing blocks, 1 a finding blocks, 2 usage or broken SQL."
     );
-    verb->callback([&context, options] {
-        const lint::Report report = preflight::lint_targets(*options);
-        if (context.json) {
-            // A file's name may be any bytes.
-            std::cout << json_text(preflight::lint_json(report)) << '\n';
-        } else {
-            std::cout << lint_text(report);
-        }
-        context.exit_code = report.blocks() ? 1 : 0;
-    });
+    verb->callback([&context, options] { run_lint(context, *options); });
 }
 
 }  // namespace tapline::cli

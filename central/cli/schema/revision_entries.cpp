@@ -54,6 +54,12 @@ std::string block(const Entry& entry, bool mark_current) {
     add_line(text, "Branch labels", revision.branch_labels);
     add_line(text, "Depends on", revision.depends_on);
     text += fmt::format("        Phase: {}\n", revision::to_string(revision.phase));
+    if (!revision.requires_central.empty()) {
+        add_line(text, "Requires central", {revision.requires_central});
+    }
+    if (!revision.requires_journal.empty()) {
+        add_line(text, "Requires journal", {revision.requires_journal});
+    }
     if (!revision.create_date.empty()) {
         text += fmt::format("        Create date: {}\n", revision.create_date);
     }
@@ -100,6 +106,12 @@ ordered_json entries_json(const std::vector<Entry>& entries, const EntryStyle& s
             {"message", revision.message},
             {"lineage", revision::to_string(entry.lineage->name)},
             {"file", revision.file}};
+        if (!revision.requires_central.empty()) {
+            each["requires_central"] = revision.requires_central;
+        }
+        if (!revision.requires_journal.empty()) {
+            each["requires_journal"] = revision.requires_journal;
+        }
         if (style.mark_current) {
             each["current"] = entry.current;
         }

@@ -10,6 +10,8 @@
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/migration/init.hpp"
+#include "central/schema/revision/journal_lineage.hpp"
+#include "central/schema/revision/plan_set.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/resolve.hpp"
@@ -22,23 +24,46 @@ namespace {
 
 namespace fs = std::filesystem;
 
-void init(const Context& context, const std::string& directory) {
-    const std::vector<std::string> written = migration::init_directory(directory);
+void init(const Context& context, const revision::LineageSelection& options) {
+    const std::string& directory = options.directory;
+    std::vector<std::string> written;
+    if (options.lineage == revision::user_lineage_name) {
+        migration::init_journal_directory(directory);
+    } else {
+        written = migration::init_directory(directory);
+    }
     print(
         context,
         {{"directory", directory}, {"written", written}},
         fmt::format(
-            "{}\nnext: tapline-central revision -m \"what changes\" --lineage app --dir {}\n",
-            joined(written, "\n"),
+            "{}{}/ (for revisions of the taps' journals)\n"
+            "next: tapline-central revision -m \"what changes\" --lineage {} --dir {}\n",
+            written.empty() ? "" : joined(written, "\n") + "\n",
+            (fs::path(directory) / revision::user_lineage_name).string(),
+            options.lineage,
             in_shell_quotes(directory)
         )
     );
 }
 
+/// Without --lineage, an id may be a journal revision's, but `head` means that of app.
+std::string lineage_to_edit(const RevisionOptions& options) {
+    if (!options.lineage.empty()) {
+        return options.lineage;
+    }
+    const revision::Name name = revision::parse_name(options.targets.front());
+    if (revision::is_keyword(name.symbol) || name.symbol.empty() ||
+        !revision::selects_journal(options)) {
+        return revision::selects_only_journal(options) ? "journal" : "app";
+    }
+    const revision::LineageSet set = options.load_with_journal();
+    return std::string(revision::to_string(set[revision::owners_of(set, name.text).front()].name));
+}
+
 void edit(const RevisionOptions& options) {
     RevisionOptions one = options;
-    one.lineage = options.lineage.empty() ? "app" : options.lineage;
-    const revision::LineageSet set = one.load();
+    one.lineage = lineage_to_edit(options);
+    const revision::LineageSet set = one.load_with_journal();
     const revision::DatabaseLineage& lineage = set.front();
     const auto ids = revision::resolve(lineage.lineage, options.targets.front());
     if (ids.size() != 1) {
@@ -72,15 +97,20 @@ void add_edit_verb(Command& app, Context& context) {
 }  // namespace
 
 void add_init_verbs(Command& app, Context& context) {
-    const auto directory = std::make_shared<std::string>();
+    const auto options = std::make_shared<revision::LineageSelection>();
+    options->lineage = "app";
     Command* verb = app.add_subcommand(
         "init", "create a directory for your own revision files, for use with --dir"
     );
     add_json_option(*verb, context);
-    verb->add_option("directory", *directory, "the directory; it is created if it is missing")
+    verb->add_option(
+            "directory", options->directory, "the directory; it is created if it is missing"
+    )
         ->required();
+    verb->add_option("--lineage", options->lineage, "journal: leave out the PostgreSQL revisions")
+        ->one_of({"app", "journal"});
     verb->footer("Example:\n  tapline-central init migrations");
-    verb->callback([&context, directory] { init(context, *directory); });
+    verb->callback([&context, options] { init(context, *options); });
     add_edit_verb(app, context);
 }
 

@@ -52,7 +52,6 @@ void print_entries(
 }
 
 void history(const Context& context, const ListOptions& options) {
-    const LineageSet set = options.load();
     const auto range = revision::split_range(options.range.empty() ? ":" : options.range);
     if (!range) {
         throw Error(
@@ -62,8 +61,12 @@ void history(const Context& context, const ListOptions& options) {
             "a range is FROM:TO, FROM: or :TO"
         );
     }
+    // Each device has its own current journal revision, so only PostgreSQL's can be shown.
+    const bool needs_current =
+        options.mark_current || range->from == "current" || range->to == "current";
+    const LineageSet set = needs_current ? options.load() : options.load_with_journal();
     AppliedHeads rows(set.size());
-    if (options.mark_current || range->from == "current" || range->to == "current") {
+    if (needs_current) {
         rows = applied_heads(context, options, set);
     }
     const std::vector<std::size_t> from = revision::lineages_in_range(set, range->from);
@@ -82,7 +85,7 @@ template <typename Select>
 void list_revisions(
     const Context& context, const ListOptions& options, bool children, Select select
 ) {
-    const LineageSet set = options.load();
+    const LineageSet set = options.current ? options.load() : options.load_with_journal();
     AppliedHeads rows(set.size());
     if (options.current) {
         rows = applied_heads(context, options, set);
@@ -105,7 +108,8 @@ Ids branch_points(const revision::Lineage& lineage) {
 }
 
 void show_revisions(const Context& context, const ListOptions& options) {
-    const LineageSet set = options.load();
+    const LineageSet set =
+        has_item(options.targets, "current") ? options.load() : options.load_with_journal();
     std::vector<Entry> entries;
     for (const std::string& target : options.targets) {
         if (target == "current") {

@@ -1,4 +1,5 @@
 // revision and merge: they write a new revision file and change no database.
+#include <algorithm>
 #include <memory>
 
 #include <fmt/format.h>
@@ -10,6 +11,8 @@
 #include "common/command_line.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
+#include "common/revision/name.hpp"
+#include "common/revision/user_revisions.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
 
@@ -30,6 +33,8 @@ struct NewOptions : RevisionOptions {
     std::string sql_file;
     std::string downgrade_file;
     std::string from;
+    std::string requires_central;
+    std::string requires_journal;
     bool splice = false;
     bool autogenerate = false;
 };
@@ -64,9 +69,50 @@ void check_labels(const std::vector<std::string>& labels) {
     }
 }
 
+void check_lineage_options(const NewOptions& options, bool is_journal) {
+    const bool drafts = options.autogenerate || !options.from.empty();
+    const char* problem = nullptr;
+    if (is_journal && drafts) {
+        problem = "--autogenerate and --from work only for PostgreSQL; use --sql";
+    } else if (!is_journal && !options.requires_central.empty()) {
+        problem = "--requires-central needs --lineage journal";
+    } else if (!options.requires_journal.empty() && (is_journal || drafts || options.phase != "contract")) {
+        problem =
+            "--requires-journal needs --phase contract, in a PostgreSQL revision that isn't "
+            "drafted";
+    }
+    if (problem != nullptr) {
+        throw Error(ErrorKind::usage, "usage", problem, "see `tapline-central revision --help`");
+    }
+}
+
+/// A header needs the full id, but the option also takes `head` or a prefix. Any other name is
+/// kept, and validated with the new file.
+std::string required_id(const revision::Lineage& lineage, const std::string& name) {
+    const bool is_prefix =
+        std::ranges::any_of(lineage.revisions(), [&](const revision::Revision& each) {
+            return each.id.starts_with(name);
+        });
+    if (name != "head" && !is_prefix) {
+        return name;
+    }
+    return revision::lookup_one(lineage, revision::parse_name(name)).value_or(name);
+}
+
 NewRevision draft(const NewOptions& options, const Destination& destination) {
     check_labels(options.labels);
+    const bool is_journal = destination.name == revision::LineageName::journal;
+    check_lineage_options(options, is_journal);
     NewRevision fresh;
+    fresh.dialect = is_journal ? revision::Dialect::sqlite : revision::Dialect::postgres;
+    if (!options.requires_central.empty()) {
+        const auto app = revision::load_lineages({destination.root, revision::LineageName::app});
+        fresh.requires_central = required_id(app.front().lineage, options.requires_central);
+    }
+    if (!options.requires_journal.empty()) {
+        const auto journal = revision::read_user_revisions(destination.root);
+        fresh.requires_journal = required_id(journal.lineage, options.requires_journal);
+    }
     fresh.id = options.id.empty() ? revision::random_revision_id(destination.lineage) : options.id;
     fresh.revises = revision::parents_for(destination.lineage, options.targets, options.splice);
     fresh.message = options.message;
@@ -230,6 +276,18 @@ void add_revision_verb_itself(Command& app, Context& context) {
             "--irreversible", options->irreversible, "the reason why the revision has no downgrade"
     )
         ->type_name("WHY");
+    verb->add_option(
+            "--requires-central",
+            options->requires_central,
+            "journal: the PostgreSQL revision to wait for"
+    )
+        ->type_name("ID");
+    verb->add_option(
+            "--requires-journal",
+            options->requires_journal,
+            "contract: the journal revision to wait for"
+    )
+        ->type_name("ID");
     verb->add_flag(
         "--autogenerate",
         options->autogenerate,
@@ -243,7 +301,8 @@ void add_revision_verb_itself(Command& app, Context& context) {
         "  tapline-central revision -m \"what I tried\" --autogenerate\n"
         "  tapline-central revision -m \"the new schema\" --from schema.sql\n"
         "  tapline-central revision -m \"visits begin\" --head base --branch-label visits\n"
-        "  tapline-central revision -m \"tips\" --sql tips.sql --dir DIR"
+        "  tapline-central revision -m \"tips\" --sql tips.sql --dir DIR\n"
+        "  tapline-central revision -m \"add glass\" --lineage journal --dir DIR"
     );
     verb->callback([&context, options] {
         const Destination destination = revision::find_destination(*options);

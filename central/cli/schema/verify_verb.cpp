@@ -5,10 +5,12 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/private_server.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/migration/verify.hpp"
+#include "central/schema/revision/journal_lineage.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -56,8 +58,14 @@ std::string verification_summary(const migration::Verification& result) {
                : "the revisions passed, but there is no snapshot of the heads to compare with\n";
 }
 
-void verify_migrations(Context& context, const RevisionOptions& options) {
+struct VerifyMigrationsOptions : RevisionOptions {
+    std::string writer_sql;
+};
+
+/// Prints each result as it arrives, and returns all of them for --json.
+nlohmann::ordered_json verify_postgres(Context& context, const RevisionOptions& options) {
     const revision::LineageSet set = options.load();
+    revision::check_required_journals(set);
     std::optional<pg::PrivateServer> server;
     const migration::Scope scope{options, server_or_private(context, server)};
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
@@ -73,18 +81,37 @@ void verify_migrations(Context& context, const RevisionOptions& options) {
             std::cout << verdict_text(verdict) << std::flush;
         }
     });
-    print(
-        context,
-        {{"revisions", list}, {"findings", catalog::findings_json(result.drift)}},
-        verification_summary(result)
-    );
+    if (!context.json) {
+        std::cout << verification_summary(result);
+    }
     context.exit_code = result.passed && result.drift.empty() ? 0 : 1;
+    return {{"revisions", list}, {"findings", catalog::findings_json(result.drift)}};
+}
+
+void verify_migrations(Context& context, const VerifyMigrationsOptions& options) {
+    std::optional<JournalCheck> journal;
+    if (revision::selects_journal(options)) {
+        tell_passed_over(options.directory);
+        journal = verify_journal_revisions(options.directory, options.writer_sql);
+    }
+    nlohmann::ordered_json body;
+    if (revision::selects_only_journal(options)) {
+        body["revisions"] = nlohmann::ordered_json::array();
+        body["findings"] = nlohmann::ordered_json::array();
+    } else {
+        body = verify_postgres(context, options);
+    }
+    if (journal) {
+        body["journal"] = journal_check_json(*journal);
+        context.exit_code = journal->failure ? 1 : context.exit_code;
+    }
+    print(context, body, journal ? journal->summary : "");
 }
 
 }  // namespace
 
 void add_verify_verb(Command& app, Context& context) {
-    const auto options = std::make_shared<RevisionOptions>();
+    const auto options = std::make_shared<VerifyMigrationsOptions>();
     Command* verb = add_revision_verb(
         app,
         context,
@@ -93,12 +120,13 @@ void add_verify_verb(Command& app, Context& context) {
         *options
     );
     add_database_options(*verb, context);
+    add_writer_sql_option(*verb, options->writer_sql);
     verb->footer(
         "Examples:\n"
         "  tapline-central verify-migrations\n"
         "  tapline-central verify-migrations --dir migrations/postgres --json\n"
         "The scratch database is created on the server of DATABASE_URL, or else on a private one, "
-        "and then dropped."
+        "and then dropped.\nJournal revisions are tested by tapline-agent, if it is installed."
     );
     verb->callback([&context, options] { verify_migrations(context, *options); });
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/schema/revision/journal_lineage.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -23,7 +24,7 @@ void tell_passed_over(const std::string& directory) {
     if (const auto files = revision::ignored_sql_files(directory); !files.empty()) {
         std::cerr << fmt::format(
             "not read: {}{}; revision files end in .sql and must be in {} itself, or in its "
-            "subdirectory app or tapline\n",
+            "subdirectory app, tapline or journal\n",
             printable(joined(files), 300),
             files.size() == 1 ? "" : fmt::format(" ({} files)", files.size()),
             directory
@@ -42,6 +43,11 @@ revision::LineageSet RevisionOptions::load_for(const Context& context) const {
     }
     pg::Session session(context.connect_options());
     return revision::without_foreign_app(load(), session);
+}
+
+revision::LineageSet RevisionOptions::load_with_journal() const {
+    tell_passed_over(directory);
+    return revision::load_with_journal(*this);
 }
 
 migration::Scope RevisionOptions::scope(const Context& context) const {
@@ -77,7 +83,9 @@ Command* add_revision_verb(
     Command& app, Context& context, const char* name, const char* help, RevisionOptions& options
 ) {
     Command* verb = app.add_subcommand(name, help);
-    verb->add_option("--lineage", options.lineage, "only this lineage: app or tapline");
+    verb->add_option(
+        "--lineage", options.lineage, "only this lineage: app, tapline or (for files) journal"
+    );
     verb->add_option(
             "--dir", options.directory, "directory of revision files, instead of the built-in ones"
     )

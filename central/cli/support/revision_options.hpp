@@ -30,6 +30,8 @@ struct RevisionOptions : revision::LineageSelection {
     [[nodiscard]] revision::LineageSet load() const;
     /// The same for a database: one with its own tables has nothing to do with the built-in app.
     [[nodiscard]] revision::LineageSet load_for(const Context& context) const;
+    /// For commands that only read files: the lineage journal is included.
+    [[nodiscard]] revision::LineageSet load_with_journal() const;
     [[nodiscard]] migration::Scope scope(const Context& context) const;
 };
 

@@ -6,6 +6,7 @@
 #include "central/schema/revision/embedded_files.hpp"
 #include "central/schema/revision/revision_file.hpp"
 #include "common/error.hpp"
+#include "common/revision/user_revisions.hpp"
 
 namespace tapline::migration {
 
@@ -60,7 +61,12 @@ std::vector<std::string> init_directory(const std::string& directory) {
         app / "snapshots", catalog::embedded_snapshots(revision::LineageName::app), written
     );
     write_embedded(app, revision::embedded_app(), written);
+    init_journal_directory(directory);
     return written;
+}
+
+void init_journal_directory(const std::string& directory) {
+    make_directories(fs::path(directory) / revision::user_lineage_name);
 }
 
 }  // namespace tapline::migration

@@ -3,7 +3,9 @@
 #include <filesystem>
 
 #include "central/schema/lint/files.hpp"
+#include "central/schema/revision/journal_lineage.hpp"
 #include "central/schema/revision/plan_set.hpp"
+#include "common/error.hpp"
 #include "common/revision/resolve.hpp"
 
 namespace tapline::preflight {
@@ -41,6 +43,7 @@ const revision::LineageSet& TargetLinter::lineages() {
             options_.on_directory(files.directory);
         }
         set_ = revision::load_lineages({files.root(), files.only()});
+        revision::check_required_journals(*set_);
     }
     return *set_;
 }
@@ -106,7 +109,65 @@ lint::Report TargetLinter::run() {
     return std::move(report_);
 }
 
+/// Returns the migrations directory if the target is a revision file in its folder `journal`.
+std::optional<std::string> journal_root_of(const std::string& target, const LintOptions& options) {
+    const auto file = std::filesystem::absolute(target).lexically_normal();
+    const bool is_explicit = options.files.lineage == revision::user_lineage_name;
+    if (!is_explicit && !options.files.lineage.empty()) {
+        return std::nullopt;
+    }
+    if (revision::is_user_lineage_directory(file.parent_path())) {
+        static_cast<void>(revision::parse_user_revision(lint::read_file(target)));
+        return file.parent_path().parent_path().string();
+    }
+    if (is_explicit) {
+        throw Error(
+            ErrorKind::usage,
+            "no_directory",
+            target + " isn't in a folder called journal",
+            "put it into DIR/journal; a journal revision is tested on top of the earlier ones"
+        );
+    }
+    return std::nullopt;
+}
+
 }  // namespace
+
+std::optional<std::string> take_journal_targets(LintOptions& options) {
+    std::optional<std::string> directory;
+    std::vector<std::string> remaining;
+    for (const std::string& target : options.targets) {
+        std::optional<std::string> root;
+        bool is_postgres = true;
+        if (is_file_target(target)) {
+            root = journal_root_of(target, options);
+            is_postgres = !root;
+        } else if (revision::selects_journal(options.files)) {
+            options.on_directory(options.files.directory);
+            const revision::LineageSet set = revision::load_with_journal(options.files);
+            const std::vector<std::size_t> owners = revision::owners_of(set, target);
+            if (set[owners.back()].name == revision::LineageName::journal) {
+                static_cast<void>(revision::resolve(set.back().lineage, target));
+                root = options.files.directory;
+                is_postgres = owners.size() > 1;
+            }
+        }
+        if (root && directory && !std::filesystem::equivalent(*root, *directory)) {
+            throw Error(
+                ErrorKind::usage,
+                "ambiguous",
+                "the journal revisions are in different directories",
+                "run lint once for each directory"
+            );
+        }
+        directory = root ? root : directory;
+        if (is_postgres) {
+            remaining.push_back(target);
+        }
+    }
+    options.targets = std::move(remaining);
+    return directory;
+}
 
 lint::Report lint_targets(const LintOptions& options) {
     return TargetLinter(options).run();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,10 @@ struct LintOptions {
     /// Called before revisions are loaded from a directory.
     std::function<void(const std::string&)> on_directory;
 };
+
+/// Removes the targets that name only journal revisions, whose SQL isn't PostgreSQL's. Returns
+/// their migrations directory, or nothing if no target names a journal revision.
+[[nodiscard]] std::optional<std::string> take_journal_targets(LintOptions& options);
 
 [[nodiscard]] lint::Report lint_targets(const LintOptions& options);
 

@@ -4,13 +4,40 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/revision/journal_lineage.hpp"
 #include "central/schema/revision/revision_file.hpp"
 #include "common/error.hpp"
 
 namespace tapline::revision {
 
+namespace {
+
+void validate_with_new_files(const Destination& destination, const std::vector<SourceFile>& files) {
+    if (destination.name == LineageName::journal) {
+        std::vector<SourceFile> all = read_user_revisions(destination.root).files;
+        all.insert(all.end(), files.begin(), files.end());
+        check_required_central(load_user_revisions(std::move(all)).lineage, destination.root);
+        return;
+    }
+    std::vector<Revision> revisions = destination.lineage.revisions();
+    for (const SourceFile& file : files) {
+        revisions.push_back(parse(file, Dialect::postgres));
+        check_required_journal(revisions.back(), destination.root);
+    }
+    const Lineage validated(std::move(revisions), destination.dependency_ids);
+}
+
+}  // namespace
+
 Destination find_destination(const LineageSelection& selection) {
     Destination destination;
+    if (selects_only_journal(selection)) {
+        destination.name = LineageName::journal;
+        destination.root = selection.directory;
+        destination.directory = destination.root / user_lineage_name;
+        destination.lineage = read_journal_lineage(destination.root).lineage;
+        return destination;
+    }
     destination.name = selection.only().value_or(LineageName::app);
     const std::string root =
         selection.directory.empty() ? default_source_directory : selection.directory;
@@ -45,11 +72,10 @@ std::string random_revision_id(const Lineage& lineage) {
 }
 
 void write_revisions(const Destination& destination, const std::vector<SourceFile>& files) {
-    std::vector<Revision> revisions = destination.lineage.revisions();
-    for (const SourceFile& file : files) {
-        revisions.push_back(parse(file, Dialect::postgres));
-    }
-    const Lineage validated(std::move(revisions), destination.dependency_ids);
+    validate_with_new_files(destination, files);
+    // Git doesn't keep an empty folder `journal`. If it can't be created, the write says why.
+    std::error_code ignored;
+    std::filesystem::create_directory(destination.directory, ignored);
     std::vector<std::filesystem::path> written;
     try {
         for (const SourceFile& file : files) {
@@ -57,7 +83,6 @@ void write_revisions(const Destination& destination, const std::vector<SourceFil
             written.push_back(destination.directory / file.name);
         }
     } catch (const Error&) {
-        std::error_code ignored;
         for (const std::filesystem::path& path : written) {
             std::filesystem::remove(path, ignored);
         }

@@ -15,7 +15,8 @@ struct Destination {
     IdSet dependency_ids;
 };
 
-/// Selects the lineage app by default. Throws as lineage_directory() and load_lineages() do.
+/// Selects the lineage app by default, or journal if the directory has no other.
+/// Throws as lineage_directory() and load_lineages() do.
 [[nodiscard]] Destination find_destination(const LineageSelection& selection);
 
 /// Returns 12 hex digits that no revision has.

@@ -7,6 +7,7 @@
 #include "central/schema/revision/embedded_files.hpp"
 #include "common/error.hpp"
 #include "common/revision/directory.hpp"
+#include "common/revision/user_revisions.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::revision {
@@ -14,6 +15,10 @@ namespace tapline::revision {
 namespace {
 
 namespace fs = std::filesystem;
+
+constexpr const char* journal_lineage_hint =
+    "journal revisions run on the devices: use `tapline-central rollout start|status|rollback`, or "
+    "`tapline-agent journal upgrade FILE --dir DIR` for one journal";
 
 std::vector<SourceFile> embedded(LineageName name) {
     return from_embedded(name == LineageName::app ? embedded_app() : embedded_tapline());
@@ -49,7 +54,19 @@ bool is_tapline(const std::vector<SourceFile>& files) {
     });
 }
 
+[[noreturn]] void refuse_journal_directory(const fs::path& directory) {
+    throw Error(
+        ErrorKind::usage,
+        "revision_directory",
+        fmt::format("{} holds only journal revisions, and none for PostgreSQL", directory.string()),
+        fmt::format("leave --dir out for the built-in files; {}", journal_lineage_hint)
+    );
+}
+
 [[noreturn]] void refuse_empty(const fs::path& directory) {
+    if (has_folder(directory / user_lineage_name)) {
+        refuse_journal_directory(directory);
+    }
     throw Error(
         ErrorKind::usage,
         "revision_directory",
@@ -62,6 +79,9 @@ bool is_tapline(const std::vector<SourceFile>& files) {
 }  // namespace
 
 std::string_view to_string(LineageName name) noexcept {
+    if (name == LineageName::journal) {
+        return user_lineage_name;
+    }
     return name == LineageName::app ? "app" : "tapline";
 }
 
@@ -72,11 +92,19 @@ LineageName parse_lineage_name(const std::string& text) {
     if (text == "tapline") {
         return LineageName::tapline;
     }
+    if (text == user_lineage_name) {
+        throw Error(
+            ErrorKind::usage,
+            "unknown_lineage",
+            "this works only on the PostgreSQL lineages app and tapline",
+            journal_lineage_hint
+        );
+    }
     throw Error(
         ErrorKind::usage,
         "unknown_lineage",
         fmt::format("there is no lineage '{}'", text),
-        "write --lineage app or --lineage tapline"
+        "write --lineage app or --lineage tapline, or --lineage journal for the devices' files"
     );
 }
 
@@ -98,6 +126,10 @@ LineageSet load_lineages(const LineageOptions& options) {
             tapline = read_directory(*options.directory / "tapline");
         }
         if (!has_app && !has_tapline) {
+            if (is_user_lineage_directory(*options.directory) &&
+                has_folder(*options.directory / ".." / "app")) {
+                refuse_journal_directory(*options.directory);
+            }
             if (!options.both) {
                 only = only.value_or(LineageName::app);
             }

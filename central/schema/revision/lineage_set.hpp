@@ -13,10 +13,11 @@ namespace tapline::revision {
 
 /// app: the bar's schema, version in public.alembic_version, where the bar's own Alembic finds it.
 /// tapline: everything of ours, version in tapline.alembic_version.
-enum class LineageName { app, tapline };
+/// journal: the user's revisions for the devices; only journal_lineage.hpp loads it.
+enum class LineageName { app, tapline, journal };
 
 [[nodiscard]] std::string_view to_string(LineageName name) noexcept;
-/// Throws Error{usage, "unknown_lineage"}.
+/// Accepts only the PostgreSQL lineages. Throws Error{usage, "unknown_lineage"}.
 [[nodiscard]] LineageName parse_lineage_name(const std::string& text);
 
 struct DatabaseLineage {

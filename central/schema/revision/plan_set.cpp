@@ -89,7 +89,14 @@ std::vector<std::size_t> owners_of(const LineageSet& set, const std::string& tar
         );
     }
     if (owners.size() > 1 && !is_for_all(name)) {
-        fail_ambiguous(fmt::format("'{}' matches in both lineages app and tapline", target));
+        const std::string_view first = to_string(set[owners[0]].name);
+        const std::string_view second = to_string(set[owners[1]].name);
+        throw Error(
+            ErrorKind::usage,
+            "ambiguous",
+            fmt::format("'{}' matches in both lineages {} and {}", target, first, second),
+            fmt::format("add --lineage {} or --lineage {}", first, second)
+        );
     }
     return owners;
 }
