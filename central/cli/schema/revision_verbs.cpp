@@ -32,7 +32,8 @@ using revision::LineageSet;
 constexpr std::string_view outdated_roles_sql = R"sql(
 SELECT r.rolname, CASE WHEN has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT') THEN 'gateway' ELSE 'page' END
 FROM pg_roles r
-WHERE r.rolname !~ '^pg_' AND NOT has_table_privilege(r.oid, to_regclass('tapline.correction'), 'SELECT')
+WHERE r.rolname !~ '^pg_'
+AND NOT has_table_privilege(r.oid, coalesce(to_regclass('tapline.rollout'), to_regclass('tapline.correction')), 'SELECT')
 AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
     OR has_any_column_privilege(r.oid, to_regclass('tapline.page_event'), 'INSERT'))
 ORDER BY 1
@@ -106,10 +107,10 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     }
     const revision::RunReport report = migration::migrate(scope, set, request, run, std::cerr);
     print(context, report_json(report), report_text(set, report));
-    if (direction == Direction::upgrade &&
-        std::ranges::count(
-            report.steps, std::string_view("t0014_periods"), &revision::StepDone::id
-        ) > 0) {
+    const auto needs_grants = [](const revision::StepDone& step) {
+        return step.id == "t0014_periods" || step.id == "t0017_pour_values";
+    };
+    if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(context);
     }
 }
