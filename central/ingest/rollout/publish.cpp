@@ -1,0 +1,192 @@
+#include "central/ingest/rollout/publish.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/texts.hpp"
+#include "central/ingest/rollout/store.hpp"
+#include "common/error.hpp"
+#include "common/revision/digest.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::rollout {
+
+namespace {
+
+constexpr std::string_view insert_revision_sql = R"sql(
+INSERT INTO tapline.user_revision
+    (revision, ordinal, digest, chain_digest, body, irreversible, requires_central, earlier_heads)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8::text[])
+)sql";
+
+/// nullopt if the lineage's files can't tell.
+std::optional<bool> is_applied(
+    const revision::Lineage& lineage, const std::vector<std::string>& heads, const std::string& id
+) {
+    if (has_item(heads, id)) {
+        return true;
+    }
+    const auto is_known = [&](const std::string& other) { return lineage.find(other) != nullptr; };
+    if (!is_known(id) || !std::all_of(heads.begin(), heads.end(), is_known)) {
+        return std::nullopt;
+    }
+    return lineage.with_ancestors(heads).contains(id);
+}
+
+void require_central_revision(
+    pg::Session& session,
+    const Plan& plan,
+    const Publication& publication,
+    const revision::Revision& file
+) {
+    const std::string& required = file.requires_central;
+    if (required.empty()) {
+        return;
+    }
+    const bool is_ours = publication.tapline.find(required) != nullptr;
+    const auto heads = pg::first_column(session.run(
+        is_ours ? "SELECT version_num FROM tapline.alembic_version"
+                : "SELECT unnest(tapline.app_heads())"
+    ));
+    const auto applied =
+        is_applied(is_ours ? publication.tapline : publication.app, heads, required);
+    const bool checked_before =
+        std::any_of(plan.chain.begin(), plan.chain.end(), [&](const PublishedRevision& published) {
+            return published.requires_central == required && published.central_ready;
+        });
+    if (applied.value_or(checked_before || has_item(publication.assume_applied, required))) {
+        return;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "central_not_ready",
+        fmt::format(
+            "{} requires the PostgreSQL revision {}, but the database is at {}",
+            file.id,
+            required,
+            heads.empty() ? "no revision" : joined(heads)
+        ),
+        applied.has_value()
+            ? "apply it first: `tapline-central upgrade --dir DIR`, or in production `change plan`"
+            : fmt::format(
+                  "apply it first; if the bar's own Alembic is already past it, add "
+                  "--assume-applied {}",
+                  required
+              )
+    );
+}
+
+/// The array for user_revision.earlier_heads. `serve` has no files, and needs it to see a
+/// downgrade.
+std::optional<std::string> heads_without(const revision::Lineage& app, const std::string& id) {
+    if (app.find(id) == nullptr) {
+        return std::nullopt;
+    }
+    const revision::IdSet including = app.with_descendants({id});
+    pg::ArrayBuilder heads;
+    for (const revision::Revision& candidate : app.revisions()) {
+        if (!including.contains(candidate.id)) {
+            heads.text(candidate.id);
+        }
+    }
+    return heads.literal();
+}
+
+void withdraw_above(
+    pg::Session& session, const Plan& plan, std::size_t kept, const std::string& who
+) {
+    require_minimum(plan, kept);
+    if (const auto devices = devices_above(session, plan, kept); !devices.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "revision_in_use",
+            fmt::format(
+                "the files differ from the published revision {}, which is applied or under way on "
+                "{}",
+                plan.chain[kept].id,
+                first_few(devices, 5)
+            ),
+            fmt::format(
+                "to replace it, run `tapline-central rollout rollback {} --wait` and repeat this "
+                "command; "
+                "or restore its file and put the change into a new revision",
+                display_name(plan.id_at(kept))
+            )
+        );
+    }
+    session.query(
+        "DELETE FROM tapline.user_revision WHERE ordinal > $1", static_cast<std::int64_t>(kept)
+    );
+    for (std::size_t i = kept; i < plan.chain.size(); ++i) {
+        log_event(session, "withdrawn", plan.chain[i].id, who, "digest " + plan.chain[i].digest);
+    }
+}
+
+}  // namespace
+
+std::size_t publish(
+    pg::Session& session, const Plan& plan, const Publication& publication, const std::string& who
+) {
+    std::size_t kept = plan.chain.size();
+    std::string chain_digest;
+    for (std::size_t i = 0; i < publication.count; ++i) {
+        const revision::Revision& file = publication.revisions.lineage.revisions().at(i);
+        require_central_revision(session, plan, publication, file);
+        const std::string digest = revision::digest(file);
+        chain_digest = revision::chain_digest(chain_digest, digest);
+        if (i < kept) {
+            if (plan.chain[i].digest == digest) {
+                continue;
+            }
+            kept = i;
+            withdraw_above(session, plan, kept, who);
+        }
+        session.query(
+            insert_revision_sql,
+            file.id,
+            static_cast<std::int64_t>(i + 1),
+            digest,
+            chain_digest,
+            publication.revisions.files.at(i).bytes,
+            file.irreversible.has_value(),
+            file.requires_central,
+            heads_without(publication.app, file.requires_central)
+        );
+        log_event(session, "published", file.id, who, "digest " + digest);
+    }
+    return kept;
+}
+
+void require_minimum(const Plan& plan, std::size_t ordinal) {
+    if (ordinal < plan.minimum()) {
+        throw Error(
+            ErrorKind::refused,
+            "below_minimum",
+            fmt::format(
+                "{} can't be undone or replaced, because an applied contract requires {}",
+                plan.chain[ordinal].id,
+                plan.id_at(plan.minimum())
+            ),
+            "write a new journal revision instead, or downgrade that contract in PostgreSQL first"
+        );
+    }
+}
+
+std::vector<std::string> devices_above(
+    pg::Session& session, const Plan& plan, std::size_t ordinal
+) {
+    std::vector<std::string> devices;
+    for (const JournalState& journal : read_journals(session)) {
+        if (may_be_above(plan, journal, ordinal)) {
+            devices.push_back(journal.device);
+        }
+    }
+    devices.erase(std::unique(devices.begin(), devices.end()), devices.end());
+    return devices;
+}
+
+}  // namespace tapline::rollout
