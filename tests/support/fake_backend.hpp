@@ -122,6 +122,11 @@ class FakeBackend : public gateway::Backend {
         co_return false;
     }
 
+    [[nodiscard]] boost::asio::awaitable<gateway::RevisionFileOutcome> revision_file(std::string id
+    ) override {
+        co_return gateway::unknown_revision(id);
+    }
+
     [[nodiscard]] boost::asio::awaitable<gateway::StatusOutcome> status() override {
         co_return std::string("{}");
     }

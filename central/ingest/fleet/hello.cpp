@@ -14,6 +14,7 @@
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/fleet/showing.hpp"
 #include "central/ingest/fleet/silence.hpp"
+#include "central/ingest/rollout/orders.hpp"
 #include "central/ingest/settle/ack_evidence.hpp"
 #include "central/ingest/settle/gaps.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -22,6 +23,8 @@
 #include "common/error.hpp"
 #include "common/hex.hpp"
 #include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/spdlog.hpp"
 #include "common/system/clock.hpp"
 #include "common/wire/make_problem.hpp"
 
@@ -190,17 +193,37 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
     return reply;
 }
 
-}  // namespace
-
-HelloOutcome hello(
+/// Returns false if PostgreSQL refused a statement, which aborts the transaction.
+bool try_rollout(
     pg::Session& session,
     const std::string& controller,
     const wire::Hello& hello,
-    std::int64_t journals_per_s
+    wire::HelloReply* reply
 ) {
-    if (auto problem = check_hello(controller, hello)) {
-        return std::move(*problem);
+    try {
+        rollout::handle_hello(session, hello, reply);
+        return true;
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg) {
+            throw;
+        }
+        spdlog::warn(
+            "hello of {}: answering without the rollout: {}",
+            controller,
+            printable_message(error.what())
+        );
+        return false;
     }
+}
+
+/// Returns nullopt, with nothing committed, if the rollout's part failed.
+std::optional<HelloOutcome> answer_hello(
+    pg::Session& session,
+    const std::string& controller,
+    const wire::Hello& hello,
+    std::int64_t journals_per_s,
+    bool with_rollout
+) {
     // The cursor that it tells counts as an ack.
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
     session.set_local_timeouts(hello_lock_timeout, hello_statement_timeout);
@@ -215,7 +238,8 @@ HelloOutcome hello(
         transaction.commit();
         return settle::problems::foreign_journal(hello.journal_id);
     }
-    const bool records_gaps = bar::has_charge_records(session);
+    const auto tables = bar::optional_tables(session);
+    const bool records_gaps = tables.charge_records;
     if (records_gaps) {
         note_clock(session, controller, hello);
         settle::notice_gap(
@@ -224,17 +248,18 @@ HelloOutcome hello(
     }
     auto refused = check_side(session, controller, hello);
     // What a side says that an operator didn't choose isn't the journal's state.
-    if (!refused || refused->code != "epoch_closed") {
+    const bool is_current = !refused || refused->code != "epoch_closed";
+    if (is_current) {
         note_report(session, hello);
     }
     auto compatible = judge(session, controller, hello);
     if (compatible.refused) {
-        transaction.commit();
-        return std::move(*compatible.refused);
+        refused = std::move(compatible.refused);
     }
     auto outcome =
         refused ? HelloOutcome(std::move(*refused)) : reply_to(session, hello, journals_per_s);
-    if (auto* reply = std::get_if<wire::HelloReply>(&outcome)) {
+    auto* reply = std::get_if<wire::HelloReply>(&outcome);
+    if (reply != nullptr) {
         if (!records_gaps && hello.acked_through > reply->cursor) {
             settle::log_gap(hello.journal_id, reply->cursor, hello.acked_through);
         }
@@ -243,8 +268,31 @@ HelloOutcome hello(
             reply->taps.push_back(row.integer(0));
         }
     }
+    if (with_rollout && tables.rollouts && is_current &&
+        !try_rollout(session, controller, hello, reply)) {
+        return std::nullopt;
+    }
     transaction.commit();
     return outcome;
+}
+
+}  // namespace
+
+HelloOutcome hello(
+    pg::Session& session,
+    const std::string& controller,
+    const wire::Hello& hello,
+    std::int64_t journals_per_s
+) {
+    if (auto problem = check_hello(controller, hello)) {
+        return std::move(*problem);
+    }
+    if (auto outcome = answer_hello(session, controller, hello, journals_per_s, true)) {
+        return std::move(*outcome);
+    }
+    // A fault in a rollout must not stop pours. Unlike a savepoint, this costs other hellos
+    // nothing.
+    return answer_hello(session, controller, hello, journals_per_s, false).value();
 }
 
 }  // namespace tapline::fleet

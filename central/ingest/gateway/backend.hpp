@@ -22,6 +22,7 @@ using StatusOutcome = std::variant<std::string, wire::Problem>;
 using EpochOutcome = std::variant<wire::EpochGrant, wire::Problem>;
 /// Whether they were stored.
 using FindingsOutcome = std::variant<bool, wire::Problem>;
+using RevisionFileOutcome = std::variant<wire::RevisionFile, wire::Problem>;
 
 class Backend {
   public:
@@ -56,6 +57,9 @@ class Backend {
     ) = 0;
     [[nodiscard]] virtual boost::asio::awaitable<FindingsOutcome> findings(
         std::string controller, wire::Findings found
+    ) = 0;
+    /// A published journal revision.
+    [[nodiscard]] virtual boost::asio::awaitable<RevisionFileOutcome> revision_file(std::string id
     ) = 0;
     /// Whether pours are taken now, and when they won't be: for a page that tells guests.
     [[nodiscard]] virtual boost::asio::awaitable<StatusOutcome> status() = 0;

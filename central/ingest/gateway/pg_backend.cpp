@@ -1,14 +1,17 @@
 #include "central/ingest/gateway/pg_backend.hpp"
 
+#include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/admission.hpp"
 #include "central/ingest/fleet/epochs.hpp"
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/fleet/hello.hpp"
 #include "central/ingest/gateway/problem.hpp"
+#include "central/ingest/rollout/store.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/run_on.hpp"
 #include "common/one_line.hpp"
+#include "common/revision/file.hpp"
 #include "common/spdlog.hpp"
 
 namespace asio = boost::asio;
@@ -170,6 +173,19 @@ asio::awaitable<FindingsOutcome> PgBackend::findings(std::string controller, wir
     auto work = [controller = std::move(controller), found = std::move(found)](pg::Session& session
                 ) -> FindingsOutcome { return fleet::store_findings(session, controller, found); };
     co_return co_await ask<FindingsOutcome>(what, std::move(work));
+}
+
+asio::awaitable<RevisionFileOutcome> PgBackend::revision_file(std::string id) {
+    const std::string what = "journal revision " + id;
+    auto work = [id = std::move(id)](pg::Session& session) -> RevisionFileOutcome {
+        if (revision::is_revision_id(id) && bar::has_rollout_tables(session)) {
+            if (auto text = rollout::read_published_file(session, id)) {
+                return wire::RevisionFile{id, std::move(*text)};
+            }
+        }
+        return unknown_revision(id);
+    };
+    co_return co_await ask<RevisionFileOutcome>(what, std::move(work));
 }
 
 void PgBackend::use(std::shared_ptr<const fleet::Issuer> issuer) {

@@ -56,6 +56,8 @@ class PgBackend final : public Backend {
     [[nodiscard]] boost::asio::awaitable<FindingsOutcome> findings(
         std::string controller, wire::Findings found
     ) override;
+    [[nodiscard]] boost::asio::awaitable<RevisionFileOutcome> revision_file(std::string id
+    ) override;
     [[nodiscard]] boost::asio::awaitable<StatusOutcome> status() override;
     [[nodiscard]] boost::asio::awaitable<std::optional<wire::Problem>> obstacle() override;
 

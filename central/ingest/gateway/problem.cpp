@@ -63,6 +63,12 @@ wire::Problem not_found(const std::string& target) {
     );
 }
 
+wire::Problem unknown_revision(const std::string& id) {
+    return make_problem(
+        404, "unknown_revision", "this journal revision isn't published", "wait", printable(id, 100)
+    );
+}
+
 wire::Problem method_not_allowed(const std::string& allowed) {
     return make_problem(
         405,

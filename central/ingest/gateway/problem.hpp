@@ -13,10 +13,11 @@ namespace tapline::gateway {
 /// Body, Content-Type and, when there is a floor for the next try, Retry-After (RFC 9110, 10.2.3).
 [[nodiscard]] http::Response to_response(const wire::Problem& problem);
 
-[[nodiscard]] wire::Problem malformed(const std::string& detail);  // 400
-[[nodiscard]] wire::Problem bad_http(const std::string& detail);   // 400
-[[nodiscard]] wire::Problem no_controller();                       // 400
-[[nodiscard]] wire::Problem not_found(const std::string& target);  // 404
+[[nodiscard]] wire::Problem malformed(const std::string& detail);     // 400
+[[nodiscard]] wire::Problem bad_http(const std::string& detail);      // 400
+[[nodiscard]] wire::Problem no_controller();                          // 400
+[[nodiscard]] wire::Problem not_found(const std::string& target);     // 404
+[[nodiscard]] wire::Problem unknown_revision(const std::string& id);  // 404
 [[nodiscard]] wire::Problem method_not_allowed(const std::string& allowed
 );                                                               // 405; the caller sets Allow
 [[nodiscard]] wire::Problem oversized(std::size_t limit_bytes);  // 413

@@ -33,6 +33,9 @@ std::string_view route_of(std::string_view target) {
         return last_part(*whole);
     }
     const auto depth = std::count(path.begin(), path.end(), '/');
+    if (path.starts_with(wire::revision_file_path) && depth == 3) {
+        return "revisions";
+    }
     const auto is_it = [&](const OfJournal& route) {
         return route.name == last_part(path) && route.depth == depth;
     };

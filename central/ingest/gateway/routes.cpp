@@ -166,6 +166,13 @@ asio::awaitable<http::Response> Routes::handle(http::Request request) {
         auto outcome = co_await backend_.status();
         co_return status_response(std::move(outcome));
     }
+    if (route_of(request.target) == "revisions") {
+        if (!get) {
+            co_return refuse_method("GET");
+        }
+        auto answering = revision_file(std::move(request), parts.back());
+        co_return co_await std::move(answering);
+    }
     const bool v1 = parts.size() >= 2 && parts[0] == "v1";
     const bool short_path = v1 && parts.size() == 2;
     const bool known = (short_path && (parts[1] == "hello" || parts[1] == "enroll" ||
@@ -307,6 +314,15 @@ asio::awaitable<http::Response> Routes::findings(http::Request request) {
     co_return json(wire::encode_findings_reply(std::get<bool>(outcome)));
 }
 
+asio::awaitable<http::Response> Routes::revision_file(http::Request request, std::string id) {
+    const Admission admission = co_await admit(head_of(request), true);
+    if (const auto* problem = std::get_if<wire::Problem>(&admission)) {
+        co_return to_response(*problem);
+    }
+    const RevisionFileOutcome outcome = co_await backend_.revision_file(std::move(id));
+    co_return answer_of(outcome);
+}
+
 std::int64_t Routes::hold_pause_s() const noexcept {
     constexpr std::int64_t shortest_s = 2;
     return std::max(shortest_s, return_s_);
@@ -337,7 +353,11 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
         co_return to_response(*problem);
     }
     auto& reply = std::get<wire::HelloReply>(outcome);
-    const std::int64_t heartbeat_s = rules_.heartbeat.count();
+    std::int64_t heartbeat_s = rules_.heartbeat.count();
+    // The backend shortens the heartbeat of a device that is queued in a rollout.
+    if (reply.directives.heartbeat_s < wire::Directives().heartbeat_s) {
+        heartbeat_s = std::min(heartbeat_s, reply.directives.heartbeat_s);
+    }
     return_s_ = reply.directives.return_s.value_or(0);
     // While something is held back an agent is wanted back sooner, and a few of them at once.
     const std::int64_t soon_s = std::min(reply.directives.heartbeat_s, hold_pause_s());

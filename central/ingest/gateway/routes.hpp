@@ -27,8 +27,8 @@ struct RouteRules {
     std::chrono::seconds heartbeat{60};  ///< how often an idle agent says hello
 };
 
-/// hello, pours, epochs, enroll, renew, findings, status, healthz, readyz or other: what a request
-/// counts as.
+/// hello, pours, epochs, enroll, renew, findings, revisions, status, healthz, readyz or other: what
+/// a request counts as.
 [[nodiscard]] std::string_view route_of(std::string_view target);
 
 /// Told of each batch that was decoded: its rows, what became of it, how long that took.
@@ -78,6 +78,10 @@ class Routes {
 
     [[nodiscard]] boost::asio::awaitable<http::Response> epoch(
         http::Request request, std::string journal_id
+    );
+
+    [[nodiscard]] boost::asio::awaitable<http::Response> revision_file(
+        http::Request request, std::string id
     );
 
     /// Until an agent asks whether a hold is over.
