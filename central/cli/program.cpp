@@ -5,8 +5,10 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
+#include "central/cli/ingest/rollout.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
 #include "central/cli/support/context.hpp"
@@ -46,7 +48,7 @@ struct VerbGroup {
 constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours", " serve pours quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
-    {"Commands to manage taps", " tls controllers fleet hold "},
+    {"Commands to manage taps", " tls controllers bars fleet rollout hold "},
     {"Commands to connect an existing database",
      " setup recognise stamp accepted rules environment maintainers grants import-alembic "
      "export-alembic "
@@ -162,7 +164,9 @@ int run_program(int argc, char** argv) {
     add_hold_verbs(app, context);
     add_tls_verbs(app, context);
     add_controllers_verbs(app, context);
+    add_bars_commands(app, context);
     add_fleet_verbs(app, context);
+    add_rollout_commands(app, context);
     add_backup_verbs(app, context);
     add_change_verbs(app, context);
     add_rekey_commands(app, context);

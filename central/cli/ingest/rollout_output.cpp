@@ -1,0 +1,251 @@
+#include "central/cli/ingest/rollout_output.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <map>
+#include <vector>
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "common/counted.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+constexpr std::size_t max_journals_per_reason = 10;
+
+using JournalsByReason = std::map<rollout::Reason, std::vector<const rollout::JournalState*>>;
+
+JournalsByReason group_by_rollout_reason(const rollout::Overview& overview) {
+    JournalsByReason groups;
+    for (const rollout::JournalStatus& status : overview.journals) {
+        groups[status.reason].push_back(&status.journal);
+    }
+    return groups;
+}
+
+const char* rollout_reason_text(rollout::Reason reason) {
+    using rollout::Reason;
+    switch (reason) {
+        case Reason::at_target:
+            return "at the target";
+        case Reason::failed:
+            return "failed";
+        case Reason::migrating:
+            return "migrating";
+        case Reason::waiting:
+            return "waiting; the agent retries by itself";
+        case Reason::queued:
+            return "queued";
+        case Reason::offline:
+            return "offline; a device catches up when it returns";
+        case Reason::never_seen:
+            return "no revision reported yet";
+        case Reason::paused:
+            return "held back by the pause";
+        case Reason::bar_open:
+            return "waiting for the bar to close";
+        case Reason::no_opening_hours:
+            return "opening hours unknown; set them with `tapline-central bars set`";
+        case Reason::central_not_ready:
+            return "a required PostgreSQL revision was downgraded; apply it again";
+        case Reason::old_agent:
+            return "the agent is too old to take part; upgrade its package";
+        case Reason::refuses_remote:
+            return "remote revisions are off; use `tapline-agent journal upgrade` or `downgrade`";
+        case Reason::other_chain:
+            return "at unpublished revisions; publish them, or use `tapline-agent journal "
+                   "downgrade`";
+        case Reason::ahead:
+            return "above the target";
+        case Reason::skipped:
+            return "skipped; `tapline-central rollout extend --device NAME` includes one again";
+        case Reason::not_in_stage:
+            return "not in this stage";
+    }
+    return "unknown";
+}
+
+std::string rollout_heading(const rollout::Overview& overview) {
+    if (overview.plan.rollouts.empty()) {
+        return "No rollout has been started.\n";
+    }
+    const rollout::Rollout& newest = overview.plan.rollouts.front();
+    std::string text = fmt::format(
+        "{} {} on {}{}: {}\n",
+        newest.is_rollback ? "rollback to" : "rollout of",
+        overview.target,
+        newest.all_devices ? "all devices"
+                           : first_few({newest.devices.begin(), newest.devices.end()}, 3),
+        newest.when_closed ? ", while closed" : "",
+        overview.progress == rollout::Progress::stage_done ? "stage done"
+                                                           : to_string(overview.progress)
+    );
+    if (const auto& pause = overview.pause) {
+        text += fmt::format(
+            "{}paused at {} ", newest.pause ? "" : "an earlier rollout was ", pause->at
+        );
+        text += pause->failed_device.empty()
+                    ? fmt::format(
+                          "by {}{}{}\n",
+                          printable(pause->by),
+                          pause->reason.empty() ? "" : ": ",
+                          pause->reason
+                      )
+                    : fmt::format("because {} failed\n", pause->failed_device);
+    }
+    return text;
+}
+
+std::string rollout_journal_note(const rollout::JournalState& journal) {
+    std::vector<std::string> notes;
+    if (!journal.attempt.code.empty()) {
+        notes.push_back(fmt::format("{}: {}", journal.attempt.code, journal.attempt.message));
+    }
+    if (!journal.online && !journal.last_seen.empty()) {
+        notes.push_back(
+            fmt::format("journal {} last heard {}", journal.journal_id, journal.last_seen)
+        );
+    }
+    if (!journal.online && journal.attempt.state == wire::AttemptState::running) {
+        notes.emplace_back("it went silent while migrating, and keeps its turn unless skipped");
+    }
+    return joined(notes, "; ");
+}
+
+std::string rollout_next_step(const rollout::Overview& overview, const JournalsByReason& groups) {
+    using rollout::Progress;
+    if (overview.progress == Progress::none) {
+        return "Next: tapline-central rollout start --dir DIR --device NAME\n";
+    }
+    const bool is_rollback = overview.plan.rollouts.front().is_rollback;
+    if (const auto failed = groups.find(rollout::Reason::failed); failed != groups.end()) {
+        return fmt::format(
+            "Next, one of:\n"
+            "  repair the device, then retry:  tapline-central rollout resume\n"
+            "  go on without it:               tapline-central rollout resume --skip {}\n{}",
+            failed->second.front()->device,
+            is_rollback ? ""
+                        : "  correct the revision:           tapline-central rollout rollback "
+                          "--wait, then start again\n"
+        );
+    }
+    if (overview.pause) {
+        return "Next: tapline-central rollout resume\n";
+    }
+    if (overview.progress == Progress::running) {
+        return "Devices start at their next hello. Next: tapline-central rollout status --wait\n";
+    }
+    if (overview.progress == Progress::stage_done) {
+        return "Check these taps. Next: tapline-central rollout extend --bar NAME, or --all\n";
+    }
+    return overview.progress == Progress::waiting
+               ? "It stays in force until these devices are ready.\n"
+               : "";
+}
+
+nlohmann::ordered_json rollout_text_or_null(const std::string& text) {
+    return text.empty() ? nlohmann::ordered_json() : nlohmann::ordered_json(text);
+}
+
+}  // namespace
+
+std::string rollout_text(const rollout::Overview& overview) {
+    std::string text = rollout_heading(overview);
+    for (const rollout::RevisionCount& count : overview.counts) {
+        text += fmt::format("  {} at {}\n", counted(count.devices, "device"), count.revision);
+    }
+    JournalsByReason groups = group_by_rollout_reason(overview);
+    groups.erase(rollout::Reason::at_target);
+    const TextTable table({{"", 20}, {"", 16}, {""}}, 2);
+    for (const auto& [reason, journals] : groups) {
+        text += fmt::format("{} ({}):\n", rollout_reason_text(reason), journals.size());
+        const std::size_t shown = std::min(journals.size(), max_journals_per_reason);
+        for (std::size_t i = 0; i < shown; ++i) {
+            const rollout::JournalState& journal = *journals[i];
+            const std::string head =
+                journal.journal_id.empty() ? "-" : rollout::display_name(journal.head);
+            text += table.row(journal.device, head, rollout_journal_note(journal));
+        }
+        if (shown < journals.size()) {
+            text += fmt::format("  and {} more; --json lists all\n", journals.size() - shown);
+        }
+    }
+    return text + rollout_next_step(overview, groups);
+}
+
+std::string rollout_progress_line(const rollout::Overview& overview) {
+    std::vector<std::string> parts;
+    for (const auto& [reason, journals] : group_by_rollout_reason(overview)) {
+        std::string& part =
+            parts.emplace_back(fmt::format("{} {}", journals.size(), to_string(reason)));
+        std::replace(part.begin(), part.end(), '_', ' ');
+        if (reason == rollout::Reason::waiting) {
+            part += fmt::format(
+                " ({}: {})", journals.front()->device, journals.front()->attempt.message
+            );
+        }
+    }
+    return joined(parts) + '\n';
+}
+
+nlohmann::ordered_json rollout_json(const rollout::Overview& overview) {
+    const rollout::Plan& plan = overview.plan;
+    nlohmann::ordered_json json{
+        {"state", to_string(overview.progress)},
+        {"target", rollout_text_or_null(overview.target)},
+        {"minimum", rollout_text_or_null(plan.id_at(plan.minimum()))},
+        {"pause", nullptr}};
+    if (const auto& pause = overview.pause) {
+        json["pause"] = {
+            {"at", pause->at},
+            {"by", rollout_text_or_null(pause->by)},
+            {"reason", pause->reason},
+            {"failed_device", rollout_text_or_null(pause->failed_device)}};
+    }
+    for (const char* list : {"published", "rollouts", "revisions", "devices"}) {
+        json[list] = nlohmann::ordered_json::array();
+    }
+    for (const rollout::PublishedRevision& published : plan.chain) {
+        json["published"].push_back(published.id);
+    }
+    for (const rollout::Rollout& entry : plan.rollouts) {
+        json["rollouts"].push_back(
+            {{"id", entry.id},
+             {"target", rollout::display_name(entry.target)},
+             {"direction", entry.is_rollback ? "downgrade" : "upgrade"},
+             {"all", entry.all_devices},
+             {"devices", entry.devices},
+             {"skipped", entry.skipped},
+             {"when_closed", entry.when_closed},
+             {"paused", entry.pause.has_value()},
+             {"started_by", entry.started_by},
+             {"started_at", entry.started_at}}
+        );
+    }
+    for (const rollout::RevisionCount& count : overview.counts) {
+        json["revisions"].push_back({{"revision", count.revision}, {"devices", count.devices}});
+    }
+    for (const auto& [journal, reason] : overview.journals) {
+        const std::string head =
+            journal.journal_id.empty() ? "" : rollout::display_name(journal.head);
+        json["devices"].push_back(
+            {{"device", journal.device},
+             {"bar", rollout_text_or_null(journal.bar)},
+             {"journal_id", rollout_text_or_null(journal.journal_id)},
+             {"revision", rollout_text_or_null(head)},
+             {"reason", to_string(reason)},
+             {"code", journal.attempt.code},
+             {"message", journal.attempt.message},
+             {"last_seen", rollout_text_or_null(journal.last_seen)}}
+        );
+    }
+    return json;
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,18 @@
+// The overview of a rollout as text and JSON, for `rollout` and `fleet`.
+#pragma once
+
+#include <string>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "central/ingest/rollout/overview.hpp"
+
+namespace tapline::cli {
+
+/// Whole lines: the state, the counts, the other devices grouped by reason, and the next step.
+[[nodiscard]] std::string rollout_text(const rollout::Overview& overview);
+/// One line with the number of journals for each reason.
+[[nodiscard]] std::string rollout_progress_line(const rollout::Overview& overview);
+[[nodiscard]] nlohmann::ordered_json rollout_json(const rollout::Overview& overview);
+
+}  // namespace tapline::cli
