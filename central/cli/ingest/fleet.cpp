@@ -6,12 +6,14 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/rollout_output.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/compat/blockers.hpp"
 #include "central/ingest/fleet/overview.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/hold/hold.hpp"
+#include "central/ingest/rollout/overview.hpp"
 #include "central/schema/preflight/blockers.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "common/command_line.hpp"
@@ -226,26 +228,30 @@ void list_fleet(const Context& context) {
     );
     const fleet::Silence silence = fleet::find_silence(session);
     const auto clocks = fleet::find_wrong_clocks(session);
+    Json json{
+        {"fleet", lines},
+        {"journal_revisions", terms.known},
+        {"journal_minimum", minimum},
+        {"silent", silence_json(silence)},
+        {"wrong_clocks", clocks},
+        {"upgrades_readable", silence.history_readable}};
+    if (const auto revisions = rollout::read_overview(session)) {
+        json["rollout"] = rollout_json(*revisions);
+        text += "\n" + rollout_text(*revisions);
+    }
     text += silence_text(silence) + wrong_clocks_text(clocks);
-    print(
-        context,
-        {{"fleet", lines},
-         {"journal_revisions", terms.known},
-         {"journal_minimum", minimum},
-         {"silent", silence_json(silence)},
-         {"wrong_clocks", clocks},
-         {"upgrades_readable", silence.history_readable}},
-        lines.empty() ? "no controllers\n" : text
-    );
+    print(context, json, lines.empty() ? "no controllers\n" : text);
 }
 
 void compat_of(Context& context, const CompatOptions& options) {
     pg::Session session(context.connect_options());
-    const auto known = fleet::journal_terms(session).known;
+    auto known = fleet::journal_terms(session).known;
+    const auto published = compat::published_revisions(session);
+    known.insert(known.end(), published.begin(), published.end());
     const std::string required =
         has_item(known, options.revision)
             ? options.revision
-            : revision::required_journal(options.files.load(), options.revision, known);
+            : revision::required_journal(session, options.files.load(), options.revision, known);
     const auto found = compat::blockers(session, required);
     print(
         context,
@@ -280,6 +286,7 @@ void add_fleet_verbs(Command& app, Context& context) {
         "Controllers that have been silent for 3 minutes are listed below the table.\nIf an "
         "upgrade may explain the silence, the list says so.\n"
         "Clocks that are off by more than a minute are listed too.\n"
+        "JOURNAL is the built-in revision. Your own revisions are counted below the table.\n"
         "Examples:\n  tapline-central fleet\n  tapline-central fleet compat j0001"
     );
     const auto options = std::make_shared<CompatOptions>();
