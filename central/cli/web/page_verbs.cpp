@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/revision_options.hpp"
+#include "central/ingest/fleet/bars.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "central/web/bars.hpp"
 #include "central/web/people.hpp"
 #include "common/command_line.hpp"
 #include "common/json_mapping.hpp"
@@ -196,14 +196,15 @@ void add_bar_verb(Command& family, Context& context) {
     const auto name = std::make_shared<std::string>();
     const auto controllers = std::make_shared<std::vector<std::string>>();
     Command* verb = add_verb(
-        family, context, "bar", "assign devices to a bar; the web page groups them by bar"
+        family, context, "bar", "assign devices to a bar, for the web page and for rollouts"
     );
     verb->add_option("bar", *name, "the bar's name; '' for none")->required();
     verb->add_option("names", *controllers, "the controllers")->required();
     verb->footer("Example:\n  tapline-central controllers bar 'Old Town' tap-1 tap-2");
     verb->callback([&context, name, controllers] {
         pg::Session session(context.connect_options());
-        page::set_bar(session, *controllers, *name, revision::who());
+        page::require_page_tables(session);
+        fleet::assign_to_bar(session, *controllers, *name, revision::who());
         print(
             context,
             {{"bar", *name}, {"controllers", *controllers}},

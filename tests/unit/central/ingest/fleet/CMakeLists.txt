@@ -1,1 +1,1 @@
-tapline_tests(fleet_tests unit SOURCES liveness_test.cpp LINK tapline_fleet)
+tapline_tests(fleet_tests unit SOURCES liveness_test.cpp opening_hours_test.cpp LINK tapline_fleet)
