@@ -196,6 +196,25 @@ std::vector<Alert> alerts_of(const Device& device, When now, bool held) {
     return alerts;
 }
 
+std::optional<Alert> rollout_alert(const std::optional<RolloutStatus>& status) {
+    if (!status || !status->overview.pause) {
+        return std::nullopt;
+    }
+    const rollout::Pause& pause = *status->overview.pause;
+    const bool failed = !pause.failed_device.empty();
+    // `rollout rollback` goes one revision below the newest target, which helps only if that
+    // failed.
+    const rollout::Rollout& newest = status->overview.plan.rollouts.front();
+    const bool offer_rollback = failed && newest.pause && !newest.is_rollback;
+    return Alert{
+        failed ? "rollout_failed" : "rollout_paused",
+        status->paused_since,
+        failed ? pause.failed_device : pause.by,
+        failed ? "/device?name=" + url_encoded(pause.failed_device) : "/rollout",
+        offer_rollback ? "tapline-central rollout rollback" : "",
+        pause.reason};
+}
+
 Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h) {
     std::vector<Alert> all;
     add_central_alerts(dashboard, backup_age_h, all);
@@ -227,6 +246,9 @@ Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h) {
         if (keg.left_ml <= 0 && placed && bars.contains(keg.bar)) {
             bars[keg.bar].empty_kegs.push_back(i);
         }
+    }
+    if (const auto stopped = rollout_alert(dashboard.rollout)) {
+        all.push_back(*stopped);
     }
     add_unseen_alerts(dashboard, all);
     add_beer_alerts(dashboard, all);

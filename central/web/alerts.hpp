@@ -56,6 +56,9 @@ using Urgency = std::array<std::int64_t, 3>;
 /// The gravest first. held: a hold is open, so pours are meant to wait.
 [[nodiscard]] std::vector<Alert> alerts_of(const Device& device, When now, bool held);
 
+/// Returns the alert of a rollout that a failure has stopped or an operator has paused.
+[[nodiscard]] std::optional<Alert> rollout_alert(const std::optional<RolloutStatus>& status);
+
 /// backup_age_h: as the gate of a change has it.
 [[nodiscard]] Findings evaluate(const DashboardData& dashboard, std::int64_t backup_age_h);
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "central/ingest/fleet/shared_taps.hpp"
+#include "central/ingest/rollout/overview.hpp"
 #include "central/ops/plan/lock_warnings.hpp"
 #include "central/web/when.hpp"
 
@@ -80,6 +81,11 @@ struct JournalLine {
     When reported;
 };
 
+struct RolloutStatus {
+    rollout::Overview overview;
+    When paused_since;
+};
+
 struct DeviceDetails {
     Device device;
     bool held = false;
@@ -92,6 +98,7 @@ struct DeviceDetails {
     std::vector<JournalLine> journals;
     std::vector<PourLine> pours;
     std::vector<fleet::SharedTap> shared_taps;
+    std::optional<RolloutStatus> rollout;
 };
 
 struct QuarantineKind {
@@ -221,7 +228,8 @@ struct DashboardData {
     When window_until;
     std::string window_title;
     When server_certificate_ends;
-    std::vector<ChangeSummary> changes;  ///< the newest first
+    std::vector<ChangeSummary> changes;    ///< the newest first
+    std::optional<RolloutStatus> rollout;  ///< absent in a fleet without user revisions
 };
 
 }  // namespace tapline::page

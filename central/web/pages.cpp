@@ -156,6 +156,9 @@ Page Pages::overview(View& view, pg::Session& session) {
         }
         return bars_page(view, dashboard, findings);
     }
+    if (view.path == "/rollout") {
+        return rollout_page(view, dashboard);
+    }
     if (view.path == "/kegs") {
         return kegs_page(view, dashboard);
     }
@@ -174,7 +177,8 @@ Page Pages::overview(View& view, pg::Session& session) {
 Page Pages::page_for(View& view, pg::Session& session) {
     const std::string& path = view.path;
     const Fields& query = view.query;
-    if (path == "/" || path == "/bars" || path == "/kegs" || path == "/devices") {
+    if (path == "/" || path == "/bars" || path == "/kegs" || path == "/devices" ||
+        path == "/rollout") {
         return overview(view, session);
     }
     view.now = read_now(session);

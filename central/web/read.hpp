@@ -40,6 +40,9 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
     pg::Session& session, const std::vector<std::string>& names
 );
 
+/// Returns nullopt if the fleet has no user revisions, or this role can't read them.
+[[nodiscard]] std::optional<RolloutStatus> read_rollout(pg::Session& session);
+
 /// Error{usage, "not_found"}.
 [[nodiscard]] DeviceDetails read_device(pg::Session& session, const std::string& name);
 

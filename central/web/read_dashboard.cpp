@@ -142,6 +142,10 @@ FROM tapline.receipt WHERE settled_at >= $1::timestamptz - interval '1 hour'
 AND coalesce(corrected_at, settled_at) >= $1::timestamptz GROUP BY 1, 2
 )sql";
 
+// Reading a table's size takes no rights on it.
+constexpr std::string_view has_published_revisions_sql =
+    "SELECT coalesce(pg_relation_size(to_regclass('tapline.user_revision')) > 0, false)";
+
 class DashboardReader {
   public:
     DashboardReader(pg::Session& session, pg::Result calendar)
@@ -158,6 +162,7 @@ class DashboardReader {
         part("quarantine", [&] { dashboard_.quarantine = read_quarantine_kinds(session_); });
         part("flags", [&] { read_flags(); });
         part("gaps", [&] { read_gaps(); });
+        part("rollout", [&] { read_rollout_status(); });
         part("kegs", [&] { read_kegs(); });
         part("changes", [&] {
             dashboard_.changes = read_changes(session_, changes_directory, recent_changes);
@@ -239,6 +244,14 @@ class DashboardReader {
         for (const settle::Gap& gap : settle::list_gaps(session_, settle::GapFilter::unseen)) {
             const When from = when_of(in_zone(session_, gap.lost_from));
             dashboard_.gaps.push_back({gap.id, from, when_of(in_zone(session_, gap.lost_until))});
+        }
+    }
+
+    void read_rollout_status() {
+        dashboard_.rollout = read_rollout(session_);
+        // Forgotten grants must not hide a stopped rollout.
+        if (!dashboard_.rollout && session_.run(has_published_revisions_sql)[0].boolean(0)) {
+            bar::require_rollout_tables(session_);
         }
     }
 

@@ -180,6 +180,15 @@ KeepTimes read_keep_times(pg::Session& session, const std::vector<std::string>& 
     return times;
 }
 
+std::optional<RolloutStatus> read_rollout(pg::Session& session) {
+    auto overview = rollout::read_overview(session);
+    if (!overview) {
+        return std::nullopt;
+    }
+    const When paused = overview->pause ? when_of(in_zone(session, overview->pause->at)) : When();
+    return RolloutStatus{std::move(*overview), paused};
+}
+
 DeviceDetails read_device(pg::Session& session, const std::string& name) {
     const std::vector<Device> found = read_devices(session, name);
     const pg::Result more = session.query(device_sql, name);
@@ -218,6 +227,7 @@ DeviceDetails read_device(pg::Session& session, const std::string& name) {
         session.query("SELECT tap_id FROM tapline.controller_tap WHERE controller = $1", name)
     );
     details.shared_taps = fleet::find_shared_taps(session, name, taps);
+    details.rollout = read_rollout(session);
     return details;
 }
 

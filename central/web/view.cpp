@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/system/shell.hpp"
+
 namespace tapline::page {
 
 namespace {
@@ -56,11 +58,27 @@ Html freshness(const View& view, bool refreshes) {
     return note(line);
 }
 
+Html rollout_help(const View& view, const Alert& alert) {
+    const auto command = [](const std::string& words) {
+        return html("<code>tapline-central rollout {}</code><br>", {words});
+    };
+    const Html skip = command("resume --skip " + in_shell_quotes(alert.subject));
+    Html help =
+        verbatim(alert.detail) + view.translate("help." + alert.kind, {command("resume"), skip});
+    if (!alert.command.empty()) {
+        help += " " + view.translate("rollout.or_roll_back");
+    }
+    return help;
+}
+
 /// Returns the translated detail of an alert, and its remedy.
 std::pair<Html, Html> detail_and_help(const View& view, const Alert& alert) {
     const auto& translate = view.translate;
     if (alert.kind == "quarantine") {
         return {code_text(view, "why", alert.detail), code_text(view, "fix", alert.detail)};
+    }
+    if (alert.kind == "rollout_failed" || alert.kind == "rollout_paused") {
+        return {Html(), rollout_help(view, alert)};
     }
     const Html help = translate("help." + alert.kind, {alert.advice});
     if (alert.kind == "flagged") {

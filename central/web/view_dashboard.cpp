@@ -300,6 +300,9 @@ Page dashboard_page(const View& view, const DashboardData& dashboard, const Find
     body += part_of(view, dashboard, "kegs", kegs_table(view, dashboard, kegs));
     body += part_of(view, dashboard, "yesterday", takings_table(view, dashboard, lines, takings));
     body += part_of(view, dashboard, "arrival", arrival(view, dashboard.hours));
+    if (dashboard.rollout) {
+        body += section(view, "rollout", rollout_summary(view, dashboard.rollout->overview));
+    }
     body += part_of(view, dashboard, "safety", safety(view, dashboard));
     return {view.translate("part.morning"), body, true};
 }

@@ -76,6 +76,9 @@ Html identity(const View& view, const DeviceDetails& details) {
             html("{}<br>{}", {journal.id, time_of(journal.reported)})
         );
     }
+    if (details.rollout) {
+        facts += device_revision_facts(view, details.rollout->overview, details.device.name);
+    }
     const bool offered = view.may(Role::approve) && details.device.status != "retired";
     return html("<dl>{}</dl>", {facts}) +
            (offered
@@ -200,7 +203,11 @@ Page devices_page(
 
 Page device_page(const View& view, const DeviceDetails& details) {
     const auto& translate = view.translate;
-    const auto alerts = alerts_of(details.device, view.now, details.held);
+    auto alerts = alerts_of(details.device, view.now, details.held);
+    if (const auto stopped = rollout_alert(details.rollout);
+        stopped && details.rollout->overview.pause->failed_device == details.device.name) {
+        alerts.push_back(*stopped);
+    }
     Html others;
     if (std::ranges::count(alerts, "clock", &Alert::kind) > 0) {
         others += view.may(Role::settle) ? form(

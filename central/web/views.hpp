@@ -47,6 +47,16 @@ inline constexpr std::int64_t token_minutes = 60;
     const std::vector<fleet::SharedTap>& shared_taps
 );
 
+// view_rollout.cpp
+/// Counts the devices at each revision, and says why the others aren't at the target.
+[[nodiscard]] Html rollout_summary(const View& view, const rollout::Overview& overview);
+/// Returns one entry of a <dl> for each journal of the device.
+[[nodiscard]] Html device_revision_facts(
+    const View& view, const rollout::Overview& overview, const std::string& device
+);
+/// Lists the journals that the fields `reason` and `revision` of the query select.
+[[nodiscard]] Page rollout_page(const View& view, const DashboardData& dashboard);
+
 // view_quarantine.cpp
 [[nodiscard]] Page quarantine_page(
     const View& view,

@@ -17,6 +17,7 @@ from lab.chain import CARD, Sender, add_guest, furnish, hand_card_over, plant_se
 from lab.change_case import revision
 from lab.long_run import LONG, only_long
 from lab.page_case import NASTY, PAGE_ROLE, PASSWORD, PageCase, local_time
+from lab.stopped_rollout import plant_stopped_rollout
 
 LISTS = ("/", "/pours", "/bars", "/kegs", "/devices", "/quarantine", "/changes")
 DETAILS = ("/device?name=pi-3", "/quarantine?code=unknown_card", "/pour?id=1")
@@ -139,6 +140,13 @@ class Browser(PageCase):
             self.tour(anna, 60, every)
         self.open(anna, "/")
         self.keep("morning.pdf", "Page.printToPDF", {})
+
+    def test_a_stopped_rollout_fits_in_every_language(self):
+        furnish(self.stage.cluster, 4, 100)
+        plant_stopped_rollout(self.stage)
+        site = self.serve()
+        for target, language in (("/", "en"), ("/rollout", "de"), ("/device?name=tap-failed", "ru")):
+            self.tour(site, "rollout", [target], language)
 
     def log_in(self):
         """Returns a visitor with the same account as the browser, which may see guests' names."""

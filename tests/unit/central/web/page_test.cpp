@@ -75,6 +75,16 @@ TEST_CASE("Words.HaveTheSameTextsAndValuesInEveryLanguage") {
     }
 }
 
+TEST_CASE("Words.NameEveryStateAndReasonOfARollout") {
+    const Translations& english = translations_for("en");
+    for (int i = 0; i <= static_cast<int>(rollout::Reason::not_in_stage); ++i) {
+        CHECK(english.has(std::string("rollout.") + to_string(static_cast<rollout::Reason>(i))));
+    }
+    for (int i = 0; i <= static_cast<int>(rollout::Progress::done); ++i) {
+        CHECK(english.has(std::string("progress.") + to_string(static_cast<rollout::Progress>(i))));
+    }
+}
+
 TEST_CASE("Words.NeverShowADifferenceAsZero") {
     CHECK(translations_for("de").number(-123456789, 2).markup() == "−1\u202F234\u202F567,89");
     CHECK(translations_for("en").litres(1).markup() == "0.01\u00A0L");
