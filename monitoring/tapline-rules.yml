@@ -12,7 +12,7 @@ groups:
           description: Check tapline-central and PostgreSQL. The taps keep their pours.
       - alert: TaplineNeedsSomebody
         # The kinds that are left out have alerts of their own below.
-        expr: max by (kind) (tapline_needs{kind!~"silent|unheard|stuck|finding|room|certificate|pending|fork|keg_.*|backup|clock|flagged|gap"}) > 0
+        expr: max by (kind) (tapline_needs{kind!~"silent|unheard|stuck|finding|room|certificate|pending|fork|keg_.*|backup|clock|flagged|gap|rollout_failed"}) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -73,3 +73,9 @@ groups:
         annotations:
           summary: "Devices whose clock is wrong by more than a minute: {{ $value }}."
           description: Check their time server, or mark the clock as seen on the device's page.
+      - alert: TaplineRolloutStopped
+        expr: max by (device) (tapline_rollout_failed) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The rollout of a journal revision has stopped, because it failed on {{ $labels.device }}."
+          description: tapline-central rollout status shows the cause. Fix it and resume, skip the device, or roll back.

@@ -121,6 +121,28 @@ void write_sockets(Writer& to, const gateway::Tally& tally, const gateway::Load&
     );
 }
 
+void write_rollout(Writer& to, const RolloutNumbers& numbers) {
+    to.gauges(
+        "tapline_revision_devices", "Devices at each journal revision.", "revision", numbers.devices
+    );
+    to.gauges(
+        "tapline_rollout_journals",
+        "Journals at the rollout's target, and the others by reason.",
+        "reason",
+        numbers.journals
+    );
+    to.gauge("tapline_rollout_paused", "1 while a rollout is paused.", numbers.paused);
+    if (!numbers.failed_device.empty()) {
+        const std::array failed{std::pair<std::string_view, int>(numbers.failed_device, 1)};
+        to.gauges(
+            "tapline_rollout_failed",
+            "The device whose failure has paused a rollout.",
+            "device",
+            failed
+        );
+    }
+}
+
 void write_fleet(Writer& to, const FleetView& fleet) {
     to.gauge("tapline_database_up", "1 when the fleet's numbers could be read.", fleet.reached);
     if (!fleet.reached) {
@@ -145,6 +167,9 @@ void write_fleet(Writer& to, const FleetView& fleet) {
     to.gauge("tapline_hold_open", "1 while the fleet is on hold.", fleet.hold_open);
     to.gauges("tapline_controllers", "Controllers by status.", "status", fleet.controllers);
     to.gauges("tapline_quarantine_open", "Pours waiting in quarantine.", "code", fleet.quarantine);
+    if (fleet.rollout) {
+        write_rollout(to, *fleet.rollout);
+    }
     if (const auto& warnings = fleet.warnings) {
         to.gauges(
             "tapline_flagged_pours_unseen",

@@ -2,6 +2,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/pours/flags.hpp"
+#include "central/ingest/rollout/overview.hpp"
 #include "central/ingest/settle/gaps.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -55,6 +56,42 @@ std::optional<ChargeWarnings> read_charge_warnings(pg::Session& session) {
     return warnings;
 }
 
+std::optional<RolloutNumbers> read_rollout_numbers(pg::Session& session) {
+    const auto overview = rollout::read_overview(session);
+    if (!overview) {
+        return std::nullopt;
+    }
+    RolloutNumbers numbers;
+    for (const auto& [revision, devices] : overview->counts) {
+        if (numbers.devices.size() < max_labelled_revisions) {
+            numbers.devices[revision] += devices;
+        }
+    }
+    for (const rollout::JournalStatus& status : overview->journals) {
+        ++numbers.journals[rollout::to_string(status.reason)];
+    }
+    if (overview->pause) {
+        numbers.paused = true;
+        numbers.failed_device = overview->pause->failed_device;
+    }
+    return numbers;
+}
+
+/// A locked table, or too many rows to count in time, doesn't mean that the database is down.
+template <typename Read>
+auto read_or_omit(pg::Session& session, const char* what, Read read) -> decltype(read(session)) {
+    try {
+        const pg::Savepoint savepoint(session);
+        return read(session);
+    } catch (const Error& failure) {
+        if (failure.kind() != ErrorKind::pg) {
+            throw;
+        }
+        spdlog::warn("metrics: {} can't be read: {}", what, printable_message(failure.what()));
+        return std::nullopt;
+    }
+}
+
 FleetView fleet_of(pg::Session& session) {
     pg::Transaction transaction(session, limits_sql);
     FleetView view;
@@ -68,18 +105,8 @@ FleetView fleet_of(pg::Session& session) {
     );
     view.controllers = counts(session.run(controllers_sql));
     view.quarantine = counts(session.run(quarantine_sql));
-    try {
-        view.warnings = read_charge_warnings(session);
-    } catch (const Error& failure) {
-        // Locked receipts, or too many unseen flags to count in time, don't mean that the database
-        // is down.
-        if (failure.kind() != ErrorKind::pg) {
-            throw;
-        }
-        spdlog::warn(
-            "metrics: flags and gaps can't be read: {}", printable_message(failure.what())
-        );
-    }
+    view.warnings = read_or_omit(session, "flags and gaps", read_charge_warnings);
+    view.rollout = read_or_omit(session, "rollouts", read_rollout_numbers);
     transaction.rollback();
     view.reached = true;
     return view;

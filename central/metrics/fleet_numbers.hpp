@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -22,6 +23,16 @@ struct ChargeWarnings {
     std::int64_t max_clock_offset_s = 0;  ///< in either direction, of the devices in service
 };
 
+/// Devices may report any revision, so the number of labels needs a limit.
+inline constexpr std::size_t max_labelled_revisions = 250;
+
+struct RolloutNumbers {
+    std::map<std::string, std::int64_t> devices;   ///< by revision
+    std::map<std::string, std::int64_t> journals;  ///< by rollout::Reason
+    bool paused = false;
+    std::string failed_device;  ///< empty unless a failure has paused the rollout
+};
+
 struct FleetView {
     bool reached = false;  ///< else the rest is empty
     MonoTime at;
@@ -33,6 +44,7 @@ struct FleetView {
     std::map<std::string, std::int64_t> controllers;  ///< by status
     std::map<std::string, std::int64_t> quarantine;   ///< waiting, by code
     std::optional<ChargeWarnings> warnings;           ///< absent unless bar::has_charge_records()
+    std::optional<RolloutNumbers> rollout;            ///< absent in a fleet without user revisions
 };
 
 /// Asks in a read-only transaction with time limits, on a connection of its own. Blocks; for a

@@ -13,6 +13,7 @@ from lab.chain import Sender, furnish, plant_seven_problems
 from lab.long_run import only_long
 from lab.page_case import NASTY, PAGE_ROLE, PageCase, Visitor
 from lab.programs import ROOT, Central
+from lab.stopped_rollout import plant_stopped_rollout
 
 RULES = pathlib.Path(ROOT, "monitoring/tapline-rules.yml")
 ALERTS = yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
@@ -62,10 +63,11 @@ class Monitoring(PageCase):
     def test_central_exports_every_metric_that_the_board_and_the_rules_use(self):
         furnish(self.stage.cluster, 60, 3000)
         plant_seven_problems(self.stage)
+        plant_stopped_rollout(self.stage)
         series = self.scrape()
         used = set(re.findall(r"tapline_\w+", " ".join(QUERIES + [rule["expr"] for rule in ALERTS])))
         self.assertEqual(used - {name.partition("{")[0] for name in series}, set())
-        self.assertEqual([float(value) for name, value in series.items() if name.startswith("tapline_needs")], [1] * 7)
+        self.assertEqual([float(value) for name, value in series.items() if name.startswith("tapline_needs")], [1] * 8)
         self.assertEqual(float(series['tapline_bar_troubled_devices{bar="Old Town"}']), 2)
 
     def test_typed_names_stay_labels_and_a_backup_that_cannot_be_read_is_not_reported_as_none(self):
@@ -88,6 +90,7 @@ class Monitoring(PageCase):
         plant_seven_problems(self.stage)
         self.sql("UPDATE tapline.receipt SET settled_at = now(); UPDATE pours SET volume_ml = 1")
         self.plant_flags_a_gap_and_a_wrong_clock()
+        plant_stopped_rollout(self.stage)
         troubled = {**self.scrape(), READ_AT: 0}
 
         def case(series, firing):
