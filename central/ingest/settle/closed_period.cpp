@@ -75,9 +75,11 @@ std::optional<Rejection> check_retention(
                 "the card may have belonged to an erased guest at the pour's time; name its guest"};
         }
     }
-    // A row that was acknowledged before is suspect even if it only may be that old.
+    // A row that was acknowledged before is suspect even if it only may be that old. So is a
+    // renumbered row that has lost its time.
+    const bool maybe_resent = row.was_acknowledged || (row.many_epochs && !time.recorded_us);
     if (!options.operator_decided &&
-        may_precede(time, limits.closed_through_us, !row.was_acknowledged || has_guest)) {
+        may_precede(time, limits.closed_through_us, !maybe_resent || has_guest)) {
         return Rejection{
             std::string(closed_period_code),
             "the pour is dated in a closed period; it may have been paid and deleted since"};

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ingest/settle/added_values.hpp"
 #include "central/ingest/settle/assign_rows.hpp"
 #include "central/ingest/settle/bookings.hpp"
 #include "central/ingest/settle/charge.hpp"
@@ -16,6 +17,7 @@
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/other_epochs.hpp"
 #include "central/ingest/settle/prepare.hpp"
+#include "central/ingest/settle/quarantined_twin.hpp"
 #include "central/ingest/settle/release.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "central/ingest/settle/tap_owner.hpp"
@@ -293,6 +295,7 @@ void settle_rows(
         rows[i].authorised_us.reset();
         rows[i].narrowed.reset();
     }
+    decide_quarantined_twins(session, rows, facts);
     assign_rows(session, rows, found, options);
     add_obstacles(session, rows, found, options);
     auto open = open_pours(session, *rules, facts);
@@ -314,6 +317,7 @@ void settle_rows(
     recognise_corrected_pours(session, rows, found);
     claim_bookings(session, *rules, rows, facts);
     charge_rows(session, *rules, rows);
+    settle_added_values(session, *rules, rows);
     release_visits(session, *rules, rows, review);
 }
 
