@@ -122,6 +122,7 @@ json run_adopt(const AdoptArguments& arguments) {
     if (arguments.writer_stopped) {
         options.deadline.reset();
     }
+    options.allow_other_tables = arguments.make_new;
     options.steps->at_once = arguments.in_steps;
     options.writer_statements = writer_statements(arguments.writer_sql);
     std::optional<journal::AsOwner> as_owner;
@@ -146,7 +147,9 @@ void add_journal_adopt(Command& journal_verbs, int& exit_code) {
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     add_pace_flags(*verb, arguments->writer_stopped, arguments->in_steps);
     verb->add_flag(
-        "--new", arguments->make_new, "Create an empty journal if there is no file or it is empty"
+        "--new",
+        arguments->make_new,
+        "Create an empty journal if there is no file or no table pours"
     );
     add_writer_sql(*verb, arguments->writer_sql);
     verb->footer(

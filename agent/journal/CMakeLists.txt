@@ -1,6 +1,7 @@
 add_subdirectory(file)
 add_subdirectory(pours)
 add_subdirectory(schema)
+add_subdirectory(revisions)
 tapline_library(tapline_journal
     SOURCES check.cpp export.cpp journal.cpp reading.cpp stats.cpp unsent_backup.cpp
-    LINK tapline_journal_schema)
+    LINK tapline_journal_revisions tapline_journal_schema)

@@ -5,6 +5,7 @@
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/schema/compare_texts.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/inspect.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/raise.hpp"
@@ -63,6 +64,11 @@ std::string advice_for(const CheckReport& report, const std::filesystem::path& f
             in_shell_quotes(file.string())
         );
     }
+    if (!report.repaired_drift.empty()) {
+        return fmt::format(
+            "The journal works, but had drift: {}. {}", report.repaired_drift, drift_advice
+        );
+    }
     if (report.adopted) {
         return "Nothing: the journal has no problems.";
     }
@@ -92,6 +98,7 @@ CheckReport check(
         report.recognised = inspection.shape.name;
         report.adopted = inspection.adopted;
         report.unfinished = inspection.unfinished;
+        report.repaired_drift = std::move(inspection.repaired_drift);
         report.totals = std::move(inspection.totals);
         report.extras = std::move(inspection.extras);
         if (inspection.adopted) {

@@ -25,7 +25,8 @@ struct CheckReport {
     std::vector<Difference> differences;
     std::vector<Extra> extras;
     Totals totals;
-    std::string advice;  ///< one sentence; never empty
+    std::string repaired_drift;  ///< describes the latest repair of the table; usually empty
+    std::string advice;          ///< one sentence; never empty
 };
 
 /// Looks at a stable copy. Throws only what keeps it from looking: wrong_owner, no_such_directory,

@@ -27,13 +27,17 @@
 #include "agent/journal/pours/clock_tracker.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/pours/oversized_rows.hpp"
 #include "agent/journal/pours/retention.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/pours/salvage_notes.hpp"
 #include "agent/journal/pours/witness.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/revisions/revision_log.hpp"
 #include "agent/journal/schema/added_columns.hpp"
+#include "agent/journal/schema/altered_table.hpp"
 #include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/ledger.hpp"
@@ -80,11 +84,21 @@ void refuse_lost_end(Database& database) {
     }
 }
 
+void refuse_altered(Database& database) {
+    if (is_altered(database)) {
+        throw unknown_shape(database.file(), recognise(database));
+    }
+}
+
 /// The first check needs a missing trigger as its sign of deleted pours, so it comes before the
 /// repair. The second finds a pour that was deleted between the two.
 void guard_pours(Database& database, const std::string& revision) {
+    refuse_altered(database);
     refuse_lost_end(database);
     put_back_guards(database, revision);
+    if (!has_guards(database)) {
+        refuse_altered(database);
+    }
     refuse_lost_end(database);
 }
 
@@ -128,9 +142,10 @@ class SqliteJournal final : public Journal {
           backlog_(database_, rows_, clock_),
           acked_at_start_(cursor_.read().acked_through),
           acked_before_(last_remembered_ack(database_)),
-          salvaged_(salvage_epoch_due(database_)),
+          salvaged_(salvage_epoch_due(database_) || drift_epoch_due(database_)),
           files_(database_, main_),
           unsent_(database_, rows_, files_) {
+        read_drift();
         if (access == Access::work) {
             checkpointer_.emplace(database_);
             reserve_.keep();
@@ -146,6 +161,7 @@ class SqliteJournal final : public Journal {
             database_.split() == FileSplit::blocks_reads ? witness_.known() : cursor_.read();
         identity.revision = revisions_.back().second;
         identity.salvaged = salvaged_;
+        identity.drift = drift_;
         identity.acked_before = std::max(acked_before_, identity.acked_through);
         return identity;
     }
@@ -234,6 +250,15 @@ class SqliteJournal final : public Journal {
     std::optional<RowHash> hash_at(Seq seq) override;
 
     std::vector<std::int64_t> newest_taps() override;
+
+    wire::UserRevisionReport user_revisions(Seq acked) override {
+        const auto state = read_user_state(database_);
+        const auto next = rows_.next_seqs(acked, rows_.max_seq(), 1);
+        return {
+            state.head(),
+            state.chain_digest(),
+            next.rows > 0 ? state.revision_at(next.last) : state.head()};
+    }
 
     Marked mark_held(Seq through, std::int64_t limit) override {
         drop_notes_if_overwritten();
@@ -379,8 +404,14 @@ class SqliteJournal final : public Journal {
         }
         if (lock_ && witness_.is_ours() && revision_lines(database_) == revisions_) {
             guard_pours(database_, revisions_.back().second);
+            read_drift();
         }
         guarded_schema_ = schema;
+    }
+
+    void read_drift() {
+        const auto drift = recent_drift(database_);
+        drift_ = drift ? drift->describe() : "";
     }
 
     static std::vector<std::pair<Seq, std::string>> check_revision(
@@ -412,6 +443,7 @@ class SqliteJournal final : public Journal {
     Seq acked_at_start_ = 0;
     Seq acked_before_ = 0;  ///< counts only while the cursor is below it
     bool salvaged_;
+    std::string drift_;
     bool removed_told_ = false;
     std::optional<std::chrono::steady_clock::time_point> closed_by_tap_at_;
     bool link_told_ = false;
@@ -445,6 +477,8 @@ std::vector<std::pair<Seq, std::string>> SqliteJournal::check_revision(
     }
     if (access == Access::work) {
         guard_pours(database, found.name);
+    } else if (!has_guards(database)) {
+        refuse_altered(database);
     }
     return lines;
 }
@@ -488,14 +522,23 @@ std::optional<wire::Batch> SqliteJournal::next_batch(
     Seq after, const RowHash& previous, BatchLimits limits
 ) {
     keep_guards();
+    auto snapshot = hold_snapshot(database_);
     // Somebody may add or drop a column at any time; each changes the schema's number.
     if (const auto schema = schema_cookie(database_); schema != schema_) {
+        if (schema != guarded_schema_) {
+            refuse_altered(database_);
+        }
         rows_.set_added(columns_to_send(database_, revisions_.back().second));
         schema_ = schema;
     }
     BatchBuilder builder(
         after, previous, limits, read_charge_evidence(database_, after, limits.rows)
     );
+    if (lock_) {
+        builder.on_oversized([this](const RawPour& row) {
+            save_oversized_row(database_.file(), row);
+        });
+    }
     std::optional<wire::Batch> batch;
     std::string revision;
     // A hole may reach to the line between two revisions: the batch then begins with that hole and
@@ -507,6 +550,7 @@ std::optional<wire::Batch> SqliteJournal::next_batch(
         revision = name;
         from = last;
     }
+    snapshot.reset();
     refuse_misread();
     if (!batch) {
         return std::nullopt;
@@ -715,6 +759,7 @@ void SqliteJournal::start_epoch(const wire::EpochGrant& grant) {
     cursor_.begin_epoch(grant.epoch, {grant.cursor, grant.hash});
     cursor_.set_prunable(std::min(grant.prunable_through, grant.cursor));
     note_salvage_epoch(database_, grant.epoch);
+    record_drift_epoch(database_, grant.epoch);
     const auto written = cursor_.read();
     transaction.commit();
     witness_.wrote(written);

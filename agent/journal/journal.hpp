@@ -44,6 +44,9 @@ class JournalReader {
         Seq after, const RowHash& previous, BatchLimits limits
     ) = 0;
 
+    /// The journal's user revisions, for a hello. Pours after `acked` count as unacknowledged.
+    [[nodiscard]] virtual wire::UserRevisionReport user_revisions(Seq /*acked*/) { return {}; }
+
     /// The taps of the newest 200 pours, ascending.
     [[nodiscard]] virtual std::vector<std::int64_t> newest_taps() { return {}; }
 

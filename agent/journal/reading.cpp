@@ -196,7 +196,8 @@ FileError unknown_shape(const std::filesystem::path& real_journal, const Recogni
     return {
         "unknown_shape",
         fmt::format("{}: table pours doesn't match revision {}", real_journal.string(), found.name),
-        "Run `tapline-agent journal check` on the file; it names the differences.",
+        "Run `tapline-agent journal check` on the file; it names the differences. In an adopted "
+        "journal the running agent repairs the table, and `journal export` still works.",
         found.differences};
 }
 

@@ -95,6 +95,9 @@ Marked Backlog::heal(Seq acked) {
     Marked marked;
     if (!found.empty()) {
         Transaction transaction(database_, Manners::readers_first);
+        if (!has_guards(database_)) {
+            return {0, true};  // these may be unsent pours with new numbers
+        }
         for (const auto seq : found) {
             marked.rows += rows_.confirm(seq - 1, seq);
         }

@@ -65,7 +65,11 @@ void BatchBuilder::take(RawPour&& pour, std::size_t bytes) {
 
 /// The pour itself is cut only when it is too large without them.
 void BatchBuilder::leave_out_large(RawPour& pour, std::size_t limit) {
+    const auto all = pour.more.size();
     while (!pour.more.empty() && wire::encode_row(pour).size() > limit) {
+        if (on_oversized_ && pour.more.size() == all) {
+            on_oversized_(pour);
+        }
         std::size_t bytes = 0;
         auto largest = pour.more.begin();
         for (auto column = pour.more.begin(); column != pour.more.end(); ++column) {

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "agent/journal/pours/values.hpp"
@@ -40,6 +42,11 @@ class BatchBuilder {
     /// The first one.
     [[nodiscard]] const std::optional<LeftOut>& left_out() const noexcept { return left_out_; }
 
+    /// The handler gets each row before added values are left out of it.
+    void on_oversized(std::function<void(const RawPour&)> handler) {
+        on_oversized_ = std::move(handler);
+    }
+
   private:
     void leave_out_large(RawPour& pour, std::size_t limit);
     void take(RawPour&& pour, std::size_t bytes);
@@ -51,6 +58,7 @@ class BatchBuilder {
     wire::Batch batch_;
     RowHash before_last_{};
     std::optional<LeftOut> left_out_;
+    std::function<void(const RawPour&)> on_oversized_;
 };
 
 }  // namespace tapline::journal

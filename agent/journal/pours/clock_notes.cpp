@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/pours/rows.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::journal {
@@ -141,9 +142,7 @@ void write_boot_evidence(Statement& insert, const BootClock& boot) {
 }  // namespace
 
 std::vector<BootClock> read_boots(Database& database) {
-    // An open statement keeps one snapshot for all reads, also beside a running agent.
-    auto snapshot = database.prepare("SELECT 1 FROM sqlite_schema");
-    snapshot.step();
+    const auto snapshot = hold_snapshot(database);
     std::vector<BootClock> boots;
     auto row = database.prepare(sql_boots);
     while (row.step()) {

@@ -56,6 +56,9 @@ Pruned Retention::prune(Database& database, Rows& rows, Cursor& cursor, const Pr
     const auto part = rows.next_seqs(identity.pruned_through, through, order.rows);
     test_stop_at("prune");
     Transaction transaction(database, Manners::readers_first);
+    if (!has_guards(database)) {
+        return result;  // these may be unsent pours with new numbers
+    }
     result.rows = rows.remove(identity.pruned_through, part.last);
     // Twice as many, to catch up with pours that an older agent has pruned.
     prune_evidence(database, part.last, 2 * order.rows);

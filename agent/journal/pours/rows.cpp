@@ -70,10 +70,27 @@ constexpr std::string_view sql_first_quarantined =
     "SELECT min(seq) FROM pours WHERE seq > ?1 AND seq <= ?2 AND status = 'quarantined'";
 constexpr std::string_view sql_release =
     "UPDATE pours SET status = 'confirmed' WHERE seq = ?1 AND status = 'quarantined'";
+constexpr std::string_view sql_count_guards =
+    "SELECT count(*) FROM sqlite_schema WHERE tbl_name = 'pours' COLLATE NOCASE "
+    "AND name GLOB 'tapline_pour_*'";
 
 }  // namespace
 
 static_assert(columns.size() + 1 == columns_of_pour);
+
+std::span<const char* const> hashed_columns() noexcept {
+    return columns;
+}
+
+bool has_guards(Database& database) {
+    return database.integer(sql_count_guards) != 0;
+}
+
+Statement hold_snapshot(Database& database) {
+    auto statement = database.prepare("SELECT 1 FROM sqlite_schema");
+    statement.step();
+    return statement;
+}
 
 RawPour read_pour(const Statement& row) {
     RawPour pour;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,6 +19,15 @@ namespace tapline::journal {
 /// tail_volume_ml, tap_id, volume_ml in this order; more columns may follow.
 [[nodiscard]] RawPour read_pour(const Statement& row);
 inline constexpr int columns_of_pour = 15;
+/// The same columns without seq.
+[[nodiscard]] std::span<const char* const> hashed_columns() noexcept;
+
+/// Whether `pours` has any of tapline's triggers. If not, another program has rebuilt the table,
+/// and a seq may belong to another pour.
+[[nodiscard]] bool has_guards(Database& database);
+
+/// All reads see the same state of the file until the result is reset or destroyed.
+[[nodiscard]] Statement hold_snapshot(Database& database);
 
 class Rows {
   public:

@@ -23,8 +23,9 @@ struct Identity {
     Seq prunable_through = 0;
     Seq pruned_through = 0;  ///< rows up to here may be gone
     std::int64_t released_through = 0;
-    bool salvaged = false;  ///< since the epoch began: a new one is due (docs/salvage.md)
+    bool salvaged = false;  ///< or taken back, since the epoch began: a new one is due
     Seq acked_before = 0;   ///< the highest that acked_through has ever been
+    std::string drift{};    ///< describes the latest repair of the table; usually empty
 };
 
 struct Counts {

@@ -109,9 +109,13 @@ bool rebuilds_pours(const revision::Section& section) {
 
 }  // namespace
 
+std::string pours_definition(Database& database) {
+    return database.text(sql_create_pours);
+}
+
 std::vector<AddedColumn> added_columns(Database& database, const std::string& shape) {
     const auto known = columns_of_shape(shape);
-    const auto written = columns_of_create(database.text(sql_create_pours));
+    const auto written = columns_of_create(pours_definition(database));
     std::vector<AddedColumn> added;
     auto row = database.prepare(sql_pours_columns);
     while (row.step()) {

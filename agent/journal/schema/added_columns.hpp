@@ -19,6 +19,9 @@ struct AddedColumn {
     bool stored = true;      ///< false: computed from other columns
 };
 
+/// Returns the CREATE TABLE statement of `pours`, or "".
+[[nodiscard]] std::string pours_definition(Database& database);
+
 /// Those of `pours` beside the columns of `shape`: a revision's or an entry shape's name.
 [[nodiscard]] std::vector<AddedColumn> added_columns(Database& database, const std::string& shape);
 

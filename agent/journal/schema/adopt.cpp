@@ -111,6 +111,7 @@ AdoptReport adopt(const fs::path& file, const MigrateOptions& options) {
     const auto word = read_central_word(real);
     Rehearse wanted{Rehearsal::always};
     wanted.central = word.revision;
+    wanted.allow_other_tables = options.allow_other_tables;
     wanted.statements = read_statements(options.writer_statements);
     auto inspection = inspect(real, wanted);
     const bool ours = inspection.shape.kind == Recognised::Kind::revision && inspection.adopted;

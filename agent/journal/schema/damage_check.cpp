@@ -8,6 +8,7 @@
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
+#include "agent/journal/schema/altered_table.hpp"
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
@@ -65,7 +66,9 @@ bool has_reused_numbers(Database& database) {
 }  // namespace
 
 std::string lost_end(Database& database) {
-    if (database.integer(sql_has_cursor) != 2 || has_step_leftovers(database)) {
+    const auto snapshot = hold_snapshot(database);
+    if (database.integer(sql_has_cursor) != 2 || has_step_leftovers(database) ||
+        is_altered(database)) {
         return {};
     }
     if (database.integer(sql_lost_end) != 0) {

@@ -10,7 +10,7 @@
 
 #include "agent/journal/file/difference.hpp"
 #include "agent/journal/file/first_column.hpp"
-#include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/pours/rows.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 
@@ -96,7 +96,7 @@ std::vector<Extra> read_extras(Database& database, std::string_view found) {
     auto row = database.prepare(sql_extras);
     row.bind(1, static_cast<std::int64_t>(found.starts_with("gen2") ? 1 : 0));
     while (row.step()) {
-        if (!is_evidence_table(row.text(1))) {
+        if (row.text(0) != "table" || !row.text(1).starts_with("_tapline_")) {
             extras.push_back({row.text(0), row.text(1), row.text(2), row.text(3), true, {}});
         }
     }
@@ -215,7 +215,7 @@ class TriggerWatch {
             found.emplace(lower_case(trigger), "deletes pours");
         }
         const auto changed = lower_case(action == SQLITE_UPDATE && column != nullptr ? column : "");
-        if (!changed.empty() && changed != "status" && changed != "attempts") {
+        if (changed == "seq" || changed == "rowid" || has_item(hashed_columns(), changed)) {
             found.emplace(lower_case(trigger), fmt::format("changes {} of pours", changed));
         }
         return SQLITE_OK;

@@ -50,7 +50,7 @@ void put_back(Database& database, const std::vector<Extra>& extras);
     Database& database, const std::string& table
 );
 
-/// Triggers on the table that delete pours, or change more of them than status and attempts, which
+/// Triggers on the table that delete pours, or change their seq or a hashed column, which
 /// a journal refuses: by lower_case, what each does. Read from what SQLite compiles, so it is
 /// found also where a trigger has had nothing to do so far.
 [[nodiscard]] std::map<std::string, std::string> triggers_against_pours(

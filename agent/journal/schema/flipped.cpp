@@ -9,8 +9,15 @@
 #include <fmt/format.h>
 
 #include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/pours/rows.hpp"
+#include "agent/journal/schema/added_columns.hpp"
+#include "agent/journal/schema/create_parts.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
+#include "agent/journal/schema/step_tables.hpp"
+#include "common/revision/tokens.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::journal {
 
@@ -44,7 +51,7 @@ void add_texts(Database& database, Texts& texts) {
 }
 
 /// Of every revision, so that nobody asks the damaged file which one it is at.
-Texts known_texts() {
+Texts make_known_texts() {
     Texts texts;
     for (const auto& id :
          journal_lineage().with_descendants({std::string(first_journal_revision)})) {
@@ -55,6 +62,11 @@ Texts known_texts() {
         create_evidence_tables(scratch);
         add_texts(scratch, texts);
     }
+    return texts;
+}
+
+const Texts& known_texts() {
+    static const auto texts = make_known_texts();
     return texts;
 }
 
@@ -70,7 +82,53 @@ std::optional<int> flipped_bits(std::string_view left, std::string_view right) {
     return bits <= most_flipped ? std::optional(bits) : std::nullopt;
 }
 
+/// Whether the trigger that lists the built-in columns names this one.
+bool is_guarded_column(Database& database, const std::string& name) {
+    const auto sql = normal_sql(
+        database.text("SELECT sql FROM sqlite_schema WHERE name = 'tapline_pour_is_fixed'")
+    );
+    const auto tokens = revision::tokenize(sql, revision::Dialect::sqlite);
+    return std::ranges::any_of(tokens, [&](const auto& token) { return token.text == name; });
+}
+
+enum class SimilarName { none, renamed, flipped };
+
+/// Looks for a column with nearly the name of a missing one. RENAME COLUMN changes the trigger too.
+SimilarName find_similar_name(Database& database) {
+    auto missing = columns_of_shape(std::string(first_journal_revision));
+    auto unknown = read_column_info(database, "pours");
+    std::erase_if(unknown, [&](const auto& column) { return missing.erase(column.name) != 0; });
+    auto result = SimilarName::none;
+    for (const auto& column : unknown) {
+        const bool guarded = is_guarded_column(database, column.name);
+        for (const auto& [name, definition] : missing) {
+            if (guarded) {
+                result = SimilarName::renamed;
+            } else if (flipped_bits(column.name, name) == 1) {
+                return SimilarName::flipped;
+            }
+        }
+    }
+    return result;
+}
+
 }  // namespace
+
+std::optional<int> flipped_bits_in_pours(std::string_view create_sql) {
+    const auto columns_of = [](std::string_view sql) {
+        return lower_case(sql.substr(std::min(sql.find('('), sql.size())));
+    };
+    const std::string columns = columns_of(create_sql);
+    std::optional<int> fewest;
+    for (const auto& [text, name] : known_texts()) {
+        if (name == "table pours") {
+            const auto right = columns_of(trimmed(text, "\n)"));
+            const auto bits = flipped_bits(columns.substr(0, right.size()), right);
+            fewest = bits && (!fewest || *bits < *fewest) ? bits : fewest;
+        }
+    }
+    return fewest;
+}
 
 LogEntry as_written(LogEntry entry) {
     const auto& lineage = journal_lineage();
@@ -118,9 +176,25 @@ std::string flipped_schema(Database& database) {
     if (database.integer(sql_has_own) == 0) {
         return {};
     }
+    const auto snapshot = hold_snapshot(database);
     Texts found;
     add_texts(database, found);
-    static const auto known = known_texts();
+    const auto& known = known_texts();
+    const bool rebuilt = !has_guards(database);
+    const auto similar = find_similar_name(database);
+    const auto in_columns = flipped_bits_in_pours(pours_definition(database));
+    const bool edited = rebuilt || similar == SimilarName::renamed;
+    if (!edited && (similar == SimilarName::flipped || in_columns.value_or(0) > 0)) {
+        return fmt::format(
+            "the SQL that defines table pours is damaged (flipped bits: {})", in_columns.value_or(1)
+        );
+    }
+    // A repair may have written a column's name in upper case.
+    const bool respelled = in_columns == 0 && has_table(database, drift_table);
+    std::erase_if(found, [&](const auto& entry) {
+        return entry.second == "table pours" ? edited || respelled
+                                             : edited && entry.second.starts_with("trigger ");
+    });
     std::erase_if(found, [&](const auto& entry) { return known.contains(entry.first); });
     for (const auto& [text, name] : found) {
         for (const auto& [right, right_name] : known) {

@@ -2,7 +2,9 @@
 // statements that use the damaged text fail, or a row holds data that was never written.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/schema/ledger.hpp"
@@ -13,6 +15,10 @@ namespace tapline::journal {
 /// revisions but for a few bits. Empty: none. What a hand changed is no damage: own_objects.hpp
 /// tells that.
 [[nodiscard]] std::string flipped_schema(Database& database);
+
+/// By how many bits the built-in columns of this CREATE TABLE differ from ours, ignoring case and
+/// added columns. nullopt: by more than a few.
+[[nodiscard]] std::optional<int> flipped_bits_in_pours(std::string_view create_sql);
 
 /// The entry as it was written, as far as its own fields and the revisions tell: its digest names
 /// its revision, and a step leads to that or to its parent.

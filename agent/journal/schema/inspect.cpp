@@ -9,7 +9,9 @@
 #include "agent/journal/file/first_column.hpp"
 #include "agent/journal/file/stable_copy.hpp"
 #include "agent/journal/file/wal_file.hpp"
+#include "agent/journal/schema/altered_table.hpp"
 #include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/raise.hpp"
 #include "agent/journal/schema/rehearse.hpp"
@@ -224,6 +226,36 @@ void check_wal(const fs::path& file, const StableCopy& copy) {
     );
 }
 
+/// The tap would go on writing to its own table, and the agent would report that all is sent.
+void refuse_other_tables(Database& database, const std::vector<Extra>& extras) {
+    constexpr std::size_t fewest_columns_of_a_pour = 3;
+    std::vector<std::string> names;
+    std::vector<Difference> differences;
+    for (const auto& extra : extras) {
+        if (extra.type == "table" &&
+            (read_column_info(database, extra.name).size() >= fewest_columns_of_a_pour ||
+             database.integer(fmt::format("SELECT 1 FROM {} LIMIT 1", quote_name(extra.name))) != 0
+            )) {
+            names.push_back(extra.name);
+            differences.push_back({"table " + extra.name, "added", std::nullopt, extra.sql});
+        }
+    }
+    if (!names.empty()) {
+        throw FileError(
+            "pours_elsewhere",
+            fmt::format(
+                "{} has no table pours, but its pours may be in: {}",
+                database.file().string(),
+                first_few(names, 5)
+            ),
+            "Nothing was changed. The agent sends only the table pours. `tapline-agent journal "
+            "adopt --new` adds that table, and docs/tap-migrations.md shows how to fill it from "
+            "another one.",
+            std::move(differences)
+        );
+    }
+}
+
 Inspection look(const fs::path& file, Database& database, const Rehearse& wanted) {
     Inspection result;
     result.shape = recognise(database);
@@ -235,13 +267,23 @@ Inspection look(const fs::path& file, Database& database, const Rehearse& wanted
                 file.string(),
                 result.shape.name
             ),
-            "Nothing was changed. Undo the differences by hand, or send this report (--json) to "
-            "the developers.",
+            is_altered(database) ? "Another program has migrated the table. The running agent "
+                                   "repairs it by itself (docs/tap-migrations.md)."
+                                 : "Nothing was changed. Undo the differences by hand, or send "
+                                   "this report (--json) to "
+                                   "the developers.",
             result.shape.differences
         );
     }
     result.totals = read_totals(database);
     result.extras = read_extras(database, result.shape.name);
+    if (result.shape.kind == Recognised::Kind::empty && wanted.when != Rehearsal::none &&
+        !wanted.allow_other_tables) {
+        refuse_other_tables(database, result.extras);
+    }
+    if (const auto drift = recent_drift(database)) {
+        result.repaired_drift = drift->describe();
+    }
     result.own_objects = own_objects(database);
     result.ledger = read_ledger(database);
     result.unfinished = has_step_leftovers(database);

@@ -24,6 +24,7 @@ struct Inspection {
     bool adopted = false;     ///< at j0001 or later
     Seq adopted_through = 0;  ///< 0 below j0001
     bool unfinished = false;  ///< a migration in steps was cut (step_tables.hpp)
+    std::string repaired_drift;
     ObjectMap own_objects;
     std::vector<LogEntry> ledger;
     std::vector<Difference> findings;  ///< of the rehearsal (rehearse.hpp)
@@ -38,6 +39,7 @@ struct Rehearse {
     std::optional<std::string> target = {};  ///< nullopt: as far as adoption goes
     std::string central = {};                ///< the revision that central reported
     std::vector<WriterStatement> statements = {};
+    bool allow_other_tables = false;  ///< in a file without `pours`
 };
 
 /// What integrity_check finds in a copy, at most 20 lines, also when SQLite can't even open it;

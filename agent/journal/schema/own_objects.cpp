@@ -4,7 +4,10 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/pours/rows.hpp"
+#include "agent/journal/schema/altered_table.hpp"
 #include "agent/journal/schema/create_parts.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/per_revision.hpp"
 #include "agent/journal/schema/schema.hpp"
@@ -75,6 +78,13 @@ void put_back_guards(Database& database, const std::string& revision) {
             continue;
         }
         Transaction transaction(database);
+        if (!has_guards(database)) {
+            // The tap may have rebuilt the table since the caller's check.
+            if (is_altered(database)) {
+                return;
+            }
+            record_drift(database, "table rebuilt", false);
+        }
         database.exec(fmt::format("DROP TRIGGER IF EXISTS {}", quote_name(name)));
         database.exec(sql);
         transaction.commit();

@@ -22,7 +22,7 @@ constexpr std::string_view sql_tables =
     "SELECT l.name, l.type, l.wr, l.strict, s.sql FROM pragma_table_list AS l "
     "JOIN sqlite_schema AS s ON s.name = l.name AND s.type = 'table' "
     "WHERE l.schema = 'main' AND l.type <> 'shadow' AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' "
-    "AND l.name NOT IN ('_tapline_boot', '_tapline_pour')";
+    "AND l.name NOT GLOB '_tapline_*'";
 constexpr std::string_view sql_others =
     "SELECT type, name, tbl_name, sql FROM sqlite_schema WHERE type <> 'table' AND sql IS NOT NULL "
     "AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'";
