@@ -70,6 +70,7 @@ struct Found {
     std::vector<FoundHash> hashes;
     std::vector<FoundBoot> boots;
     std::vector<journal::LogEntry> log;
+    std::map<std::int64_t, journal::LogEntry> user_log;  ///< by rowid
     std::map<Seq, FoundNote> notes;
     std::vector<AddedObject> added;
     std::int64_t pages = 0;

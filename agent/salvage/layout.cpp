@@ -8,6 +8,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/schema/extras.hpp"
+#include "agent/journal/schema/flipped.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
 #include "common/strings.hpp"
@@ -20,11 +21,14 @@ constexpr std::string_view sql_layout_columns =
     "SELECT lower(name), upper(type) = 'REAL' FROM pragma_table_info('pours') ORDER BY cid";
 
 constexpr std::string_view sql_all_columns =
-    "SELECT name, type || CASE \"notnull\" WHEN 1 THEN ' NOT NULL' ELSE '' END, "
+    "SELECT name, type || CASE WHEN \"notnull\" AND dflt_value IS NOT NULL THEN ' NOT NULL' ELSE "
+    "'' END, "
     "hidden, dflt_value FROM pragma_table_xinfo('pours') "
     "WHERE hidden IN (0, 3) ORDER BY cid";
 constexpr std::string_view sql_has_column =
     "SELECT 1 FROM pragma_table_xinfo('pours') WHERE lower(name) = ?1";
+constexpr std::string_view sql_seq_is_key =
+    "SELECT pk FROM pragma_table_info('pours') WHERE lower(name) = 'seq'";
 constexpr std::string_view sql_no_checks = "PRAGMA ignore_check_constraints=ON";
 constexpr std::string_view sql_usual_row = "INSERT INTO pours DEFAULT VALUES";
 constexpr std::string_view sql_has_pours_table =
@@ -70,6 +74,18 @@ bool names_first_columns(journal::Database& scratch, const PourLayout& layout) {
     return true;
 }
 
+/// Whether another program has migrated the table, so that only the names identify its columns.
+bool is_migrated(journal::Database& scratch, const PourLayout& layout, const std::string& create) {
+    const auto columns = journal::read_column_info(scratch, "pours");
+    const auto same_length = [](const auto& ours, const auto& column) {
+        return ours.name.size() == column.name.size();
+    };
+    const auto end = layout.columns.begin() + static_cast<std::ptrdiff_t>(layout.fewest);
+    const bool in_place = columns.size() >= layout.fewest &&
+                          std::equal(layout.columns.begin(), end, columns.begin(), same_length);
+    return !columns.empty() && !in_place && !journal::flipped_bits_in_pours(create);
+}
+
 /// Where seq stands in a record: first, unless somebody has rebuilt the table.
 std::size_t place_of_seq(const PourLayout& layout) {
     const auto found = std::find(layout.order.begin(), layout.order.end(), 0);
@@ -99,7 +115,11 @@ PourLayout with_added_columns(PourLayout layout, const std::string& create) {
             // It fails for a default that calls a function of the tap's own.
             runs(scratch, sql_usual_row);
         }
-        const bool by_name = names_first_columns(scratch, layout);
+        const bool migrated = is_migrated(scratch, layout, create);
+        const bool by_name = migrated || names_first_columns(scratch, layout);
+        if (migrated) {
+            layout.has_seq = scratch.integer(sql_seq_is_key) != 0;
+        }
         auto row = scratch.prepare(sql_all_columns);
         while (row.step()) {
             if (!by_name && layout.order.size() < layout.fewest) {
@@ -132,6 +152,12 @@ PourLayout with_added_columns(PourLayout layout, const std::string& create) {
                 );
             }
         }
+        if (migrated) {
+            const auto own = std::ranges::count_if(layout.order, [&](std::size_t at) {
+                return at < layout.fewest;
+            });
+            layout.fewest = static_cast<std::size_t>(own);
+        }
     } catch (const Error&) {
         layout.added.clear();
         layout.order.clear();
@@ -147,7 +173,7 @@ std::optional<FoundPour> to_pour(const PourLayout& layout, Seq seq, std::vector<
     const auto most = std::max(named, layout.order.size()) + layout.unknown;
     const auto seq_at = place_of_seq(layout);
     if (values.size() < layout.fewest || values.size() > most || seq_at >= values.size() ||
-        !std::holds_alternative<std::monostate>(values[seq_at])) {
+        (layout.has_seq && !std::holds_alternative<std::monostate>(values[seq_at]))) {
         return std::nullopt;
     }
     FoundPour found;

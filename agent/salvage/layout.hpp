@@ -29,6 +29,7 @@ struct PourLayout {
 
     std::vector<Place> columns;
     std::size_t fewest = 0;  ///< of a record of the first revision
+    bool has_seq = true;     ///< false if the tap has rebuilt the table with another key
     std::vector<Added> added;
     /// What each value of a record is: a place in `columns`, behind these one in `added`, or
     /// `computed`. A revision's columns may stand behind somebody's. Empty: in that very order.

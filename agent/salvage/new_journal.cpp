@@ -10,6 +10,7 @@
 
 #include "agent/journal/file/database.hpp"
 #include "agent/journal/pours/salvage_notes.hpp"
+#include "agent/journal/revisions/revision_log.hpp"
 #include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/schema.hpp"
@@ -44,6 +45,8 @@ constexpr std::string_view sql_log =
     "INSERT INTO tapline_revision (revision, revises, direction, found, current_after, digest, "
     "applied_at, first_seq, duration_ms, agent_version, downgrade_sql) "
     "VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)";
+constexpr std::string_view sql_date_user_entry =
+    "UPDATE _tapline_user_revision SET applied_at = ?1 WHERE id = last_insert_rowid()";
 constexpr std::string_view sql_integrity = "PRAGMA integrity_check(1)";
 constexpr std::string_view sql_attach = "ATTACH ?1 AS seen";
 constexpr std::string_view sql_common_columns =
@@ -52,18 +55,21 @@ constexpr std::string_view sql_common_columns =
 // Read to the end before anything is written: the scratch file has no way back. Pruned pours are
 // central's; the frame that pruned them may be the one that broke.
 constexpr std::string_view sql_make_new =
-    "CREATE TEMP TABLE new_pours AS SELECT s.seq AS place{0} FROM seen.pours AS s WHERE 0";
+    "CREATE TEMP TABLE new_pours AS SELECT s.rowid AS place{0} FROM seen.pours AS s WHERE 0";
 constexpr std::string_view sql_find_new =
-    "SELECT s.seq FROM seen.pours AS s WHERE s.seq > (SELECT j.pruned_through FROM "
-    "main.tapline_journal AS j) AND {0} ORDER BY s.seq DESC";
+    "SELECT s.rowid FROM seen.pours AS s WHERE s.rowid > (SELECT j.pruned_through FROM "
+    "main.tapline_journal AS j) AND {0} ORDER BY s.rowid DESC";
 // A tap of release gen3 writes nothing but `data`, with the pour's id inside.
 constexpr std::string_view sql_is_missing =
     "CASE WHEN s.client_tx_id IS NULL THEN s.data IS NOT NULL AND s.data NOT IN (SELECT p.data "
     "FROM main.pours AS p "
     "WHERE p.data IS NOT NULL) ELSE NOT EXISTS (SELECT 1 FROM main.pours AS p WHERE "
     "p.client_tx_id = s.client_tx_id) END";
+constexpr std::string_view sql_id_is_missing =
+    "s.client_tx_id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.pours AS p WHERE p.client_tx_id "
+    "= s.client_tx_id)";
 constexpr std::string_view sql_read_new =
-    "INSERT INTO temp.new_pours SELECT s.seq{0} FROM seen.pours AS s WHERE s.seq = ?1";
+    "INSERT INTO temp.new_pours SELECT s.rowid{0} FROM seen.pours AS s WHERE s.rowid = ?1";
 // Up to acked_through central has them.
 constexpr std::string_view sql_read_left =
     "CREATE TEMP TABLE new_pours AS SELECT s.seq AS place{0} FROM seen.pours AS s WHERE "
@@ -330,6 +336,10 @@ void Writer::run() {
     insert(last);
     notes_.add_report(last.pour.seq, source_.report);
     put_own();
+    for (const auto& [id, entry] : source_.found.user_log) {
+        journal::append_ledger(database_, entry, journal::user_log_table);
+        database_.prepare(sql_date_user_entry).bind(1, std::string_view(entry.applied_at)).run();
+    }
 }
 
 bool has_own_traces(const Found& found) {
@@ -406,7 +416,9 @@ std::string common_columns(Database& database) {
 
 /// From the newest on: what was poured last stands behind a damaged page of old pours.
 void read_until_damage(Database& database, const std::string& names) {
-    auto found = database.prepare(fmt::format(sql_find_new, sql_is_missing));
+    const bool has_data = !journal::compile_error(database, "SELECT data FROM seen.pours");
+    auto found =
+        database.prepare(fmt::format(sql_find_new, has_data ? sql_is_missing : sql_id_is_missing));
     auto read = database.prepare(fmt::format(sql_read_new, names));
     try {
         while (found.step()) {

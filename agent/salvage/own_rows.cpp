@@ -5,6 +5,7 @@
 #include "agent/journal/schema/flipped.hpp"
 #include "agent/salvage/record.hpp"
 #include "common/hex.hpp"
+#include "common/revision/user_revisions.hpp"
 
 namespace tapline::salvage {
 
@@ -100,7 +101,7 @@ bool take_boot(const Values& values, Found& found) {
 
 /// id, revision, revises, direction, found, current_after, digest, applied_at, first_seq,
 /// duration_ms, agent_version, downgrade_sql.
-bool take_log(const Values& values, Found& found) {
+bool take_log(std::int64_t rowid, const Values& values, Found& found) {
     if (values.size() != 12 || !number(values, 8, max_seq) || !number(values, 9, INT64_MAX)) {
         return false;
     }
@@ -121,7 +122,13 @@ bool take_log(const Values& values, Found& found) {
     entry.duration_ms = *number(values, 9, INT64_MAX);
     entry.agent_version = *text(values, 10);
     entry.downgrade_sql = *text(values, 11);
-    found.log.push_back(journal::as_written(std::move(entry)));
+    // The log of the user's revisions has the same columns.
+    if (auto built_in = journal::as_written(entry);
+        revision::is_builtin_journal_id(built_in.revision)) {
+        found.log.push_back(std::move(built_in));
+    } else {
+        found.user_log.emplace(rowid, std::move(entry));
+    }
     return true;
 }
 
@@ -150,7 +157,7 @@ bool read_own(Pages& pages, Bytes page, PageNumber number, Found& found) {
             cell && place.counted ? decode_record(cell->payload) : std::optional<Values>();
         if (values) {
             const bool taken = take_identity(*values, found) || take_hash(*values, found) ||
-                               take_boot(*values, found) || take_log(*values, found) ||
+                               take_boot(*values, found) || take_log(cell->rowid, *values, found) ||
                                take_note(cell->rowid, *values, found);
             any = any || taken;
         }

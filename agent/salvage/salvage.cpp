@@ -181,6 +181,18 @@ void fill(SalvageReport& report, const Examined& examined) {
     );
 }
 
+/// The rows have new numbers, so all of them are sent again.
+void forget_positions(Found& found) {
+    found.hashes.clear();
+    found.boots.clear();
+    found.notes.clear();
+    if (found.identity) {
+        found.identity->acked_through = 0;
+        found.identity->acked_hash = {};
+        found.identity->pruned_through = 0;
+    }
+}
+
 Examined examine(const fs::path& file, Pages& pages, const SalvageOptions& options) {
     Examined examined;
     auto& found = examined.found;
@@ -191,6 +203,9 @@ Examined examine(const fs::path& file, Pages& pages, const SalvageOptions& optio
         refuse_stranger(file);
     }
     take_identity_of_options(found, options);
+    if (!examined.layout.has_seq) {
+        forget_positions(found);
+    }
     const auto read = [&](const FoundRow& row) -> std::optional<RawPour> {
         auto pour = read_row(pages, examined.layout, found, row);
         return pour ? std::optional(std::move(pour->pour)) : std::nullopt;
@@ -201,7 +216,7 @@ Examined examine(const fs::path& file, Pages& pages, const SalvageOptions& optio
     return examined;
 }
 
-constexpr std::string_view sql_last = "SELECT max(seq) FROM pours";
+constexpr std::string_view sql_last = "SELECT max(rowid) FROM pours";
 
 /// The agent doesn't sync each of its own commits (database.hpp), so a power cut may leave any of
 /// their frames and tear others. What SQLite then writes over the first torn one has the same salts

@@ -81,6 +81,11 @@ void Scanner::take_loose() {
     if (found_.log.empty()) {
         found_.log = loose_.log;
     }
+    found_.user_log.merge(loose_.user_log);
+    // The user's columns are lost with the schema, so their revisions must run again.
+    if (trees_.pours_sql.empty()) {
+        found_.user_log.clear();
+    }
     found_.hashes.insert(found_.hashes.end(), loose_.hashes.begin(), loose_.hashes.end());
     found_.boots.insert(found_.boots.end(), loose_.boots.begin(), loose_.boots.end());
     found_.notes.insert(loose_.notes.begin(), loose_.notes.end());

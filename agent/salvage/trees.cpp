@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/revisions/revision_log.hpp"
 #include "agent/salvage/btree.hpp"
 #include "agent/salvage/record.hpp"
 
@@ -40,7 +41,7 @@ std::optional<Root> to_root(const std::vector<Value>& values) {
 
 bool is_own(const std::string& name) {
     return name.starts_with("tapline_") || name.starts_with("sqlite_") ||
-           journal::is_evidence_table(name);
+           journal::is_evidence_table(name) || name == journal::user_log_table;
 }
 
 Role role_of(const Root& root) {
