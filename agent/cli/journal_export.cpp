@@ -1,6 +1,8 @@
 #include "agent/cli/journal_export.hpp"
 
+#include <filesystem>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include <fmt/format.h>
@@ -10,9 +12,12 @@
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/whole_file.hpp"
 #include "agent/journal/export.hpp"
+#include "agent/salvage/repaired_copy.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
+#include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/log.hpp"
 #include "common/system/shell.hpp"
 
 namespace tapline::cli {
@@ -31,8 +36,10 @@ struct ExportArguments {
     bool json = false;
 };
 
-std::string fill_export(const ExportArguments& arguments, const Put& put) {
-    const auto journal = journal::JournalReader::look(arguments.file);
+std::string fill_export(
+    const ExportArguments& arguments, const std::filesystem::path& file, const Put& put
+) {
+    const auto journal = journal::JournalReader::look(file);
     const auto identity = journal->identity();
     auto first = arguments.all ? journal::first_kept(identity) : journal::first_to_export(identity);
     if (arguments.from > 0) {
@@ -50,12 +57,41 @@ std::string fill_export(const ExportArguments& arguments, const Put& put) {
     return exact_json_text(said);
 }
 
-int run_export(const ExportArguments& arguments) {
+std::string export_from_copy(const ExportArguments& arguments, const Error& cause, const Put& put) {
+    std::optional<salvage::RepairedCopy> copy;
+    try {
+        copy.emplace(arguments.file);
+    } catch (const Error& error) {
+        // Other errors would name a temporary file.
+        throw Error(error.kind() == ErrorKind::storage_full ? error : cause);
+    }
+    fmt::print(stderr, "{}; exporting from a repaired copy\n", printable(cause.what()));
+    return fill_export(arguments, copy->path(), put);
+}
+
+std::string export_to_output(const ExportArguments& arguments) {
     const bool packed = arguments.output.ends_with(".gz") || arguments.output.ends_with(".tgz");
-    const auto words = write_whole_file(arguments.output, packed, [&](const Put& put) {
-        return fill_export(arguments, put);
-    });
-    auto said = parse_json(words);
+    try {
+        return write_whole_file(arguments.output, packed, [&](const Put& put) {
+            if (arguments.output == "-") {
+                // Standard output can't start again, so damage must be found before the first line.
+                fill_export(arguments, arguments.file, [](std::string_view) {});
+            }
+            return fill_export(arguments, arguments.file, put);
+        });
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::storage_corrupt && error.code() != "sqlite" &&
+            error.code() != "newer_revision") {
+            throw;
+        }
+        return write_whole_file(arguments.output, packed, [&](const Put& put) {
+            return export_from_copy(arguments, error, put);
+        });
+    }
+}
+
+int run_export(const ExportArguments& arguments) {
+    auto said = parse_json(export_to_output(arguments));
     const auto rows = said.at("rows").get<std::int64_t>();
     said["file"] = rows > 0 ? json(arguments.output) : json(nullptr);
     if (arguments.output == "-") {

@@ -1,0 +1,136 @@
+"""A tap's program that migrates the journal itself (docs/tap-migrations.md)."""
+
+import contextlib
+import json
+import pathlib
+import re
+import sqlite3
+import unittest
+import uuid
+
+import sqlalchemy
+from alembic.migration import MigrationContext
+from alembic.operations import Operations
+
+from lab import Stage, must, run_command, sql
+from lab.long_run import LONG
+from lab.programs import ROOT
+from lab.waiting import wait_until
+
+COLUMNS = "client_tx_id, card_uid, tap_id, duration_ms, volume_ml"
+COPY = """
+CREATE TABLE pours_new (client_tx_id TEXT PRIMARY KEY, card_uid TEXT NOT NULL, tap_id INTEGER, duration_ms INTEGER,
+    volume_ml INTEGER, status TEXT DEFAULT 'new');
+INSERT INTO pours_new ({0}) SELECT {0} FROM pours;
+DROP TABLE pours;
+"""
+RENAME = "ALTER TABLE pours_new RENAME TO pours;"
+
+
+class TapMigrations(unittest.TestCase):
+    def setUp(self):
+        self.stage = Stage(central_url=Stage.as_gateway_role).__enter__()
+        self.addCleanup(self.leave)
+        self.card = next(iter(self.stage.bar.cards))
+        self.journal = self.stage.new_journal()
+
+    def leave(self):
+        result = self._outcome.result
+        self.stage.close(failed=any(test is self for test, _ in [*result.errors, *result.failures]))
+
+    def script(self, text):
+        with contextlib.closing(sqlite3.connect(self.journal)) as connection:
+            connection.executescript(text)
+
+    def pour(self, card=None):
+        sql(self.journal, f"INSERT INTO pours ({COLUMNS}) VALUES (?, ?, 1, 10, 400)",
+            (str(uuid.uuid4()), card or self.card))
+
+    def expect(self, charged, quarantined=()):
+        wait_until(lambda: self.stage.unmarked() == 0, 30, "all pours to be acknowledged")
+        codes = self.stage.cluster.rows("SELECT code FROM tapline.quarantine ORDER BY quarantine_id")
+        self.assertEqual((self.stage.cluster.one("SELECT count(*) FROM pours"), [code for code, in codes]),
+                         (charged, list(quarantined)))
+
+    def test_alembic_and_a_rebuild_at_each_start_charge_each_pour_once(self):
+        agent = self.stage.add_agent(self.journal).start()
+        self.pour()
+        self.expect(1)
+        engine = sqlalchemy.create_engine(f"sqlite:///{self.journal}")
+        with engine.begin() as connection:
+            with Operations(MigrationContext.configure(connection)).batch_alter_table("pours") as batch:
+                batch.drop_column("tail_volume_ml")
+                batch.alter_column("start_ts", new_column_name="started")
+        engine.dispose()
+        self.pour()
+        self.expect(2)
+        self.assertNotIn(("start_ts",), sql(self.journal, "SELECT name FROM pragma_table_info('pours')"))
+        self.assertEqual(sql(self.journal, "SELECT epoch FROM tapline_journal"), [(2,)])
+        for command in (["journal", "check", self.journal],
+                        ["status", "--journal", self.journal, "--status-file", agent.status_file]):
+            self.assertIn("tail_volume_ml", run_command("tapline-agent", command).stdout)
+        for start in range(14 if LONG else 1):
+            self.pour()
+            self.script(COPY.format(COLUMNS + ", status") + RENAME)
+            self.pour()
+            self.expect(4 + 2 * start)
+
+    def test_resent_pours_keep_their_outcome_whatever_it_was(self):
+        agent = self.stage.add_agent(self.journal).start()
+        self.pour()
+        self.expect(1)
+        now = self.stage.cluster.one("SELECT clock_timestamp()::text")
+        self.stage.verb("archive", "--before", now, "--reason", "year end", "--output", self.stage.path("archive"))
+        self.stage.cluster.rows("DELETE FROM pours")
+        for card in ("waits", "written off", "changes"):
+            self.pour(card)
+        data = {"client_tx_id": str(uuid.uuid4()), "card_uid": "gen3", "tap_id": 1, "volume_ml": 5}
+        sql(self.journal, "INSERT INTO pours (data) VALUES (?)", (json.dumps(data),))
+        self.expect(0, ["unknown_card"] * 4)
+        self.stage.verb("quarantine", "write-off", "2", "--volume", "0", "--reason", "foam")
+        agent.stop()
+        self.script(f"CREATE TABLE pours_new AS SELECT {COLUMNS}, data, 'new' AS status FROM pours; DROP TABLE pours;"
+                    f"{RENAME} UPDATE pours SET volume_ml = 1 WHERE card_uid = 'changes'")
+        agent.start()
+        self.expect(0, ["unknown_card"] * 4 + ["closed_period", "conflict"])
+
+    def test_export_reads_an_interrupted_migration_and_a_damaged_file(self):
+        agent = self.stage.add_agent(self.journal).start()
+        self.pour()
+        self.expect(1)
+        agent.stop()
+        self.pour()
+        damaged, output = self.stage.path("damaged.db"), self.stage.path("export.jsonl")
+        sql(self.journal, "VACUUM INTO ?", (damaged,))
+        with open(damaged, "r+b") as file:
+            file.write(b"broken")
+        self.assertIn(self.card, must("tapline-agent", ["journal", "export", damaged, "-o", "-"]).stdout)
+        self.script(COPY.format(COLUMNS + ", status"))
+        must("tapline-agent", ["journal", "export", self.journal, "-o", output])
+        self.stage.verb("import", output)
+        self.assertEqual(self.stage.settled(), 2)
+        self.script(RENAME)
+        agent.start()
+        self.expect(2)
+
+    def test_the_recipe_for_pours_in_another_table(self):
+        table, recipe = re.findall(r"```sql\n(.*?)```", pathlib.Path(ROOT, "docs/tap-migrations.md").read_text(), re.S)
+        self.journal = self.stage.path("other.db")
+        self.script(table)
+        insert = "INSERT INTO dispenses (uuid, card, faucet, ml, sent) VALUES (hex(randomblob(16)), ?, 1, 300, ?)"
+        for sent in (1, 0):
+            sql(self.journal, insert, (self.card, sent))
+        refused = run_command("tapline-agent", ["journal", "adopt", self.journal, "--json"])
+        self.assertEqual(refused.returncode, 5)
+        self.assertIn("pours_elsewhere", refused.stdout + refused.stderr)
+        must("tapline-agent", ["journal", "adopt", "--new", self.journal])
+        self.script(recipe)
+        self.stage.journals.append(self.journal)
+        self.stage.add_agent(self.journal).start()
+        sql(self.journal, insert, (self.card, 0))
+        self.expect(2)
+        must("tapline-agent", ["journal", "check", self.journal])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
