@@ -1,5 +1,6 @@
 #include "agent/service/mending.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <utility>
@@ -10,6 +11,7 @@
 
 #include "agent/journal/file/owner.hpp"
 #include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/take_back.hpp"
 #include "agent/salvage/salvage.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
@@ -55,7 +57,7 @@ std::string words_of(const salvage::SalvageReport& report) {
 
 }  // namespace
 
-sync::Mending mending_of(std::string file, boost::asio::any_io_executor thread) {
+sync::Mending mending_of(std::string file, bool mark_held, boost::asio::any_io_executor thread) {
     sync::Mending mending;
     mending.run = [file] {
         salvage::SalvageOptions options;
@@ -68,7 +70,15 @@ sync::Mending mending_of(std::string file, boost::asio::any_io_executor thread) 
         ::malloc_trim(0);  // an idle agent gives back what a check took
         return found;
     };
-    mending.stop_check = [check] { check->stop(); };
+    const auto stopping = std::make_shared<std::atomic<bool>>(false);
+    mending.take_back = [file, mark_held, stopping] {
+        const auto cancelled = [&stopping] { return stopping->load(); };
+        return journal::take_back(file, {.mark_held = mark_held, .cancelled = cancelled});
+    };
+    mending.stop_check = [check, stopping] {
+        check->stop();
+        *stopping = true;
+    };
     mending.thread = std::move(thread);
     return mending;
 }

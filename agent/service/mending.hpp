@@ -11,6 +11,8 @@ namespace tapline::service {
 
 /// As `journal salvage` does it beside a tap that works. With more than three damaged copies beside
 /// the journal the card is dying, and a person has to look.
-[[nodiscard]] sync::Mending mending_of(std::string file, boost::asio::any_io_executor thread);
+[[nodiscard]] sync::Mending mending_of(
+    std::string file, bool mark_held, boost::asio::any_io_executor thread
+);
 
 }  // namespace tapline::service

@@ -9,6 +9,8 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/reading.hpp"
+#include "agent/journal/revisions/revision_log.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/extras.hpp"
 
 namespace tapline::service {
@@ -45,6 +47,14 @@ JournalFacts read_facts(const std::filesystem::path& file) {
     if (const auto found = journal::triggers_against_pours(database, "pours"); !found.empty()) {
         facts.trigger_against_pours = found.begin()->first;
     }
+    const auto user = journal::read_user_state(database);
+    facts.user_revision = user.head();
+    facts.unfinished_revision = user.unfinished;
+    if (const auto drift = journal::recent_drift(database)) {
+        facts.drift = drift->describe();
+    }
+    facts.attempt = sync::read_attempt(database.file());
+    facts.oversized = journal::find_oversized_rows(database.file());
     return facts;
 }
 

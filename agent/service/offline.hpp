@@ -4,6 +4,8 @@
 #include <filesystem>
 
 #include "agent/journal/journal.hpp"
+#include "agent/journal/pours/oversized_rows.hpp"
+#include "agent/sync/attempt_record.hpp"
 
 namespace tapline::service {
 
@@ -16,6 +18,11 @@ struct JournalFacts {
     std::int64_t free_bytes = 0;
     bool read_only = false;             ///< its file system isn't written any more (mount.hpp)
     std::string trigger_against_pours;  ///< the name of one; empty: there is none
+    std::string user_revision;          ///< empty at the base
+    std::string unfinished_revision;
+    std::string drift;  ///< what the tap's program has recently changed in the table
+    sync::AttemptRecord attempt;
+    journal::OversizedRows oversized;
 };
 
 /// Reads only, and takes no lock that the agent or the tap's program could meet. Becomes the file's

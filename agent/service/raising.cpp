@@ -18,8 +18,22 @@ sync::Raising raising_of(
         auto target = journal::highest_for(journal::journal_lineage(), current, central);
         return target == current ? std::string() : target;
     };
-    raising.remember = [file](const std::string& central, const std::string& minimum) {
-        journal::remember_central(journal::real_journal_path(file), {central, minimum});
+    raising.remember = [file](
+                           const std::string& central,
+                           const std::string& minimum,
+                           const std::optional<wire::UserRevisionDirectives>& user
+                       ) {
+        const auto real = journal::real_journal_path(file);
+        // A central with rollouts leaves them out of a refusal, and after a fault of its own.
+        const bool keep = !user && journal::central_has("t0016_rollouts", central);
+        auto word = keep ? journal::read_central_word(real) : journal::CentralWord{};
+        word.revision = central;
+        word.minimum = minimum;
+        if (user) {
+            word.user_minimum = user->minimum;
+            word.app_revisions = user->app_revisions;
+        }
+        journal::remember_central(real, word);
     };
     raising.run = [file, statements = std::move(writer_statements)](const std::string& target) {
         journal::MigrateOptions options;

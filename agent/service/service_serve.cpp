@@ -29,7 +29,10 @@ bool same_service(const Settings& left, const Settings& right) {
            left.custody == right.custody && left.keep_pours == right.keep_pours &&
            left.backoff.base == right.backoff.base && left.backoff.cap == right.backoff.cap &&
            left.backoff.first_spread == right.backoff.first_spread &&
-           left.backoff.by_fleet == right.backoff.by_fleet;
+           left.backoff.by_fleet == right.backoff.by_fleet &&
+           left.remote_revisions == right.remote_revisions &&
+           left.revision_probation == right.revision_probation &&
+           left.writer_statements == right.writer_statements;
 }
 
 bool same_certificate(const Trust* left, const Trust* right) {
@@ -165,7 +168,9 @@ sync::SyncOptions Service::sync_options(const std::string& file) {
     options.seed = std::random_device{}();
     options.first_pause = first_pause_;
     options.raising = raising_of(file, settings_.writer_statements, raising_.get_executor());
-    options.mending = mending_of(file, raising_.get_executor());
+    options.orders = sync::OrderSettings{
+        settings_.remote_revisions, settings_.revision_probation, settings_.writer_statements};
+    options.mending = mending_of(file, settings_.custody, raising_.get_executor());
     if (notifier_.is_heard()) {
         options.fresh_start_wanted = [this, file] { start_anew(file); };
     }

@@ -27,6 +27,7 @@ constexpr const char* default_state_dir = "/var/lib/tapline";
 constexpr std::int64_t max_retry_ms = 3'600'000;
 constexpr std::int64_t max_spread_s = 3'600;
 constexpr std::int64_t max_keep_days = 3'650;
+constexpr std::int64_t max_probation_s = 3'600;
 
 Error usage(const std::string& what, const std::string& hint) {
     return Error(ErrorKind::usage, "setting", what, hint);
@@ -70,6 +71,21 @@ class Source {
         }
         check_range(key, *value, max);
         return value;
+    }
+
+    std::optional<bool> boolean(const std::string& key) {
+        const auto from_file = file_.boolean(key);
+        const auto variable = environment_(variable_of(key));
+        if (!variable) {
+            return from_file;
+        }
+        if (*variable != "true" && *variable != "false") {
+            throw usage(
+                fmt::format("{} can't be \"{}\"", variable_of(key), printable(*variable)),
+                "use true or false"
+            );
+        }
+        return *variable == "true";
     }
 
     std::vector<std::string> paths(const std::string& key, const std::vector<std::string>& flag) {
@@ -247,6 +263,11 @@ Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubl
     }
     if (const auto days = integer("keep_days", flags.keep_days, max_keep_days)) {
         settings.keep_pours = std::chrono::hours(24 * *days);
+    }
+    settings.remote_revisions =
+        troubles.without([&] { return source.boolean("remote_revisions"); }).value_or(true);
+    if (const auto seconds = integer("revision_probation_s", std::nullopt, max_probation_s)) {
+        settings.revision_probation = std::chrono::seconds(*seconds);
     }
     const auto statements = file.texts("writer_statements");
     settings.writer_statements = troubles.without([&] { return checked_statements(statements); });

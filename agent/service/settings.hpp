@@ -42,15 +42,17 @@ struct Settings {
     std::vector<std::string> writer_statements;
     BackoffLimits backoff;
     std::chrono::seconds keep_pours{30 * 86'400};  ///< how long acked pours stay at least
+    bool remote_revisions = true;                  ///< whether central may order user revisions
+    std::chrono::seconds revision_probation{10};
 };
 
 /// Keys of the file: journal (a text or a list), central (default: where it is enrolled), name,
 /// tap_gate, log_level, status_file, state_dir, retry_base_ms, retry_cap_ms, first_retry_spread_s,
-/// keep_days, writer_statements (a list). Variables: TAPLINE_ and the key in capitals;
-/// TAPLINE_JOURNAL holds several paths with ':' between them, TAPLINE_CONFIG names another file.
-/// Throws Error{usage} that names the key, where it stands, and what was expected;
-/// usage/"writer_sql" for SQL that can't be registered. complete: what `run` can't go without must
-/// be there.
+/// keep_days, remote_revisions, revision_probation_s, writer_statements (a list). Variables:
+/// TAPLINE_ and the key in capitals; TAPLINE_JOURNAL holds several paths with ':' between them,
+/// TAPLINE_CONFIG names another file. Throws Error{usage} that names the key, where it stands, and
+/// what was expected; usage/"writer_sql" for SQL that can't be registered. complete: what `run`
+/// can't go without must be there.
 [[nodiscard]] Settings load_settings(
     const Flags& flags, const Environment& environment, bool complete
 );

@@ -1,5 +1,6 @@
 #include "agent/service/status_json.hpp"
 
+#include "agent/sync/attempt_json.hpp"
 #include "common/json_mapping.hpp"
 #include "common/json_text.hpp"
 
@@ -28,7 +29,9 @@ TAPLINE_JSON_WITH_DEFAULTS(
     locked_by,
     left_wal_mode,
     hold_reason,
-    clock_ahead_ms
+    clock_ahead_ms,
+    remote_revisions,
+    revision_order
 )
 
 }  // namespace tapline::sync

@@ -1,5 +1,6 @@
 tapline_library(tapline_sync
     SOURCES
-        client.cpp credentials.cpp custody.cpp hello_of.cpp https_transport.cpp room.cpp signal.cpp store.cpp sync_status.cpp
-        syncer.cpp syncer_exchange.cpp syncer_hello.cpp syncer_mend.cpp upkeep.cpp watch.cpp
+        attempt_record.cpp client.cpp credentials.cpp custody.cpp hello_of.cpp https_transport.cpp order_runner.cpp room.cpp
+        signal.cpp store.cpp sync_status.cpp syncer.cpp syncer_exchange.cpp syncer_hello.cpp syncer_mend.cpp
+        syncer_orders.cpp upkeep.cpp watch.cpp
     LINK tapline_common tapline_journal OpenSSL::SSL)

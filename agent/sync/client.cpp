@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "common/error.hpp"
+
 namespace asio = boost::asio;
 
 namespace tapline::sync {
@@ -40,13 +42,18 @@ std::string pours_target(const std::string& journal_id, std::int64_t epoch) {
     return fmt::format("/v1/journals/{}/{}/pours", journal_id, epoch);
 }
 
+http::Request Client::make_request(const char* method, std::string target) const {
+    http::Request request(method, std::move(target));
+    request.headers.push_back(http::Header{"Tapline-Controller", controller_});
+    request.headers.push_back(http::Header{"User-Agent", user_agent_});
+    return request;
+}
+
 asio::awaitable<http::Response> Client::post(
     std::string target, std::string body, std::chrono::milliseconds deadline
 ) {
-    http::Request request("POST", std::move(target));
+    http::Request request = make_request("POST", std::move(target));
     request.headers.push_back(http::Header{"Content-Type", "application/json"});
-    request.headers.push_back(http::Header{"Tapline-Controller", controller_});
-    request.headers.push_back(http::Header{"User-Agent", user_agent_});
     request.body = std::move(body);
     co_return co_await transport_.send(std::move(request), deadline);
 }
@@ -71,6 +78,23 @@ asio::awaitable<EpochAnswer> Client::epoch(
         co_return wire::decode_epoch_grant(response.body);
     }
     co_return problem_of(response);
+}
+
+asio::awaitable<std::string> Client::revision_file(
+    std::string id, std::chrono::milliseconds deadline
+) {
+    http::Request request = make_request("GET", std::string(wire::revision_file_path) + id);
+    const http::Response response = co_await transport_.send(std::move(request), deadline);
+    if (response.status != 200) {
+        const wire::Problem problem = problem_of(response);
+        throw Error(
+            ErrorKind::unreachable,
+            problem.code,
+            fmt::format("central answered {} {}: {}", problem.status, problem.code, problem.title)
+        );
+    }
+    wire::RevisionFile file = wire::decode_revision_file(response.body);
+    co_return std::move(file.text);
 }
 
 asio::awaitable<EnrollAnswer> Client::enroll(

@@ -39,6 +39,11 @@ class Client {
         std::string journal_id, wire::EpochRequest request, std::chrono::milliseconds deadline
     );
 
+    /// Returns the text of a published user revision. A refusal is thrown as Error{unreachable}.
+    [[nodiscard]] boost::asio::awaitable<std::string> revision_file(
+        std::string id, std::chrono::milliseconds deadline
+    );
+
     [[nodiscard]] boost::asio::awaitable<EnrollAnswer> enroll(
         wire::EnrollRequest request, std::chrono::milliseconds deadline
     );
@@ -52,6 +57,7 @@ class Client {
     );
 
   private:
+    [[nodiscard]] http::Request make_request(const char* method, std::string target) const;
     [[nodiscard]] boost::asio::awaitable<EnrollAnswer> ask_certificate(
         std::string target, std::string body, std::chrono::milliseconds deadline
     );

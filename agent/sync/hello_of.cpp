@@ -22,6 +22,7 @@ wire::Hello hello_of(journal::JournalReader& journal, Seq acked, const RowHash& 
     one.rows = 1;
     const auto oldest = journal.next_batch(acked, hash, one);
     hello.oldest_unacked_revision = oldest ? oldest->revision : identity.revision;
+    hello.user_revisions = journal.user_revisions(acked);
     return hello;
 }
 

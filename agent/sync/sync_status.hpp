@@ -9,6 +9,7 @@
 #include "agent/sync/room.hpp"
 #include "common/pour.hpp"
 #include "common/system/clock.hpp"
+#include "common/wire/user_revisions.hpp"
 
 namespace tapline::sync {
 
@@ -85,6 +86,8 @@ struct SyncStatus {
     std::optional<UtcTime> asked_at;  ///< central; until it answers
     /// Compared with central's clock; nullopt unless it is known to be more than a minute off.
     std::optional<std::int64_t> clock_ahead_ms;
+    bool remote_revisions = true;
+    std::optional<wire::AttemptOutcome> revision_order;  ///< the outcome of central's last one
 };
 
 }  // namespace tapline::sync

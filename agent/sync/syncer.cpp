@@ -79,6 +79,7 @@ Syncer::Syncer(SyncOptions options, Seams seams)
       storage_backoff_(storage_backoff, options_.seed + 1),
       on_change_([] {}) {
     status_.file = options_.file;
+    status_.remote_revisions = options_.orders && options_.orders->accept;
     upkeep_.on_failure([this](const Error& failure) {
         const bool stopped = failure.code() == "read_only";
         read_only_ = read_only_ || stopped;
@@ -97,7 +98,8 @@ asio::awaitable<void> Syncer::run() {
     auto rounds = run_rounds();
     auto upkeep = upkeep_.run();
     auto checks = run_checks();
-    auto all = std::move(rounds) && std::move(upkeep) && std::move(checks);
+    auto orders = run_orders();
+    auto all = std::move(rounds) && std::move(upkeep) && std::move(checks) && std::move(orders);
     co_await std::move(all);
     co_await store_.close();
     progress_.ended();
@@ -115,6 +117,10 @@ void Syncer::stop() {
     rows_.notify();
     stop_.notify();
     check_.notify();
+    order_changed_.notify();
+    if (order_runner_) {
+        order_runner_->cancel();
+    }
     if (options_.mending.stop_check) {
         options_.mending.stop_check();
     }
@@ -189,9 +195,8 @@ asio::awaitable<void> Syncer::round() {
         spdlog::warn(
             "{}: the journal file was replaced or overwritten; reopening it", options_.file
         );
-        forget_file();
         // While we hold the old -shm, SQLite gives it to a new journal as it is.
-        co_await store_.close();
+        co_await close_file();
         co_await pause(swap_pause);
     }
     if (!states_.has_file()) {
@@ -261,6 +266,13 @@ asio::awaitable<void> Syncer::recover(Error failure) {
     if (!states_.running()) {
         co_return;
     }
+    if (failure.code() == "unknown_shape" && options_.mending.take_back) {
+        std::optional<Error> remaining = co_await take_table_back(std::move(failure));
+        if (!remaining) {
+            co_return;
+        }
+        failure = std::move(*remaining);
+    }
     if (is_damage(failure)) {
         co_await mend(std::move(failure));
         co_return;
@@ -279,6 +291,7 @@ asio::awaitable<void> Syncer::recover(Error failure) {
     } else if (!states_.has_file()) {
         co_await wait_for_file(std::move(failure));
     } else if (failure.code() == "journal_closed") {
+        co_await stop_orders();
         states_.on(SyncEvent::closed);
     } else if (failure.code() == "replaced") {
         states_.on(SyncEvent::swapped);
@@ -288,8 +301,7 @@ asio::awaitable<void> Syncer::recover(Error failure) {
         co_await wait_for_central(std::move(failure));
     } else {
         complain(SyncState::storage_error, failure);
-        forget_file();
-        co_await store_.close();
+        co_await close_file();
         co_await pause(storage_backoff_.next());
     }
 }
@@ -331,10 +343,12 @@ asio::awaitable<void> Syncer::wait_for_central(Error failure) {
 }
 
 /// An ack that wasn't stored is dropped: the next hello brings the cursor back.
-void Syncer::forget_file() {
+asio::awaitable<void> Syncer::close_file() {
+    co_await stop_orders();
     states_.on(SyncEvent::closed);
     unwritten_.reset();
     upkeep_.closed();
+    co_await store_.close();
 }
 
 asio::awaitable<void> Syncer::open() {
@@ -388,6 +402,7 @@ asio::awaitable<void> Syncer::open() {
     );
     enter(SyncState::starting);
     upkeep_.opened();
+    co_await start_orders();
 }
 
 asio::awaitable<void> Syncer::leave() {
@@ -401,6 +416,7 @@ asio::awaitable<void> Syncer::leave() {
 /// The last act before the process ends: nothing may be left for the writer's own checkpoint.
 asio::awaitable<void> Syncer::close() {
     co_await leave();
+    co_await stop_orders();
     progress_.step("close", disk_limit);
     try {
         co_await write_down();
@@ -523,7 +539,7 @@ void Syncer::schedule_heartbeat(std::int64_t heartbeat_s) {
     const auto hash = static_cast<std::int64_t>(std::hash<std::string>{}(status_.journal_id) >> 1U);
     const auto now = clock_.now_mono();
     const std::int64_t since = (now.time_since_epoch().count() + hash % period) % period;
-    heartbeat_at_ = now + std::chrono::milliseconds(period - since);
+    heartbeat_at_ = now + std::chrono::milliseconds(outcome_unreported_ ? 0 : period - since);
 }
 
 }  // namespace tapline::sync

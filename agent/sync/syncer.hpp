@@ -9,6 +9,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -16,6 +17,7 @@
 #include <boost/asio/awaitable.hpp>
 
 #include "agent/sync/client.hpp"
+#include "agent/sync/order_runner.hpp"
 #include "agent/sync/progress.hpp"
 #include "agent/sync/signal.hpp"
 #include "agent/sync/states.hpp"
@@ -33,7 +35,12 @@ struct Raising {
     /// The revision to raise one at `current` to; empty: it stays. Pure.
     std::function<std::string(const std::string& current, const std::string& central)> target;
     /// Keeps for offline verbs what central said; on the storage thread.
-    std::function<void(const std::string& central, const std::string& minimum)> remember;
+    std::function<void(
+        const std::string& central,
+        const std::string& minimum,
+        const std::optional<wire::UserRevisionDirectives>& user
+    )>
+        remember;
     /// Raises the file, which is closed meanwhile; blocks on `thread`. Throws what migrating
     /// throws.
     std::function<void(const std::string& target)> run;
@@ -54,7 +61,10 @@ struct Mending {
     /// once after an unclean stop, else `first_check` after the opening, and every `check_period`:
     /// a card fails under a running agent too, and SQLite tells only of pages that it reads.
     std::function<std::string()> check;
-    /// Ends one that runs; nullptr: it can't be. From any thread.
+    /// Takes back a table that the tap's program has migrated; otherwise as `run`. Returns false if
+    /// the unknown shape has another cause.
+    std::function<bool()> take_back;
+    /// Ends a running check or take_back; nullptr: it can't be. From any thread.
     std::function<void()> stop_check;
     std::chrono::milliseconds first_check{600'000};
     std::chrono::milliseconds check_period{86'400'000};
@@ -96,6 +106,8 @@ struct SyncOptions {
     /// Central's time, UTC milliseconds, with every hello; may be empty.
     std::function<void(std::int64_t)> central_time;
     Raising raising;
+    /// User revisions run on `raising.thread`. nullopt: orders are ignored.
+    std::optional<OrderSettings> orders;
     Mending mending;
     Reopening reopening;
 };
@@ -181,7 +193,7 @@ class Syncer {
     boost::asio::awaitable<void> wait_for_file(Error failure);
     boost::asio::awaitable<void> wait_for_central(Error failure);
     boost::asio::awaitable<void> open();
-    void forget_file();
+    boost::asio::awaitable<void> close_file();
     boost::asio::awaitable<void> close();
 
     boost::asio::awaitable<void> greet();
@@ -189,7 +201,9 @@ class Syncer {
     boost::asio::awaitable<void> take_cursor(wire::HelloReply reply);
     boost::asio::awaitable<void> move_cursor(Position to);
     boost::asio::awaitable<void> write_move();
-    boost::asio::awaitable<void> heed(std::string central, std::string minimum);
+    boost::asio::awaitable<void> heed(
+        std::string central, std::string minimum, std::optional<wire::UserRevisionDirectives> user
+    );
     boost::asio::awaitable<void> raise(std::string target);
     /// An older agent was installed over a newer one.
     boost::asio::awaitable<void> lower(Error newer);
@@ -198,7 +212,18 @@ class Syncer {
     boost::asio::awaitable<void> run_checks();
     boost::asio::awaitable<void> end_request_of_old_file();
     boost::asio::awaitable<void> mend(Error damage);
+    /// Returns the failure that remains to be handled, if any.
+    [[nodiscard]] boost::asio::awaitable<std::optional<Error>> take_table_back(Error unknown);
     void take_directives(const wire::Directives& directives);
+
+    boost::asio::awaitable<void> start_orders();
+    boost::asio::awaitable<void> stop_orders();
+    void wake_orders();
+    boost::asio::awaitable<void> take_order(std::optional<wire::RevisionOrder> order);
+    [[nodiscard]] boost::asio::awaitable<FetchedFile> fetch_step(wire::OrderStep step);
+    /// Runs beside the rounds.
+    boost::asio::awaitable<void> run_orders();
+    [[nodiscard]] boost::asio::awaitable<OrderRunner::Pause> advance_order();
 
     /// Asks for an epoch and goes on in it; nullopt: done, hello is due. Else what central
     /// answered.
@@ -262,6 +287,16 @@ class Syncer {
     std::optional<Position> unmoved_;
     std::optional<journal::AckRecord> unwritten_;
     Seq prunable_through_ = 0;  ///< as the file has it
+
+    // Central's revision orders.
+    std::unique_ptr<OrderRunner> order_runner_;  ///< exists while the journal is open
+    OrderInput order_input_;
+    MonoTime order_due_ = MonoTime::max();
+    Signal order_changed_{clock_};
+    Signal order_ended_{clock_};
+    bool order_running_ = false;  ///< the maintenance thread is using the runner
+    bool outcome_unreported_ = false;
+    std::string reported_head_;  ///< the user revision in the last hello
 
     // The health of the file and its card.
     MonoTime look_at_card_at_;

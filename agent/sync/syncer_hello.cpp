@@ -31,7 +31,13 @@ asio::awaitable<wire::Hello> Syncer::compose_hello() {
     auto work = [position](journal::Journal& journal) {
         return hello_of(journal, position.seq, position.hash);
     };
+    // The outcome is read first, so that `applied` never goes with the head from before.
+    auto outcome = status_.revision_order;
+    outcome_unreported_ = false;
     wire::Hello hello = co_await store_.with(work);
+    hello.user_revisions->outcome = std::move(outcome);
+    hello.user_revisions->accepts_remote = status_.remote_revisions;
+    reported_head_ = hello.user_revisions->head;
     hello.agent_version = options_.agent_version;
     hello.controller = options_.controller;
     hello.fingerprint = options_.fingerprint;
@@ -53,7 +59,8 @@ asio::awaitable<void> Syncer::greet() {
     status_.asked_at.reset();
     if (auto* problem = std::get_if<wire::Problem>(&answer)) {
         if (!problem->central_revision.empty()) {
-            co_await heed(problem->central_revision, problem->journal_minimum);
+            auto heeding = heed(problem->central_revision, problem->journal_minimum, std::nullopt);
+            co_await std::move(heeding);
         }
         if (!states_.has_file()) {
             co_return;  // it was raised: as what it is now it may be served
@@ -130,7 +137,12 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
         backoff_.return_within(std::chrono::seconds(*reply.directives.return_s));
     }
     take_directives(reply.directives);
-    co_await heed(std::move(reply.central_revision), std::move(reply.journal_minimum));
+    auto heeding = heed(
+        std::move(reply.central_revision),
+        std::move(reply.journal_minimum),
+        std::move(reply.user_revisions)
+    );
+    co_await std::move(heeding);
 }
 
 /// An idle journal hears of a verified backup by hello only.

@@ -20,6 +20,7 @@ namespace {
 constexpr std::chrono::milliseconds look_for_room = 60s;
 /// How long central may still answer for a file that was replaced. Its ack spares a copy.
 constexpr std::chrono::milliseconds last_answer_patience = 1s;
+constexpr std::chrono::milliseconds tap_migration_pause = 1s;
 
 }  // namespace
 
@@ -104,8 +105,7 @@ asio::awaitable<void> Syncer::mend(Error damage) {
     complain(SyncState::damaged, salvage_.failure.value_or(damage));
     progress_.step("mend the journal", options_.mending.limit);
     damage_.clear();
-    forget_file();
-    co_await store_.close();
+    co_await close_file();
     const auto now = clock_.now_mono();
     const bool may_try = options_.mending.run && now >= salvage_.not_before;
     if (may_try) {
@@ -138,16 +138,41 @@ asio::awaitable<void> Syncer::mend(Error damage) {
     co_await pause(storage_backoff_.next());
 }
 
-asio::awaitable<void> Syncer::heed(std::string central, std::string minimum) {
+asio::awaitable<std::optional<Error>> Syncer::take_table_back(Error unknown) {
+    progress_.step("take the table back", options_.mending.limit);
+    co_await close_file();
+    bool taken = false;
+    try {
+        auto job = [&mending = options_.mending] { return mending.take_back(); };
+        taken = co_await run_on(options_.mending.thread, job);
+    } catch (const Error& caught) {
+        unknown = caught;
+    }
+    if (taken) {
+        co_await pause(busy_pause);
+    } else if (unknown.kind() == ErrorKind::storage_busy) {
+        complain(SyncState::refused, unknown);
+        co_await pause(tap_migration_pause);
+    } else {
+        co_return unknown;
+    }
+    co_return std::nullopt;
+}
+
+asio::awaitable<void> Syncer::heed(
+    std::string central, std::string minimum, std::optional<wire::UserRevisionDirectives> user
+) {
+    auto taking = take_order(user ? user->order : std::nullopt);
+    co_await std::move(taking);
     const Raising& raising = options_.raising;
     if (!raising.run) {
         co_return;
     }
-    auto work = [&raising, central, minimum](journal::Journal& journal) {
+    auto work = [&raising, central, minimum, user](journal::Journal& journal) {
         // Both this and a migration go by the path, whose directory may be gone.
         const bool at_its_path = !journal.is_displaced();
         if (at_its_path) {
-            raising.remember(central, minimum);
+            raising.remember(central, minimum, user);
         }
         return at_its_path;
     };
@@ -166,8 +191,7 @@ asio::awaitable<void> Syncer::raise(std::string target) {
     spdlog::info(
         "{}: upgrading {} -> {}, central is ready", options_.file, status_.revision, target
     );
-    forget_file();
-    co_await store_.close();
+    co_await close_file();
     progress_.step("raise the journal", options_.raising.limit);
     std::optional<Error> failure;
     try {

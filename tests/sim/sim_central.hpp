@@ -13,6 +13,7 @@
 
 #include "agent/sync/signal.hpp"
 #include "central/ingest/gateway/backend.hpp"
+#include "central/ingest/gateway/problem.hpp"
 #include "central/ingest/settle/lanes.hpp"
 #include "tests/sim/arrivals.hpp"
 
@@ -54,6 +55,11 @@ class SimBackend final : public gateway::Backend {
         std::string, wire::Findings
     ) override {
         co_return false;
+    }
+
+    [[nodiscard]] boost::asio::awaitable<gateway::RevisionFileOutcome> revision_file(std::string id
+    ) override {
+        co_return gateway::unknown_revision(id);
     }
 
     [[nodiscard]] boost::asio::awaitable<gateway::StatusOutcome> status() override;

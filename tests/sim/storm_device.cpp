@@ -37,7 +37,7 @@ sync::SyncOptions options_of(
     options.fingerprint = fmt::format("device {}", device.number());
     options.seed = seed;
     options.upkeep.boot = device.clock.this_boot();
-    options.mending = service::mending_of(device.file().string(), std::move(io));
+    options.mending = service::mending_of(device.file().string(), true, std::move(io));
     options.mending.run = [run = options.mending.run, note] {
         const auto done = run();
         note(done);

@@ -22,9 +22,10 @@ struct Ladder {
         made.raising.target = [](const std::string& current, const std::string& central) {
             return current == "j0001" && central == "t2" ? std::string("j0002") : std::string();
         };
-        made.raising.remember = [this](const std::string& central, const std::string& minimum) {
-            remembered.push_back(central + " " + minimum);
-        };
+        made.raising.remember =
+            [this](const std::string& central, const std::string& minimum, const auto&) {
+                remembered.push_back(central + " " + minimum);
+            };
         made.raising.run = [this](const std::string& target) {
             runs.push_back(target);
             if (failure) {

@@ -442,7 +442,7 @@ TEST_CASE("Syncer: a backlog that takes minutes doesn't keep it from saying hell
     CHECK(bar.central.hellos.size() >= 4);
 }
 
-TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its three loops sleep") {
+TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its four loops sleep") {
     Bar bar;
     bar.central.directives.heartbeat_s = 60;
     bar.start();
@@ -450,7 +450,7 @@ TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its three 
     const auto hellos = bar.central.hellos.size();
     bar.run(10min, 1s);
     CHECK(bar.central.hellos.size() == hellos + 10);
-    CHECK(bar.clock.sleepers() == 3);
+    CHECK(bar.clock.sleepers() == 4);
 }
 
 TEST_CASE("Syncer: the boot and each step of the clock are noted at once") {
