@@ -188,6 +188,8 @@ Part PartMaker::settings_part() const {
         {"state_dir", settings_.state_dir},
         {"retry_base_ms", settings_.backoff.base.count()},
         {"retry_cap_ms", settings_.backoff.cap.count()},
+        {"remote_revisions", settings_.remote_revisions},
+        {"revision_probation_s", settings_.revision_probation.count()},
         {"keep_days", settings_.keep_pours / 24h}};
     return finished({"settings.json", pretty(json_text(shown)), "", 0ms});
 }

@@ -14,8 +14,10 @@
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/doctor/journal_status.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/settings.hpp"
+#include "agent/sync/attempt_json.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -52,6 +54,11 @@ json line_json(const JournalStatus& line) {
         out["journal_id"] = line.facts->identity.journal_id;
         out["epoch"] = line.facts->identity.epoch;
         out["revision"] = line.facts->identity.revision;
+        const auto& user_revision = line.facts->user_revision;
+        out["user_revision"] = user_revision.empty() ? json(nullptr) : json(user_revision);
+        out["revision_order"] = line.revision_order();
+        out["drift"] = line.facts->drift;
+        out["oversized_pours"] = line.facts->oversized.count;
         out["acked_through"] = line.facts->identity.acked_through;
         out["max_seq"] = line.facts->max_seq;
         out["depth"] = line.facts->depth;
@@ -102,7 +109,17 @@ void print_line(const JournalStatus& line) {
     print_field("state", line.state);
     if (line.facts) {
         const auto& facts = *line.facts;
-        print_field("revision", facts.identity.revision);
+        print_field(
+            "revision",
+            facts.identity.revision +
+                (facts.user_revision.empty() ? "" : " + " + facts.user_revision)
+        );
+        if (const auto outcome = line.revision_order()) {
+            print_field("last order", sync::describe(*outcome));
+        }
+        if (!facts.drift.empty()) {
+            print_field("drift", fmt::format("{}. {}", facts.drift, journal::drift_advice));
+        }
         const auto oldest = facts.oldest_recorded_at
                                 ? fmt::format(", the oldest from {}", *facts.oldest_recorded_at)
                                 : "";

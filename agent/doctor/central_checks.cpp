@@ -19,6 +19,7 @@
 #include "agent/journal/pours/identity.hpp"
 #include "agent/journal/schema/raise.hpp"
 #include "agent/service/living.hpp"
+#include "agent/sync/attempt_record.hpp"
 #include "agent/sync/client.hpp"
 #include "agent/sync/hello_of.hpp"
 #include "agent/sync/https_transport.hpp"
@@ -174,15 +175,22 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
 struct Shown {
     std::string name;  ///< empty: nobody served it
     std::string boot = boot_id();
+    /// Central stores what each hello reports, so ours must agree with the agent's.
+    bool remote_revisions = true;
+    std::optional<wire::AttemptOutcome> outcome{};
 };
 
 Shown shown_by(const service::Settings& settings, const std::string& journal) {
     const auto agents = service::known_agents(settings.status_file, process_environment());
     const auto served = service::served_by(agents, journal);
     if (!served) {
-        return {};
+        return {"", boot_id(), settings.remote_revisions};
     }
-    return {served->name, served->boot_id.empty() ? boot_id() : served->boot_id};
+    return {
+        served->name,
+        served->boot_id.empty() ? boot_id() : served->boot_id,
+        served->journal.remote_revisions,
+        served->journal.revision_order};
 }
 
 bool would_introduce(const Way& way, const Shown& shown, const std::string& journal) {
@@ -195,14 +203,19 @@ struct Question {
     std::vector<std::int64_t> taps;  ///< of the newest pours
 };
 
-Question compose(const std::string& journal, const std::string& boot) {
+Question compose(const std::string& journal, const Shown& shown) {
     const auto reader = journal::JournalReader::look(journal);
     const auto identity = reader->identity();
     auto hello = sync::hello_of(*reader, identity.acked_through, identity.acked_hash);
     hello.agent_version = version;
     hello.fingerprint = journal::hardware_fingerprint();
     hello.clock.utc_ms = system_clock().now_utc().time_since_epoch().count();
-    hello.clock.boot_id = boot;
+    hello.clock.boot_id = shown.boot;
+    hello.user_revisions->accepts_remote = shown.remote_revisions;
+    // The status lags a little, but on a full SD card only the status has the newest attempt.
+    const auto stored = sync::read_attempt(journal::real_journal_path(journal)).outcome;
+    const bool current = stored && (!shown.outcome || shown.outcome->attempt == stored->attempt);
+    hello.user_revisions->outcome = current ? stored : shown.outcome;
     return {std::move(hello), reader->newest_taps()};
 }
 
@@ -331,7 +344,7 @@ void ask_versions(
         return;
     }
     for (int i = 0; i < tries; ++i) {
-        const auto question = compose(journal, shown.boot);
+        const auto question = compose(journal, shown);
         const MonoTime sent_at = system_clock().now_mono();
         const auto answer = way.hello(question.hello);
         if (const auto* reply = std::get_if<wire::HelloReply>(&answer)) {

@@ -9,6 +9,7 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/reading.hpp"
 #include "agent/journal/schema/damage_check.hpp"
+#include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/step_tables.hpp"
@@ -88,6 +89,9 @@ void check_drift(
                         "List the changes: tapline-agent journal check {}", in_shell_quotes(file)
                     )
                   : "";
+    } else if (const auto drift = journal::recent_drift(database)) {
+        check =
+            warn_if(true, "schema_drift", drift->describe(), std::string(journal::drift_advice));
     }
     tell(check);
 }
@@ -117,7 +121,33 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
 }
 
 /// It costs the tap one small write per status and the card as much room again as `pours` takes.
-void check_migration(journal::Database& database, const std::string& file, const Tell& tell) {
+void check_migration(
+    journal::Database& database,
+    const std::string& file,
+    const service::JournalFacts& facts,
+    const Tell& tell
+) {
+    if (facts.attempt.is(wire::AttemptState::waiting)) {
+        tell(warn_if(
+            true,
+            "migration",
+            "central's order is " + sync::describe(*facts.attempt.outcome),
+            "Remove the cause; the running agent retries by itself."
+        ));
+        return;
+    }
+    if (!facts.unfinished_revision.empty()) {
+        tell(warn_if(
+            true,
+            "migration",
+            fmt::format(
+                "the revision {} is under way or was interrupted", facts.unfinished_revision
+            ),
+            "The running agent finishes what central ordered. Otherwise repeat the `journal "
+            "upgrade` or `journal downgrade` command."
+        ));
+        return;
+    }
     const bool cut = journal::has_step_leftovers(database);
     tell(warn_if(
         cut,
@@ -186,7 +216,7 @@ void look_at_journal(
     database.set_deadline(std::chrono::steady_clock::now() + rest_limit);
     check_rows(database, journal, tell);
     check_drift(database, journal, sound, tell);
-    check_migration(database, journal, tell);
+    check_migration(database, journal, facts, tell);
 }
 
 }  // namespace

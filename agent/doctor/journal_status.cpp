@@ -260,6 +260,46 @@ void check_spare_copy(JournalStatus& status, const std::filesystem::path& state_
     status.exit_code = exit_needs_attention;
 }
 
+void add_trouble(JournalStatus& status, const std::string& what, const std::string& advice) {
+    status.trouble += (status.trouble.empty() ? "" : "; ") + what;
+    status.what_to_do += (status.what_to_do.empty() ? "" : ". ") + advice;
+}
+
+/// Any other failed order leaves a working journal, and central's rollout reports it.
+void check_failed_probation(JournalStatus& status) {
+    const auto& attempt = status.facts->attempt;
+    if (attempt.is(wire::AttemptState::failed) && !attempt.unproven.empty() &&
+        attempt.unproven == status.facts->user_revision) {
+        add_trouble(
+            status,
+            fmt::format(
+                "the tap may be unable to pour: the revision {} failed and hasn't been reverted",
+                printable(attempt.unproven)
+            ),
+            "see the agent's log for what keeps it from reverting: journalctl -u tapline-agent"
+        );
+        status.exit_code = exit_needs_attention;
+    }
+}
+
+void check_oversized_rows(JournalStatus& status) {
+    const auto& rows = status.facts->oversized;
+    if (rows.count == 0) {
+        return;
+    }
+    add_trouble(
+        status,
+        fmt::format(
+            "{} values that were too large to send; they are saved in {}{}",
+            counted(rows.count, "pour has", "pours have"),
+            rows.directory.string(),
+            rows.full ? ", which is full, so further ones are lost when their pours are pruned" : ""
+        ),
+        "move those files off this device, and have the tap's program store smaller values"
+    );
+    status.exit_code = exit_needs_attention;
+}
+
 void check_journal_file(JournalStatus& status) {
     try {
         check_lock_holder(status);
@@ -274,6 +314,8 @@ void check_journal_file(JournalStatus& status) {
         check_write_lock(status);
         check_mounts_and_triggers(status);
         check_unsent_copies(status);
+        check_failed_probation(status);
+        check_oversized_rows(status);
     } catch (const Error& failure) {
         status.trouble = failure.what();
         // The agent's advice may be from before the tap's program made this file.
@@ -313,8 +355,7 @@ void check_sender(JournalStatus& status) {
         check = {"", Verdict::warn, failure.what(), failure.hint(), ""};
     }
     if (check.verdict >= Verdict::warn) {
-        status.trouble += (status.trouble.empty() ? "" : "; ") + check.measured;
-        status.what_to_do += (status.what_to_do.empty() ? "" : ". ") + check.what_to_do;
+        add_trouble(status, check.measured, check.what_to_do);
     }
     if (check.verdict == Verdict::fail) {
         status.exit_code = exit_needs_attention;

@@ -32,6 +32,14 @@ struct JournalStatus {
         exit_code = exit_needs_attention;
     }
 
+    /// A running agent knows the outcome even if it couldn't store it.
+    [[nodiscard]] std::optional<wire::AttemptOutcome> revision_order() const {
+        if (running) {
+            return running->revision_order;
+        }
+        return facts ? facts->attempt.outcome : std::nullopt;
+    }
+
     /// Whether the only finding is that no agent runs.
     [[nodiscard]] bool only_needs_start() const {
         return !running && state == "stopped" && trouble.empty() && room != sync::Room::alarm;
