@@ -269,6 +269,44 @@ paths:
           content:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
+  /v1/journal-revisions/{revision}:
+    get:
+      summary: the file of a published user revision
+      parameters:
+      - name: revision
+        in: path
+        required: true
+        schema: {type: string, pattern: '^[A-Za-z0-9_]{4,32}$'}
+      responses:
+        '200':
+          description: the file
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/RevisionFile'}
+        '400':
+          description: the caller has no name
+          x-codes: [no_controller]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '403':
+          description: the certificate is refused
+          x-codes: [no_certificate, wrong_authority, certificate_expired, revoked]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '404':
+          description: no such revision is published
+          x-codes: [unknown_revision]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '503':
+          description: the database is unavailable, or the device awaits approval
+          x-codes: [not_ready, pending]
+          content:
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
   /v1/renew:
     post:
       summary: the next certificate for the same key
@@ -621,6 +659,55 @@ components:
           type: array
           maxItems: 64
           items: {type: string}
+        user_revisions: {$ref: '#/components/schemas/UserRevisionReport'}
+    UserRevisionReport:
+      type: object
+      required: [head]
+      properties:
+        head: {type: string}
+        chain_digest: {type: string}
+        oldest_unacked: {type: string}
+        accepts_remote: {type: boolean}
+        outcome:
+          type: object
+          required: [attempt, state]
+          properties:
+            attempt: {type: integer, minimum: 1}
+            state: {type: string, enum: [running, waiting, applied, failed]}
+            revision: {type: string}
+            code: {type: string}
+            message: {type: string, maxLength: 1024}
+    UserRevisionDirectives:
+      type: object
+      required: [minimum, app_revisions]
+      properties:
+        minimum: {type: string}
+        app_revisions:
+          type: array
+          maxItems: 1000
+          items: {type: string}
+        order:
+          type: object
+          required: [attempt, direction, target, steps]
+          properties:
+            attempt: {type: integer, minimum: 1}
+            direction: {type: string, enum: [upgrade, downgrade]}
+            target: {type: string}
+            steps:
+              type: array
+              maxItems: 1000
+              items:
+                type: object
+                required: [id, digest]
+                properties:
+                  id: {type: string}
+                  digest: {type: string, pattern: '^[0-9a-f]{64}$'}
+    RevisionFile:
+      type: object
+      required: [id, b64]
+      properties:
+        id: {type: string}
+        b64: {type: string}
     HelloReply:
       type: object
       required: [protocol, central_revision, cursor, hash_at_cursor, prunable_through, limits, server_utc_ms, journal_minimum,
@@ -649,6 +736,7 @@ components:
           maxItems: 500
           items: {$ref: '#/components/schemas/Released'}
         directives: {$ref: '#/components/schemas/Directives'}
+        user_revisions: {$ref: '#/components/schemas/UserRevisionDirectives'}
     Batch:
       type: object
       required: [revision, first_seq, last_seq, prev_hash, hash, rows]

@@ -19,6 +19,7 @@ from lab.wire_calls import (ENROLL, EPOCHS, HELLO, JOURNAL, POURS, RENEW, ZERO, 
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FINDINGS, NONE_FOUND = "/v1/findings", {"findings": []}
+REVISION = "/v1/journal-revisions/{revision}"
 CONTRACT_LOCK = 0x7461706C00000002  # central/db/compat/lock.hpp
 WIRE = (ROOT / "docs" / "wire.md").read_text(encoding="utf-8")
 # What the test can't make a running server say: each with the place that proves it instead.
@@ -58,6 +59,7 @@ class OpenApi(WireCase):
             self.compatibility()
             self.contract()
             self.turns()
+            self.user_revisions()
             self.standings()
             self.without_key()
             self.without_database()
@@ -258,6 +260,21 @@ class OpenApi(WireCase):
                 break
         self.assertEqual(got, "503 not_your_turn")
 
+    def user_revisions(self):
+        self.ask(REVISION, "404 unknown_revision", method="GET", identity=self.identity)
+        folder = pathlib.Path(self.stage.path("migrations/journal"))
+        folder.mkdir(parents=True)
+        (folder / "glass.sql").write_text(
+            "-- add glass\n-- Revision ID: glass\n-- Revises: j0001\n-- Phase: expand\n\n"
+            "-- tapline: upgrade\nALTER TABLE pours ADD COLUMN glass;\n"
+            "-- tapline: downgrade\nALTER TABLE pours DROP COLUMN glass;\n", encoding="utf-8")
+        self.stage.verb("rollout", "start", "--dir", str(folder.parent), "--all")
+        reply = self.ask(HELLO, "200", {**hello(), "user_revisions": {"head": ""}}, identity=self.identity)
+        self.assertEqual(reply["user_revisions"]["order"]["target"], "glass")
+        self.ask(REVISION, "200", method="GET", identity=self.identity)
+        self.ask(REVISION, "400 no_controller", method="GET", central=self.plain)
+        self.ask(REVISION, "403 no_certificate", method="GET")
+
     def standings(self):
         """Callers that aren't taken."""
         mine = {"csr": self.csr(self.identity)}
@@ -266,6 +283,7 @@ class OpenApi(WireCase):
         server = os.path.join(self.stage.tls, "server.pem")
         for path, body in bodies:
             self.ask(path, "403 wrong_authority", body, identity=server)
+        self.ask(REVISION, "403 wrong_authority", method="GET", identity=server)
         self.stage.cluster.rows("UPDATE tapline.journal SET controller = 'bar-2'")
         self.ask(HELLO, "403 not_yours", hello(), identity=self.identity)
         self.ask(POURS, "403 not_yours", batch(), identity=self.identity)
@@ -277,16 +295,19 @@ class OpenApi(WireCase):
         self.ask(POURS, "503 pending", batch(), identity=unknown)
         self.ask(EPOCHS, "503 pending", epoch_wanted(""), identity=unknown)
         self.ask(FINDINGS, "503 pending", NONE_FOUND, identity=unknown)
+        self.ask(REVISION, "503 pending", method="GET", identity=unknown)
         self.ask(RENEW, "503 pending", {"csr": self.csr(unknown)}, identity=unknown)
         ended = self.signed("bar-1", -1)
         for path, body in bodies[:4]:
             self.ask(path, "403 certificate_expired", body, identity=ended)
+        self.ask(REVISION, "403 certificate_expired", method="GET", identity=ended)
         long_ago = self.signed("bar-1", -40)
         self.ask(RENEW, "403 grace_over", {"csr": self.csr(long_ago)}, identity=long_ago)
         self.stage.verb("controllers", "revoke", "bar-1", "--reason", "test")
         for path, body in bodies:
             time.sleep(6 if path == POURS else 0)
             self.ask(path, "403 revoked", body, identity=self.identity)
+        self.ask(REVISION, "403 revoked", method="GET", identity=self.identity)
 
     def fork(self):
         """The chain at the cursor is another one than the journal's."""
@@ -321,6 +342,7 @@ class OpenApi(WireCase):
         self.ask(POURS, "503 not_ready", batch(), identity=identity)
         self.ask(EPOCHS, "503 not_ready", epoch_wanted(""), identity=identity)
         self.ask(FINDINGS, "503 not_ready", NONE_FOUND, identity=identity)
+        self.ask(REVISION, "503 not_ready", method="GET", identity=identity)
         self.ask(RENEW, "503 not_ready", {"csr": self.csr(identity)}, identity=identity)
         self.ask(ENROLL, "503 not_ready", fresh, central=spare)
 

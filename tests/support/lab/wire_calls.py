@@ -119,7 +119,7 @@ class WireCase(unittest.TestCase):
              epoch=1):
         """(status and code, the answer), judged."""
         central = central or self.tls
-        target = path.replace("{id}", str(journal)).replace("{epoch}", str(epoch))
+        target = path.replace("{id}", str(journal)).replace("{epoch}", str(epoch)).replace("{revision}", "glass")
         if central.tls:
             context = ssl.create_default_context(cafile=os.path.join(central.tls, "ca.pem"))
             if identity:
