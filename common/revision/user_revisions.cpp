@@ -11,6 +11,7 @@
 #include "common/revision/directory.hpp"
 #include "common/revision/name.hpp"
 #include "common/revision/syntax.hpp"
+#include "common/revision/tokens.hpp"
 #include "common/row_hash.hpp"
 #include "common/strings.hpp"
 
@@ -25,6 +26,26 @@ void refuse_section_options(const Revision& revision, const Section& section) {
             "a section without transaction=off, lock_timeout or statement_timeout",
             "the agent sets the limits of a journal revision itself"
         );
+    }
+}
+
+/// SQLite reads these characters as letters. SQL that was pasted from a web page could therefore
+/// add a column called "glass TEXT" without any error.
+void refuse_pasted_characters(const SourceFile& file) {
+    const Source source{file.name, Dialect::sqlite};
+    const std::string text = normalise(source, file.bytes);
+    for (const Token& token : tokenize(text, Dialect::sqlite)) {
+        // The second one is the UTF-8 prefix of U+2000 to U+203F: spaces, dashes and quotes.
+        for (const std::string_view bytes : {"\u00A0", "\xE2\x80", "\u3000", "\uFEFF"}) {
+            if (token.kind == TokenKind::word && token.text.find(bytes) != std::string_view::npos) {
+                syntax_error(
+                    source,
+                    token.line,
+                    "plain spaces, quotes and dashes",
+                    fmt::format("'{}' has a non-breaking, invisible or typographic one", token.text)
+                );
+            }
+        }
     }
 }
 
@@ -106,6 +127,7 @@ Revision parse_user_revision(const SourceFile& file) {
             "split it into several revisions"
         );
     }
+    refuse_pasted_characters(file);
     Revision revision = parse(file, Dialect::sqlite);
     if (is_builtin_journal_id(revision.id)) {
         throw Error(

@@ -106,6 +106,15 @@ TEST_CASE("User revisions are accepted up to each size limit", "[user]") {
     CHECK(user_load_error(full) == "too_many_revisions");
 }
 
+TEST_CASE("Typographic characters are refused except in literals and comments", "[user]") {
+    const auto with_sql = [](const std::string& sql) {
+        return user_load_error({user_file("aaaa", "", "", "\n" + sql)});
+    };
+    CHECK(with_sql("ALTER TABLE pours ADD glass\u00A0TEXT;") == "revision_syntax");
+    CHECK(with_sql("ALTER TABLE pours ADD glass DEFAULT \u2018pint\u2019;") == "revision_syntax");
+    CHECK(with_sql("ALTER TABLE pours ADD ma\u00DF DEFAULT '1\u00A0l'; -- \u2019") == "no error");
+}
+
 TEST_CASE("The chain digest is frozen", "[user]") {
     CHECK(chain_digest(std::vector<std::string>{}).empty());
     // Computed with Python's hashlib, as docs/revision-file.md describes it.
