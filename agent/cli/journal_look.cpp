@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/journal_user_revisions.hpp"
 #include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
@@ -30,21 +31,46 @@ struct LookArguments {
 
 int print_current(const LookArguments& arguments) {
     const auto seen = journal::current(arguments.file);
-    if (arguments.json) {
-        print_json(
-            {{"current", seen.name}, {"head", seen.head}, {"is_head", seen.name == seen.head}}
+    // A file that isn't adopted is only ever opened as a copy.
+    const auto user =
+        seen.name.starts_with('j') ? user_state_of(arguments.file) : journal::UserRevisionState{};
+    json body{{"current", seen.name}, {"head", seen.head}, {"is_head", seen.name == seen.head}};
+    std::string text = fmt::format("{}{}\n", seen.name, seen.name == seen.head ? " (head)" : "");
+    if (!user.log.empty()) {
+        body["user_revision"] = user.applied.empty() ? json() : json(user.head());
+        text += fmt::format("user revision: {}\n", user.applied.empty() ? "none" : user.head());
+    }
+    if (!user.unfinished.empty()) {
+        body["unfinished_user_revision"] = user.unfinished;
+        text += fmt::format(
+            "{} is unfinished: `journal upgrade --dir` resumes it, and `journal downgrade FILE {}` "
+            "undoes it\n",
+            user.unfinished,
+            user_revision_name(user.head())
         );
+    }
+    if (arguments.json) {
+        print_json(body);
     } else {
-        fmt::print("{}{}\n", seen.name, seen.name == seen.head ? " (head)" : "");
+        fmt::print("{}", text);
     }
     return 0;
 }
 
 int print_history(const LookArguments& arguments) {
-    const auto entries = journal::history(arguments.file);
+    auto entries = journal::history(arguments.file);
+    const auto user =
+        entries.empty() ? journal::UserRevisionState{} : user_state_of(arguments.file);
     if (arguments.json) {
-        print_json({{"history", entries}});
+        json body{{"history", entries}};
+        if (!user.log.empty()) {
+            body["user_history"] = user.log;
+        }
+        print_json(body);
         return 0;
+    }
+    for (const auto& entry : user.log) {
+        entries.emplace_back(entry).found = user_revision_name(entry.found);
     }
     for (const auto& entry : entries) {
         fmt::print(
@@ -92,16 +118,19 @@ journal::CheckReport check_with_settings(const LookArguments& arguments) {
 int print_check(const LookArguments& arguments) {
     const auto report = check_with_settings(arguments);
     if (arguments.json) {
-        print_json(
-            {{"recognised", report.recognised},
-             {"adopted", report.adopted},
-             {"unfinished", report.unfinished},
-             {"problem", report.problem.empty() ? json(nullptr) : json(report.problem)},
-             {"findings", report.differences},
-             {"extras", report.extras},
-             {"rows", report.totals.per_status},
-             {"advice", report.advice}}
-        );
+        json body{
+            {"recognised", report.recognised},
+            {"adopted", report.adopted},
+            {"unfinished", report.unfinished},
+            {"problem", report.problem.empty() ? json(nullptr) : json(report.problem)},
+            {"findings", report.differences},
+            {"extras", report.extras},
+            {"rows", report.totals.per_status},
+            {"advice", report.advice}};
+        if (!report.repaired_drift.empty()) {
+            body["repaired_drift"] = report.repaired_drift;
+        }
+        print_json(body);
     } else {
         if (report.problem.empty()) {
             fmt::print(

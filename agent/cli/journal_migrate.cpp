@@ -1,16 +1,19 @@
 #include "agent/cli/journal_migrate.hpp"
 
+#include <functional>
 #include <memory>
 #include <string>
 
 #include <fmt/format.h>
 
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/journal_user_revisions.hpp"
 #include "agent/cli/json_output.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/cli/writer_sql.hpp"
 #include "agent/journal/schema/adopt.hpp"
 #include "common/command_line.hpp"
+#include "common/revision/errors.hpp"
 
 namespace tapline::cli {
 
@@ -18,22 +21,27 @@ namespace {
 
 using revision::Direction;
 
-struct MigrateArguments {
-    std::string file;
-    std::string target = "head";
-    bool json = false;
-    bool writer_stopped = false;
-    bool in_steps = false;
-    WriterSql writer_sql;
-};
+/// Without --dir, an unknown target is most likely one of the user's revisions.
+int run_migration_command(const MigrateArguments& arguments, const std::function<int()>& run) {
+    return run_verb(arguments.json, [&] {
+        try {
+            return run();
+        } catch (const Error& error) {
+            if (error.code() != "not_found" || !arguments.directory.empty()) {
+                throw;
+            }
+            throw revision::with_hint(
+                error, error.hint() + "; to apply or stamp your own revision, add --dir DIR"
+            );
+        }
+    });
+}
 
 int migrate(const MigrateArguments& arguments, Direction direction) {
-    journal::MigrateOptions options;
-    options.progress = progress_printer(arguments.json);
-    if (arguments.writer_stopped) {
-        options.deadline.reset();
+    if (targets_user_revision(arguments, direction)) {
+        return migrate_user_revisions(arguments, direction);
     }
-    options.steps->at_once = arguments.in_steps;
+    journal::MigrateOptions options = migrate_options(arguments);
     if (direction == Direction::upgrade) {
         options.writer_statements = writer_statements(arguments.writer_sql);
     }
@@ -92,28 +100,38 @@ void add_migrate_verb(Command& journal_verbs, int& exit_code, Direction directio
     }
     verb->add_flag("--json", arguments->json, "Print one JSON object");
     add_pace_flags(*verb, arguments->writer_stopped, arguments->in_steps);
+    add_writer_sql(*verb, arguments->writer_sql);
+    const Option* directory = add_revision_directory(*verb, arguments->directory);
     if (up) {
-        add_writer_sql(*verb, arguments->writer_sql);
+        verb->add_flag("--new", arguments->make_new, "Create the journal if there is no file")
+            ->needs(directory);
     }
     verb->footer(
         up ? "The upgrade is first tested on a copy, with the SQL of each release of the tap's "
              "program.\n"
              "Examples:\n"
              "  tapline-agent journal upgrade local_journal.db\n"
+             "  tapline-agent journal upgrade local_journal.db --dir /media/usb/migrations\n"
              "  tapline-agent journal upgrade local_journal.db --writer-sql tap.sql"
            : "Stop the agent first. `downgrade FILE gen8` restores the tap's own schema. Data\n"
              "that gen8 can't hold stays in the table tapline_left and is restored when the file "
              "is\n"
-             "adopted again.\n"
-             "Example:\n"
+             "adopted again. If the journal has had revisions of your own, -1 and base refer to "
+             "those.\n"
+             "Examples:\n"
+             "  tapline-agent journal downgrade local_journal.db -1 --dir migrations\n"
              "  tapline-agent journal downgrade local_journal.db gen8"
     );
     verb->callback([arguments, direction, &exit_code] {
-        exit_code = run_verb(arguments->json, [&] { return migrate(*arguments, direction); });
+        exit_code =
+            run_migration_command(*arguments, [&] { return migrate(*arguments, direction); });
     });
 }
 
 int stamp(const MigrateArguments& arguments) {
+    if (!arguments.directory.empty()) {
+        return stamp_user_revision(arguments);
+    }
     const auto result = journal::stamp_file(arguments.file, arguments.target);
     if (arguments.json) {
         print_json(
@@ -137,16 +155,31 @@ void add_stamp(Command& journal_verbs, int& exit_code) {
     verb->add_option("revision", arguments->target, "The revision that the file's schema matches")
         ->required();
     verb->add_flag("--json", arguments->json, "Print one JSON object");
+    add_revision_directory(*verb, arguments->directory);
     verb->footer(
         "The command fails (unknown_shape, with the differences) unless the file matches that "
-        "revision.\n"
-        "Example:\n"
+        "revision.\nWith --dir it doesn't check the schema; compare it with `journal schema` "
+        "first.\n"
+        "Examples:\n"
+        "  tapline-agent journal stamp local_journal.db add_glass --dir migrations\n"
         "  tapline-agent journal stamp local_journal.db j0001"
     );
-    verb->callback(verb_callback(arguments, exit_code, stamp));
+    verb->callback([arguments, &exit_code] {
+        exit_code = run_migration_command(*arguments, [&] { return stamp(*arguments); });
+    });
 }
 
 }  // namespace
+
+journal::MigrateOptions migrate_options(const MigrateArguments& arguments) {
+    journal::MigrateOptions options;
+    options.progress = progress_printer(arguments.json);
+    if (arguments.writer_stopped) {
+        options.deadline.reset();
+    }
+    options.steps->at_once = arguments.in_steps;
+    return options;
+}
 
 void add_journal_migrate(Command& journal_verbs, int& exit_code) {
     add_migrate_verb(journal_verbs, exit_code, Direction::upgrade);

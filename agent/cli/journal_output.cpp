@@ -53,7 +53,7 @@ void print_differences(const std::vector<journal::Difference>& differences) {
 void print_extras(const std::vector<journal::Extra>& extras) {
     for (const auto& extra : extras) {
         fmt::print(
-            "  kept: {} {} (added by hand){}\n",
+            "  kept: {} {} (added by hand or by your revision){}\n",
             extra.type,
             extra.name,
             extra.works ? "" : ", already broken before this migration"

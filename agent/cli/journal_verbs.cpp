@@ -9,6 +9,7 @@
 #include "agent/cli/journal_salvage.hpp"
 #include "agent/cli/journal_stats.hpp"
 #include "agent/cli/journal_tail.hpp"
+#include "agent/cli/journal_verify.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -21,6 +22,7 @@ void add_journal_verbs(Command& app, int& exit_code) {
     verbs->require_subcommand();
     add_journal_adopt(*verbs, exit_code);
     add_journal_migrate(*verbs, exit_code);
+    add_journal_verify(*verbs, exit_code);
     add_journal_look(*verbs, exit_code);
     add_journal_diff(*verbs, exit_code);
     add_journal_tail(*verbs, exit_code);
