@@ -34,7 +34,8 @@ class RolloutCommands(unittest.TestCase):
             file.write(REVISION.format(kind=kind))
 
     def rollout(self, *arguments, code=0, url=None):
-        done = run_command("tapline-central", ["rollout", *arguments], env={"DATABASE_URL": url or self.stage.database_url})
+        env = {"DATABASE_URL": url or self.stage.database_url}
+        done = run_command("tapline-central", ["rollout", *arguments], env=env)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout
 
@@ -71,10 +72,12 @@ class RolloutCommands(unittest.TestCase):
         self.rollout(*self.start, "--all")
         self.assertIn("2 devices at by_card", self.wait())
         for journal in (good, bad):
-            self.assertEqual(sql(journal, "SELECT name, \"unique\" FROM pragma_index_list('regulars')"), [("regulars_card", 0)])
+            indexes = sql(journal, "SELECT name, \"unique\" FROM pragma_index_list('regulars')")
+            self.assertEqual(indexes, [("regulars_card", 0)])
         actions = " ".join(event["action"] for event in stage.verb("rollout", "log")["events"])
         self.assertEqual(
-            actions, "published started applied extended failed rollback applied withdrawn published started applied applied"
+            actions,
+            "published started applied extended failed rollback applied withdrawn published started applied applied"
         )
         self.assertNotIn("without the rollout", stage.central.log_text())
 
