@@ -20,8 +20,12 @@ namespace {
 struct Right {
     const char* table;
     const char* rights;
-    bool is_charge_record = false;  ///< granted only from t0014 onwards
+    const char* needs = nullptr;  ///< it is granted only if this table exists
 };
+
+constexpr const char* since_t0014 = "tapline.period";
+constexpr const char* since_t0016 = "tapline.rollout";
+constexpr const char* since_t0017 = "tapline.pour_value";
 
 constexpr Right rights[] = {
     {"tapline.alembic_version", "SELECT"},
@@ -50,11 +54,17 @@ constexpr Right rights[] = {
     {"tapline.card_guest_history", "SELECT"},
     {"tapline.price_history", "SELECT"},
     {"tapline.settling_rules", "SELECT (place, name, body)"},
-    {"tapline.evidence_key, tapline.correction", "SELECT", true},
-    {"tapline.flag_seen, tapline.flag_watermark", "SELECT", true},
-    {"tapline.gap, tapline.gap_journal", "SELECT, INSERT, UPDATE", true},
-    {"tapline.backup", "SELECT (begun_at)", true},
-    {"tapline.quarantine", "UPDATE (resend_flags, first_charge)", true},
+    {"tapline.evidence_key, tapline.correction", "SELECT", since_t0014},
+    {"tapline.flag_seen, tapline.flag_watermark", "SELECT", since_t0014},
+    {"tapline.gap, tapline.gap_journal", "SELECT, INSERT, UPDATE", since_t0014},
+    {"tapline.backup", "SELECT (begun_at)", since_t0014},
+    {"tapline.quarantine", "UPDATE (resend_flags, first_charge)", since_t0014},
+    {"tapline.bar, tapline.user_revision, tapline.user_journal_minimum", "SELECT", since_t0016},
+    {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
+    {"tapline.rollout", "UPDATE (successes, paused_at, pause_reason, failed_device)", since_t0016},
+    {"tapline.journal_report", "INSERT, UPDATE", since_t0016},
+    {"tapline.rollout_event", "INSERT (action, revision, who, detail)", since_t0016},
+    {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -74,10 +84,13 @@ constexpr Right page_rights[] = {
     {"tapline.release, tapline.controller_event", "SELECT, INSERT"},
     {"tapline.page_event", "SELECT, INSERT, UPDATE (outcome)"},
     {"tapline.change_copy", "SELECT, INSERT, UPDATE"},
-    {"tapline.correction, tapline.flag_seen, tapline.write_off", "SELECT, INSERT", true},
-    {"tapline.flag_watermark", "SELECT, UPDATE", true},
-    {"tapline.gap", "SELECT, UPDATE (seen_by, seen_at)", true},
-    {"tapline.gap_journal, tapline.accepted_pour", "SELECT", true},
+    {"tapline.correction, tapline.flag_seen, tapline.write_off", "SELECT, INSERT", since_t0014},
+    {"tapline.flag_watermark", "SELECT, UPDATE", since_t0014},
+    {"tapline.gap", "SELECT, UPDATE (seen_by, seen_at)", since_t0014},
+    {"tapline.gap_journal, tapline.accepted_pour", "SELECT", since_t0014},
+    {"tapline.bar, tapline.user_revision, tapline.user_journal_minimum", "SELECT", since_t0016},
+    {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
+    {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(
@@ -291,10 +304,9 @@ GrantPlan plan_settling_grants(
     if (session.run(version_table_sql)[0].boolean(0)) {
         out.push_back(fmt::format("GRANT SELECT ON public.alembic_version TO {}", names.role));
     }
-    const bool has_charge_tables = session.run(has_charge_tables_sql)[0].boolean(0);
-    for (const auto& [table, privileges, is_charge_record] :
+    for (const auto& [table, privileges, needs] :
          is_page ? std::span<const Right>(page_rights) : rights) {
-        if (has_charge_tables || !is_charge_record) {
+        if (needs == nullptr || !session.query("SELECT to_regclass($1)", needs)[0].is_null(0)) {
             out.push_back(fmt::format("GRANT {} ON {} TO {}", privileges, table, names.role));
         }
     }

@@ -10,14 +10,17 @@
 namespace tapline::revision {
 
 /// Settling needs only the first of these. Whatever needs a later one checks for it itself.
-inline constexpr std::array<std::string_view, 7> settling_revisions{
+inline constexpr std::array<std::string_view, 10> settling_revisions{
     "t0008_rules",
     "t0009_page",
     "t0010_triggers",
     "t0011_pour_time",
     "t0012_gaps",
     "t0013_corrections",
-    "t0014_periods"};
+    "t0014_periods",
+    "t0015_bars",
+    "t0016_rollouts",
+    "t0017_pour_values"};
 
 /// heads: of the lineage's files.
 [[nodiscard]] inline bool suffices_for_settling(
