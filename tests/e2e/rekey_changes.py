@@ -152,7 +152,11 @@ class Changes(RekeyCase):
                   " SELECT journal_id, epoch, seq, n, pour_id, 'amend', guest_id, keg_id, 1, 1,"
                   f" (ARRAY['{erased}', guest_id])[n],"
                   " keg_id, 1, 1, 1, 'anna', 'test' FROM tapline.receipt, generate_series(1, 2) n WHERE seq = 1")
+        # The example converts only the guests, so a guest's key stands in for a pour's.
+        self.rows("INSERT INTO tapline.pour_value SELECT guest_id, '{}', now() FROM tapline.receipt WHERE seq = 1")
         self.good("rekey", "repair", "--rows", "--confirm", WORD)
+        self.assertEqual(self.one("SELECT pour_id FROM tapline.pour_value"),
+                         self.one("SELECT guest_id FROM tapline.receipt WHERE seq = 1"))
         guest = self.one("SELECT guest_id::int::text FROM tapline.receipt WHERE seq = 1")
         self.assertEqual(self.rows("SELECT old_guest_id, new_guest_id FROM tapline.correction ORDER BY number"),
                          [(guest, erased), (guest, guest)])

@@ -35,6 +35,7 @@ struct OutageFixture {
     std::string price_per_ml = "0.01";
     bool reports_flow = true;
     bool clock_is_set = true;
+    bool records_glass = false;
     Seq recorded = 0;
     Seq delivered = 0;
 
@@ -63,6 +64,9 @@ struct OutageFixture {
         set(row, "card_uid", Text{fmt::format("card{}", visit)});
         set(row, "recorded_at", Text{clock_is_set ? evening(second + 4) : "1970-01-01T00:05:00Z"});
         set(row, "price_cents", volume_ml * (price_per_ml == "0.02" ? 2 : 1));
+        if (records_glass) {
+            row.more = {{"glass", Text{"glass " + id}}};
+        }
         journal.add(std::move(row));
     }
 
@@ -581,6 +585,29 @@ TEST_CASE("Our triggers block neither the bar's DDL nor its later writes", "[out
     }
     session.run("ALTER TABLE taps ALTER keg_id TYPE text; UPDATE taps SET keg_id = NULL");
     CHECK(bar.text("SELECT old_keg_id FROM tapline.tap_keg_history") == keg_id(1));
+}
+
+TEST_CASE("An added column reaches booked, pending and new rows", "[values]") {
+    OutageFixture outage;
+    outage.session.run(R"sql(
+ALTER TABLE pours ADD COLUMN glass text;
+INSERT INTO tapline.settling_rules (name, body) VALUES ('glass', '
+-- Rules: glass
+-- Based On: bar_0016
+-- Added Column: glass')
+)sql");
+    outage.records_glass = true;
+    outage.pour_at(10, "booked", 300);
+    outage.book_at(30, 300);
+    outage.pour_at(60, "pending", 200);
+    outage.pour_at(90, "new", 100);
+    outage.deliver();
+    CHECK(outage.paid_cents() == 600);
+    CHECK(outage.bar.number("SELECT count(*) FROM tapline.receipt") == 2);
+    CHECK(outage.bar.text(R"sql(
+SELECT string_agg(p.glass, ', ' ORDER BY p.volume_ml) FROM pours p
+JOIN tapline.pour_value v ON v.pour_id = p.pour_id::text AND v.added ->> 'glass' = p.glass
+)sql") == "glass new, glass pending, glass booked");
 }
 
 }  // namespace tapline::test

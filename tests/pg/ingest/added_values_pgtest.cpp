@@ -1,0 +1,137 @@
+// Central stores the values of added columns, and copies those that the rules name.
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include <catch2/catch.hpp>
+#include <fmt/format.h>
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/settle/group.hpp"
+#include "central/ingest/settle/quarantine.hpp"
+#include "common/system/clock.hpp"
+#include "tests/pg/ingest/bar.hpp"
+#include "tests/support/pg_cluster.hpp"
+
+namespace tapline::test {
+
+namespace {
+
+struct ValuesFixture {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    Bar bar{session};
+    FakeJournal journal{1};
+
+    ValuesFixture() {
+        session.run("SET search_path = public");
+        furnish(bar);
+        journal.hello(session);
+    }
+
+    void add(const std::string& id, std::vector<Column> values, std::int64_t volume_ml = 100) {
+        RawPour row = pour(static_cast<Seq>(journal.rows().size()) + 1, id, volume_ml);
+        row.more = std::move(values);
+        journal.add(std::move(row));
+    }
+
+    settle::Prepared batch() {
+        const std::chrono::microseconds now = system_clock().now_utc().time_since_epoch();
+        return std::get<settle::Prepared>(settle::prepare("tap-1", journal.all(), now.count()));
+    }
+
+    void deliver() {
+        const settle::Prepared prepared = batch();
+        std::ignore = ack(settle::settle_group(session, {&prepared}, {}).at(0));
+    }
+
+    void add_rules(const std::string& name, const std::string& base, const std::string& lines) {
+        session.query(
+            "INSERT INTO tapline.settling_rules (name, body) VALUES ($1, $2)",
+            name,
+            fmt::format("-- Rules: {}\n-- Based On: {}\n{}\n", name, base, lines)
+        );
+    }
+
+    std::string stored() {
+        return bar.text("SELECT string_agg(added::text, ' ') FROM tapline.pour_value");
+    }
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(ValuesFixture, "Pours without added values don't touch their table", "[values]") {
+    pg::Session other = database.connect();
+    const pg::Transaction locked(other, "LOCK TABLE tapline.pour_value");
+    add("a", {});
+    deliver();
+    CHECK(bar.number("SELECT count(*) FROM pours") == 1);
+}
+
+TEST_CASE_METHOD(ValuesFixture, "Duplicates add values, and change none", "[values]") {
+    add("a", {{"x", Text{"first"}}});
+    add("a", {{"x", Text{"second"}}, {"y", std::int64_t{2}}});
+    deliver();
+    add("a", {{"x", Text{"third"}}, {"z", 0.5}});
+    add("a", {{"of_another_pour", 0.5}}, 999);
+    deliver();
+    CHECK(stored() == R"({"x": "first", "y": 2, "z": 0.5})");
+    CHECK(bar.quarantined_code() == "conflict");
+}
+
+TEST_CASE_METHOD(ValuesFixture, "Added columns are converted, inherited and ended", "[values]") {
+    session.run(R"sql(
+CREATE DOMAIN till AS text NOT NULL DEFAULT 'main';
+ALTER TABLE pours ADD glass text DEFAULT 'none', ADD "Size" int, ADD cold boolean, ADD till till
+)sql");
+    add_rules("one", "bar_0001", "-- Added Column: glass\n-- Added Column: cold");
+    add_rules("two", "one", "-- Added Column: \"Size\" = (added ->> 'cl')::int * 10 -- ml");
+    add("a", {{"cl", std::int64_t{33}}, {"cold", std::int64_t{1}}, {"glass", Text{"it's"}}});
+    add("b", {{"cl", Text{"50"}}, {"glass", Blob{"x"}}});
+    deliver();
+    CHECK(bar.text(R"sql(
+SELECT string_agg(concat_ws(' ', glass, "Size", cold), ', ' ORDER BY client_tx_id) FROM pours
+)sql") == "it's 330 t, none 500");
+
+    add_rules("three", "two", "-- No Longer Needs: pours.glass, pours.Size");
+    session.run(R"sql(ALTER TABLE pours DROP glass, DROP "Size")sql");
+    add("c", {{"cold", std::int64_t{0}}, {"glass", Text{"late"}}});
+    deliver();
+    CHECK(bar.text("SELECT cold FROM pours WHERE client_tx_id = 'c'") == "f");
+    CHECK_THAT(stored(), Catch::Contains("late"));
+}
+
+TEST_CASE_METHOD(ValuesFixture, "A value that its column refuses waits with its pour", "[values]") {
+    session.run("ALTER TABLE pours ADD glass int");
+    add_rules("one", "bar_0001", "-- Added Column: glass");
+    add("a", {{"glass", Text{"pint"}}});
+    std::ignore = ack(settle::settle_one_by_one(session, batch(), {}));
+    CHECK(bar.quarantined_code() == "settle_error/22P02");
+    session.run("ALTER TABLE pours ALTER glass TYPE text");
+    settle::retry_all(session, {}, {"tester", "again"}, [](const settle::MoveResult&) {});
+    CHECK(bar.text("SELECT glass FROM pours") == "pint");
+    CHECK(stored() == R"({"glass": "pint"})");
+}
+
+TEST_CASE_METHOD(ValuesFixture, "Values are stored as soon as their table exists", "[values]") {
+    session.run("ALTER TABLE tapline.pour_value RENAME TO not_yet");
+    add("a", {{"x", 1.5}});
+    deliver();
+    session.run("ALTER TABLE tapline.not_yet RENAME TO pour_value");
+    add("b", {{"x", 2.5}});
+    deliver();
+    CHECK(bar.number("SELECT count(*) FROM pours") == 2);
+    CHECK(stored() == R"({"x": 2.5})");
+}
+
+TEST_CASE("A malformed Added Column line is refused", "[values]") {
+    for (const std::string line : {"", "a, b", "pours.a", "a text", "a =", "amount_charged"}) {
+        const std::string body = "-- Rules: x\n-- Based On: bar_0001\n-- Added Column: " + line;
+        const bar::RulesFile file{"x", body};
+        CHECK_THROWS_WITH(
+            bar::read_rules({&file, 1}, bar::built_in_rules()), Catch::Contains("Added Column")
+        );
+    }
+}
+
+}  // namespace tapline::test
