@@ -30,6 +30,7 @@ def plant_stopped_rollout(stage: Stage, message: str = "UNIQUE constraint failed
     done, failed, following, _ = devices
     send_report(following)
     stage.verb("rollout", "start", "--dir", str(directory.parent), "--device", *(device.name for device in devices))
+    assert stage.cluster is not None
     [(digest,)] = stage.cluster.rows("SELECT chain_digest FROM tapline.user_revision")
     attempt = send_report(done)["order"]["attempt"]
     send_report(done, head="glass", chain_digest=digest, outcome={"attempt": attempt, "state": "applied"})
