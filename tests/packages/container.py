@@ -21,6 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg2
 
 from lab import Bar, Oracle, report, wait_until
+from lab.column_manual import ColumnManual
 from lab.pi import OLD_TAP, TAP_UNIT, CardReader
 from lab.programs import ROOT, Finished
 
@@ -493,6 +494,26 @@ class Replaced(ServedCase):
         self.assertEqual(self.journal("PRAGMA integrity_check"), "ok")
         self.settled_once()
         self.nothing_failed()
+
+
+class AddAColumn(ColumnManual, ServedCase):
+    """docs/add-a-column.md, with both services in their sandboxes."""
+
+    journals = [JOURNAL]
+    RUN_SQL = ("import json, sqlite3, sys; file, statement, parameters = json.load(sys.stdin); "
+               "print(json.dumps(sqlite3.connect(file, isolation_level=None).execute(statement, parameters).fetchall()))")
+
+    def setUp(self):
+        self.assertEqual(self.shell("for name in cc c++ gcc g++ clang; do ! command -v $name; done; true", 0), "")
+        self.shell("tapline-central environment dev --confirm bar-PROD-OK", 0)
+        self.machine.write("/etc/tapline/central.toml", self.machine.read("/etc/tapline/central.toml") + "[fleet]\nheartbeat_s = 5\n")
+        self.machine.run("systemctl", "restart", CENTRAL, AGENT)
+
+    def shell(self, command, code):
+        return self.machine.run("sh", "-ec", f"cd; {command}", code=code, env={"DATABASE_URL": DATABASE_URL})
+
+    def journal_sql(self, *arguments):
+        return json.loads(self.machine.run("python3", "-c", self.RUN_SQL, user="tapster", stdin=json.dumps(arguments)))
 
 
 def remove_endpoint(tree):

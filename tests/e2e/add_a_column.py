@@ -1,0 +1,35 @@
+"""The commands of docs/add-a-column.md work as written, with two enrolled devices."""
+
+import os
+import subprocess
+import unittest
+from contextlib import closing
+
+from lab import Stage, sql
+from lab.column_manual import ColumnManual
+from lab.programs import clean_environment, program
+
+
+class AddAColumn(ColumnManual, unittest.TestCase):
+    journal_sql = staticmethod(sql)
+
+    def setUp(self):
+        self.stage = stage = self.enterContext(Stage(tls=True, central_toml="[fleet]\nheartbeat_s = 5\n"))
+        for tap, name in enumerate(("bar-1", "bar-2"), 1):
+            stage.add_agent(stage.new_journal(), name, state_dir=stage.enroll(name, tap),
+                            env={"TAPLINE_REVISION_PROBATION_S": "0"}).start()
+        self.journals, self.oracle = stage.journals, stage.oracle
+        self.connection = self.enterContext(closing(stage.cluster.connect()))
+
+    def shell(self, command, code):
+        environment = {"DATABASE_URL": self.stage.database_url,
+                       "PATH": os.path.dirname(program("tapline-central")) + ":/usr/bin:/bin"}
+        done = subprocess.run(["sh", "-ec", command], cwd=self.stage.directory, env=clean_environment(environment),
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              encoding="utf-8", timeout=180, check=False)
+        self.assertEqual(done.returncode, code, f"{command}{done.stdout}\n{self.stage.agents[0].log_tail()}")
+        return done.stdout
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
