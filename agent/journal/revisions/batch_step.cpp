@@ -65,11 +65,8 @@ std::vector<Value> BatchPages::next(std::int64_t rows) {
 }
 
 void BatchPages::run(const std::vector<Value>& keys, const StatementLimits& limits) {
-    std::vector<std::string> places;
-    for (std::size_t i = 1; i <= keys.size(); ++i) {
-        places.push_back(fmt::format("?{}", i));
-    }
-    const auto list = joined(places);
+    // SQLite takes quadratic time to compile numbered parameters.
+    const auto list = joined(std::vector<std::string>(keys.size(), "?"));
     // It runs even without keys, so that a mistake in it shows on every journal.
     run_user_sql(database_, replace_keys(sql_, list), keys, limits);
     const auto remaining = fmt::format(

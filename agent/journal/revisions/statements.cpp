@@ -164,9 +164,8 @@ PoursAccess run_user_sql(
     });
     const auto run = [&] {
         auto statement = database.prepare(sql);
-        int place = 0;
-        for (const auto& value : parameters) {
-            statement.bind(++place, value);
+        for (int i = 0; !parameters.empty() && i < statement.parameter_count(); ++i) {
+            statement.bind(i + 1, parameters[static_cast<std::size_t>(i) % parameters.size()]);
         }
         statement.run();
     };

@@ -35,7 +35,8 @@ struct ColumnChanges {
 /// It doesn't write.
 [[nodiscard]] ColumnChanges trace_columns(Database& database, const StatementGroup& group);
 
-/// Runs one statement with these parameters, and guards the values that it updates.
+/// Runs one statement and guards the values that it updates. The parameters are repeated as needed,
+/// because a batch step may name its keys more than once.
 PoursAccess run_user_sql(
     Database& database,
     const std::string& sql,

@@ -66,6 +66,18 @@ void vary(Value& value, int variant) {
     }
 }
 
+/// The releases' SELECTs are left out: they read only built-in columns, which can't change.
+std::vector<WriterStatement> read_release_writes() {
+    std::vector<WriterStatement> writes;
+    for (const auto& release : release_statements) {
+        auto statement = read_statement(std::string(release.name), std::string(release.sql));
+        if (statement.kind != WriterStatement::Kind::select) {
+            writes.push_back(std::move(statement));
+        }
+    }
+    return writes;
+}
+
 class Prober {
   public:
     Prober(Database& database, const std::vector<WriterStatement>& registered);
@@ -256,16 +268,12 @@ std::vector<Probe> Prober::probes() {
         {std::string(inferred_insert), false, [this] { return insert_samples(); }},
         {"the agent's change of a pour's status", true, [this] { return set_statuses(); }},
         {"the agent's pruning", true, [this] { return prune(); }}};
-    auto statements = registered_;
-    for (const auto& release : release_statements) {
-        statements.push_back(read_statement(std::string(release.name), std::string(release.sql)));
-    }
-    for (const auto& statement : statements) {
-        all.push_back(
-            {statement.registered ? statement.sql : statement.name,
-             false,
-             [this, statement] { return run_statement(statement); }}
-        );
+    static const auto release_writes = read_release_writes();
+    for (const auto* statements : {&registered_, &release_writes}) {
+        for (const auto& statement : *statements) {
+            const auto& name = statement.registered ? statement.sql : statement.name;
+            all.push_back({name, false, [this, &statement] { return run_statement(statement); }});
+        }
     }
     return all;
 }
