@@ -70,16 +70,17 @@ class AgentOrders(unittest.TestCase):
             self.wait_for("photo", "applied")
             self.assertEqual(stage.verb("rollout", "status", "--wait")["state"], "done")
             self.pour(photo=bytes(300_000))
-            self.pour()
-            self.wait_settled(7)
+            for _ in range(20):
+                self.pour()
+            self.wait_settled(26)
             self.assertEqual(self.agent.stop(), 0)
 
-            stage.verb("rollout", "rollback", "glass")
+            stage.verb("rollout", "rollback", "glass", "--taps-updated")
             self.agent.start(TAPLINE_TEST_STOP_AT="order.migrated")
             self.assertEqual(self.agent.wait(30), -signal.SIGKILL)
             self.agent.start()
             self.wait_for("glass", "applied")
-            self.assertEqual(sql(self.journal, "SELECT count(*) FROM pours"), [(7,)])
+            self.assertEqual(sql(self.journal, "SELECT count(*) FROM pours"), [(26,)])
             self.assertEqual((self.status()["oversized_pours"], self.ask("status")["exit_code"]), (1, 5))
 
     def test_a_device_can_refuse_orders_and_sends_pours_during_a_migration(self):

@@ -31,6 +31,7 @@ struct UserJournal {
     journal::UserMigrateOptions options;
     journal::UserMigrateReport report;
     std::string message;  ///< of the last error
+    std::string hint;
     bool waiting = false;
     int poured = 1'000'000;
 
@@ -64,6 +65,7 @@ struct UserJournal {
             action();
         } catch (const Error& error) {
             message = error.what();
+            hint = error.hint();
             waiting = journal::is_waiting(error);
             return error.code();
         }
@@ -102,6 +104,12 @@ struct UserJournal {
             id_of(++poured),
             value
         ));
+    }
+
+    void pour_without_values(int count = 20) {
+        for (int i = 0; i < count; ++i) {
+            pour();
+        }
     }
 
     void acknowledge() const {

@@ -53,9 +53,12 @@ constexpr std::array forbidden_sql{
     "UPDATE pours SET status = 'new'",
     "UPDATE pours SET rowid = rowid + 100",
     "CREATE UNIQUE INDEX i ON pours (glass); UPDATE OR REPLACE pours SET glass = 'x'",
+    "CREATE TRIGGER t BEFORE INSERT ON pours WHEN NEW.glass BEGIN SELECT raise (ignore); END",
+    "CREATE TRIGGER t AFTER UPDATE OF glass, [Status] ON Pours BEGIN SELECT 1; END",
+    "CREATE TRIGGER t AFTER UPDATE ON pours BEGIN SELECT 1; END",
     "CREATE VIEW v AS SELECT * FROM tapline_journal",
     "CREATE TRIGGER t AFTER INSERT ON pours WHEN 0 BEGIN DELETE FROM tapline_hash; END",
-    "CREATE TRIGGER t AFTER UPDATE OF status ON pours BEGIN UPDATE pours SET glass = NULL; END",
+    "CREATE TRIGGER t AFTER INSERT ON pours BEGIN UPDATE pours SET glass = NULL; END",
     "CREATE TABLE a (x); CREATE TRIGGER t AFTER DELETE ON a BEGIN DELETE FROM pours; END",
     "CREATE VIEW v AS SELECT 1 AS x; CREATE TRIGGER t INSTEAD OF UPDATE ON v BEGIN DELETE FROM "
     "pours; END",
@@ -110,17 +113,15 @@ TEST_CASE("A revision that would stop the tap or the agent is refused") {
     );
     bar.pour();
     // Only this tap's real pours have that card.
-    for (const char* raise : {"ABORT, 'no'", "ROLLBACK, ''", "IGNORE"}) {
+    for (const char* raise : {"ABORT, 'no'", "ROLLBACK, ''"}) {
         CHECK(
             bar.attempt(trigger_before("INSERT", "NEW.card_uid = 'ab'", raise)) == "breaks_writer"
         );
     }
-    CHECK(
-        bar.attempt(trigger_before("UPDATE", "NEW.status = 'failed'", "IGNORE")) == "breaks_writer"
-    );
-    CHECK(bar.attempt(trigger_before("UPDATE", "NEW.status = 'held'", "IGNORE")) == "breaks_agent");
+    CHECK(bar.attempt("ALTER TABLE pours ADD x CHECK (status <> 'failed')") == "breaks_writer");
+    CHECK(bar.attempt("ALTER TABLE pours ADD x CHECK (status <> 'held')") == "breaks_agent");
     CHECK(bar.attempt(trigger_before("DELETE", "1", "ABORT, 'no'")) == "breaks_agent");
-    CHECK(bar.attempt(trigger_before("INSERT", "NEW.missing", "IGNORE")) == "part_broken");
+    CHECK(bar.attempt(trigger_before("INSERT", "NEW.missing", "ABORT, 'no'")) == "part_broken");
     CHECK(bar.attempt("CREATE VIEW v AS SELECT missing FROM pours") == "part_broken");
     CHECK(bar.attempt("CREATE UNIQUE INDEX i ON pours (short_id)") == "ok");
     REQUIRE(bar.attempt(add_glass) == "ok");
@@ -129,6 +130,7 @@ TEST_CASE("A revision that would stop the tap or the agent is refused") {
         bar.options.migrate.writer_statements = {sql};
         CHECK(bar.attempt(drop_glass) == "breaks_writer");
     }
+    CHECK(bar.attempt(trigger_before("UPDATE OF glass", "OLD.status", "ABORT, 'no'")) == "ok");
     CHECK(bar.one("SELECT count(*) FROM pours") == "1");
 }
 

@@ -78,7 +78,7 @@ TEST_CASE("Unacknowledged values are neither dropped nor overwritten") {
     UserJournal bar;
     REQUIRE(bar.attempt(add_glass, drop_glass) == "ok");
     bar.pour("glass", "'pint'");
-    bar.pour();
+    bar.pour_without_values();
     CHECK(bar.attempt(sql) == "unacknowledged_values");
     CHECK(bar.waiting);
     CHECK(bar.downgrade() == "unacknowledged_values");
@@ -104,7 +104,7 @@ TEST_CASE("An open journal sends a renamed column under its new name") {
     UserJournal bar(0);
     REQUIRE(bar.attempt(add_glass) == "ok");
     bar.pour("glass", "'pint'");
-    bar.pour();
+    bar.pour_without_values();
     const auto open = journal::Journal::open(bar.file);
     const auto in_flight = open->next_batch(0, {}, {});
     bar.write("ALTER TABLE pours RENAME glass TO cup; UPDATE pours SET cup = coalesce(cup, '?')");
@@ -121,16 +121,24 @@ TEST_CASE("A column stays until the tap has stopped writing it") {
     bar.pour("glass", "'pint'");
     bar.acknowledge();
     CHECK(bar.attempt("ALTER TABLE pours RENAME glass TO cup") == "column_in_use");
+    CHECK_THAT(bar.hint, Catch::Contains("add the new column"));
     CHECK(bar.waiting);
     SECTION("A fill doesn't hide the tap's use") {
         REQUIRE(bar.attempt("UPDATE pours SET glass = '?'") == "ok");
         CHECK(bar.attempt(drop_glass) == "column_in_use");
+        bar.pour_without_values(19);
+        CHECK(bar.attempt(drop_glass) == "column_in_use");
+        bar.pour();
+    }
+    SECTION("With a registered INSERT that omits it, one pour is enough") {
+        bar.options.migrate.writer_statements = {"INSERT INTO pours (client_tx_id) VALUES (?)"};
+        CHECK(bar.attempt(drop_glass) == "column_in_use");
         bar.pour();
     }
     SECTION("A tap that often binds NULL needs more pours") {
-        for (const char* glass : {"NULL", "'half'", "NULL", "NULL"}) {
-            bar.pour("glass", glass);
-        }
+        bar.pour_without_values(11);
+        bar.pour("glass", "'half'");
+        bar.pour_without_values(22);
         bar.acknowledge();
         CHECK(bar.attempt(drop_glass) == "column_in_use");
         bar.pour();
@@ -219,6 +227,62 @@ TEST_CASE("Verification runs up, down, up and finds an incomplete downgrade") {
     CHECK(results[0].passed.size() == 3);
     CHECK(results[1].failure.value().code() == "downgrade_differs");
     CHECK_FALSE(bar.has_column("glass"));
+}
+
+TEST_CASE("A rollback waits for an unacknowledged default, unless the pour is older") {
+    UserJournal bar;
+    REQUIRE(bar.attempt("ALTER TABLE pours ADD glass TEXT DEFAULT 'pint'", drop_glass) == "ok");
+    REQUIRE(bar.downgrade() == "ok");
+    REQUIRE(bar.upgrade() == "ok");
+    bar.pour("glass", "'pint'");
+    CHECK(bar.downgrade() == "unacknowledged_values");
+    bar.acknowledge();
+    CHECK(bar.downgrade() == "ok");
+}
+
+TEST_CASE("A new device catches up on a rename whose result its tap has created") {
+    UserJournal bar;
+    bar.options.migrate.steps->at_once = GENERATE(false, true);
+    bar.exec("ALTER TABLE pours ADD size TEXT");
+    bar.pour("size", "'pint'");
+    REQUIRE(bar.attempt(add_and_fill_glass) == "ok");
+    REQUIRE(bar.attempt("ALTER TABLE pours RENAME glass TO size") == "ok");
+    CHECK_FALSE(bar.has_column("glass"));
+    CHECK(bar.one("SELECT group_concat(size) FROM pours") == "pint");
+
+    REQUIRE(bar.attempt(add_glass) == "ok");
+    CHECK(bar.attempt("ALTER TABLE pours RENAME glass TO size") == "revision_failed");
+    bar.exec("ALTER TABLE pours ADD cup TEXT");
+    CHECK(bar.attempt("ALTER TABLE pours RENAME size TO cup") == "column_exists");
+}
+
+TEST_CASE("A baseline revision makes the tap's objects known, and its downgrade leaves them") {
+    UserJournal bar;
+    bar.exec("CREATE TABLE Events (a); INSERT INTO events VALUES (7); CREATE INDEX i ON events (a)"
+    );
+    bar.write("ALTER TABLE events ADD b");
+    const auto unknown = journal::verify_user_revisions(bar.chain, {}, {});
+    CHECK_THAT(unknown.at(0).failure.value().hint(), Catch::Contains("baseline"));
+    bar.chain.clear();
+    bar.write(
+        "CREATE TABLE IF NOT EXISTS main.[events] (a); CREATE TABLE IF NOT EXISTS fresh (a);"
+        "CREATE INDEX IF NOT EXISTS i ON events (a)",
+        "DROP INDEX i; DROP TABLE IF EXISTS events; DROP TABLE fresh"
+    );
+    bar.write("ALTER TABLE events ADD b", "ALTER TABLE events DROP b");
+    CHECK_FALSE(journal::verify_user_revisions(bar.chain, {}, {}).back().failure);
+    REQUIRE(bar.upgrade() == "ok");
+    REQUIRE(bar.downgrade("base") == "ok");
+    CHECK(bar.one("SELECT * FROM events INDEXED BY i WHERE a = 7") == "7");
+    CHECK(bar.one("SELECT count(*) FROM sqlite_schema WHERE name = 'fresh'") == "0");
+}
+
+TEST_CASE("Verification says what to do instead of a rename") {
+    UserJournal bar;
+    bar.write(add_glass, drop_glass);
+    bar.write("ALTER TABLE pours RENAME glass TO cup", "ALTER TABLE pours RENAME cup TO glass");
+    const auto results = journal::verify_user_revisions(bar.chain, {}, {});
+    CHECK_THAT(results.at(1).notes.at(0), Catch::Contains("add the new column"));
 }
 
 }  // namespace tapline::test

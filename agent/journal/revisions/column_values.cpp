@@ -20,9 +20,10 @@ namespace {
 
 constexpr std::string_view sql_create_notes =
     "CREATE TABLE IF NOT EXISTS _tapline_user_column (name TEXT PRIMARY KEY, adopted_by TEXT, "
-    "unused_through INTEGER, filled_through INTEGER)";
+    "unused_through INTEGER, filled_through INTEGER, definition TEXT)";
 constexpr std::string_view sql_read_note =
-    "SELECT adopted_by, unused_through, filled_through FROM _tapline_user_column WHERE name = ?1";
+    "SELECT adopted_by, unused_through, filled_through, definition FROM _tapline_user_column WHERE "
+    "name = ?1";
 constexpr std::string_view sql_write_note =
     "INSERT INTO _tapline_user_column (name, {0}) VALUES (?1, ?2) "
     "ON CONFLICT (name) DO UPDATE SET {0} = ?2";
@@ -41,6 +42,7 @@ struct ColumnNote {
     std::string adopted_by;
     Seq unused_through = 0;  ///< pours up to here say nothing about the tap's INSERT
     Seq filled_through = 0;  ///< values up to here are acknowledged, or computed by a revision
+    std::string definition;
 };
 
 ColumnNote read_column_note(Database& database, const std::string& column) {
@@ -49,7 +51,8 @@ ColumnNote read_column_note(Database& database, const std::string& column) {
     }
     auto row = database.prepare(sql_read_note);
     row.bind(1, column);
-    return row.step() ? ColumnNote{row.text(0), row.integer(1), row.integer(2)} : ColumnNote{};
+    return row.step() ? ColumnNote{row.text(0), row.integer(1), row.integer(2), row.text(3)}
+                      : ColumnNote{};
 }
 
 void write_column_note(
@@ -86,8 +89,8 @@ Seq first_unsent_value(
 }
 
 /// A tap may name a column and often bind NULL. It has stopped only once its pours have gone
-/// without a value for more than twice as long as ever before.
-bool is_still_written(const std::vector<std::int64_t>& newest_first) {
+/// without a value `min_pours` times, and for more than twice as long as ever before.
+bool is_still_written(const std::vector<std::int64_t>& newest_first, int min_pours) {
     std::optional<int> since_last;
     int longest_gap = 0;
     int gap = 0;
@@ -103,7 +106,7 @@ bool is_still_written(const std::vector<std::int64_t>& newest_first) {
         }
         gap = 0;
     }
-    return since_last && *since_last <= 2 * longest_gap;
+    return since_last && (*since_last < min_pours || *since_last <= 2 * longest_gap);
 }
 
 [[noreturn]] void refuse_unacknowledged(const std::string& column, Seq seq, std::string_view fate) {
@@ -132,14 +135,14 @@ ColumnNames user_columns(Database& database) {
     return names;
 }
 
-ColumnNames columns_in_use(Database& database) {
+ColumnNames columns_in_use(Database& database, int min_pours) {
     ColumnNames used;
     for (const auto& column : user_columns(database)) {
         auto recent = database.prepare(
             fmt::format(sql_recent_values, is_written(database, "pours", column), recent_pours)
         );
         recent.bind(1, read_column_note(database, column).unused_through).bind(2, test_card_uid);
-        if (is_still_written(all_integers(recent))) {
+        if (is_still_written(all_integers(recent), min_pours)) {
             used.insert(column);
         }
     }
@@ -173,6 +176,14 @@ std::string adopted_by(Database& database, const std::string& column) {
     return read_column_note(database, column).adopted_by;
 }
 
+bool is_revision_column(Database& database, const std::string& column) {
+    return !read_column_note(database, column).definition.empty();
+}
+
+bool has_written_value(Database& database, const std::string& column) {
+    return first_unsent_value(database, column, 0, is_written(database, "pours", column)) != 0;
+}
+
 void create_column_notes(Database& database) {
     database.exec(sql_create_notes);
 }
@@ -183,6 +194,10 @@ void note_adopted(Database& database, const std::string& column, const std::stri
 
 void note_added(Database& database, const std::string& column) {
     database.prepare("DELETE FROM _tapline_user_column WHERE name = ?1").bind(1, column).run();
+}
+
+void note_definition(Database& database, const std::string& column, const std::string& definition) {
+    write_column_note(database, column, "definition", Text{definition});
 }
 
 void note_renamed(Database& database, const std::string& column, const std::string& new_name) {

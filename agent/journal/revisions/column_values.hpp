@@ -16,11 +16,13 @@ using ColumnNames = std::set<std::string>;
 
 /// The tap's habits are inferred from this many of its newest pours.
 inline constexpr int recent_pours = 200;
+/// A few pours without a value may be chance, so it takes this many to show that a tap has stopped.
+inline constexpr int pours_until_unused = 20;
 
 [[nodiscard]] ColumnNames user_columns(Database& database);
 
 /// The columns that the tap's INSERT seems to name. It would fail without them.
-[[nodiscard]] ColumnNames columns_in_use(Database& database);
+[[nodiscard]] ColumnNames columns_in_use(Database& database, int min_pours = pours_until_unused);
 
 /// An SQL expression for the column's default, "NULL" if it has none.
 [[nodiscard]] std::string default_of(Database& database, const std::string& column);
@@ -34,11 +36,19 @@ void require_acknowledged(
 /// The revision whose ADD COLUMN found the column already there; else empty.
 [[nodiscard]] std::string adopted_by(Database& database, const std::string& column);
 
+/// Whether a revision has added, adopted or renamed the column.
+[[nodiscard]] bool is_revision_column(Database& database, const std::string& column);
+
+/// Ignores defaults and what a revision has filled in. It may read every pour.
+[[nodiscard]] bool has_written_value(Database& database, const std::string& column);
+
 // These write in the caller's transaction, after create_column_notes().
 
 void create_column_notes(Database& database);
 void note_adopted(Database& database, const std::string& column, const std::string& revision);
 void note_added(Database& database, const std::string& column);
+/// take_back() restores a lost column from this. An empty definition gives the column up.
+void note_definition(Database& database, const std::string& column, const std::string& definition);
 void note_renamed(Database& database, const std::string& column, const std::string& new_name);
 /// Columns that look used now, but didn't before, were filled or renamed by a revision.
 void note_unused(Database& database, const ColumnNames& used_before);

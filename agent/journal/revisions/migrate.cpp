@@ -103,7 +103,11 @@ RunContext Migrator::context_of(const Migration& migration) {
     }
     // A tap that can't pour will never show that it has stopped using a column.
     database_.wait_for_readers();
-    if (!passing_probes(database_, {}).contains(std::string(inferred_insert))) {
+    const auto passing = passing_probes(database_, {});
+    const bool tap_writes = passing.contains(std::string(inferred_insert));
+    context.keeps_defaults = migration.kind == Migration::Kind::downgrade && tap_writes &&
+                             passing.contains(std::string(status_change));
+    if (!tap_writes) {
         context.keeps_used_columns = false;
         context.registered.clear();
     } else if (migration.kind == Migration::Kind::undo) {

@@ -6,6 +6,7 @@
 
 #include "agent/journal/file/file_facts.hpp"
 #include "agent/journal/file/owner.hpp"
+#include "agent/journal/pours/rows.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/user_revisions.hpp"
@@ -85,9 +86,7 @@ std::string UserRevisionState::revision_at(Seq seq) const {
 
 UserRevisionState read_user_state(Database& database) {
     UserRevisionState state;
-    // An open SELECT keeps one snapshot for both tables while another connection migrates.
-    auto snapshot = database.prepare("SELECT 1 FROM sqlite_schema");
-    snapshot.step();
+    const auto snapshot = hold_snapshot(database);
     state.log = read_ledger(database, user_log_table);
     for (const auto& entry : state.log) {
         if (entry.current_after == entry.revision) {

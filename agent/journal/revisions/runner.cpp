@@ -15,6 +15,7 @@
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/log.hpp"
 #include "common/row_hash.hpp"
+#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::journal {
@@ -38,6 +39,36 @@ constexpr int search_time_factor = 300;
         "Fill large tables in batch steps (`-- tapline: batch`), or stop the tap's program and "
         "apply the revision with --writer-stopped."
     );
+}
+
+[[noreturn]] void refuse_in_use(const std::string& column, bool dropped) {
+    throw Error(
+        ErrorKind::refused,
+        "column_in_use",
+        fmt::format(
+            "the tap still writes the column {}, so its INSERT would fail", printable(column)
+        ),
+        dropped
+            ? fmt::format(
+                  "Install a tap program that doesn't write this column. A rollout continues by "
+                  "itself after {} or more pours, or sooner if writer_statements has the new "
+                  "INSERT.",
+                  pours_until_unused
+              )
+            : fmt::format("{} Or first install a program that writes neither name.", rename_advice)
+    );
+}
+
+/// Whether INSERTs are registered, and no registered statement binds the column.
+bool inserts_omit(const std::vector<WriterStatement>& registered, const std::string& column) {
+    bool omitted = false;
+    for (const auto& statement : registered) {
+        if (statement.positional || has_item(statement.columns, column)) {
+            return false;
+        }
+        omitted = omitted || statement.kind == WriterStatement::Kind::insert;
+    }
+    return omitted;
 }
 
 std::pair<std::int64_t, RowHash> count_and_hash(Database& database) {
@@ -194,25 +225,21 @@ StatementLimits Runner::limits() {
 void Runner::check_removals(const StatementGroup& group) {
     const auto changes = trace_columns(database_, group);
     for (const auto& column : changes.dropped) {
-        require_acknowledged(
-            database_, column, context_.acked(), migration_.kind == Migration::Kind::upgrade
-        );
+        require_acknowledged(database_, column, context_.acked(), false);
+        if (context_.keeps_defaults) {
+            // In a downgrade, the default of a pour from before the upgrade isn't the tap's choice.
+            const Seq after = std::max(context_.acked(), migration_.entry.first_seq - 1);
+            require_acknowledged(database_, column, after, true);
+        }
     }
     if (!context_.keeps_used_columns) {
         return;
     }
     for (const auto& column : columns_in_use(database_)) {
-        if (!changes.sources.contains(column)) {
-            throw Error(
-                ErrorKind::refused,
-                "column_in_use",
-                fmt::format(
-                    "the tap still writes the column {}, so its INSERT would fail",
-                    printable(column)
-                ),
-                "Install a tap program that doesn't write this column, and let it pour. A rollout "
-                "then continues by itself."
-            );
+        // The newest pours still count, because the registered INSERT may be out of date.
+        if (!changes.sources.contains(column) && (!inserts_omit(context_.registered, column) ||
+                                                  columns_in_use(database_, 1).contains(column))) {
+            refuse_in_use(column, changes.dropped.contains(column));
         }
     }
 }
@@ -222,7 +249,19 @@ void Runner::check_first() {
     for (const auto& statement : statements) {
         check_statement(analyze_statement(statement.text));
     }
-    retrying([&] { check_removals({migration_, migration_.next_statement, statements.size()}); });
+    const StatementGroup rest{migration_, migration_.next_statement, statements.size()};
+    const auto changes = trace_columns(database_, rest);
+    for (const auto& column : changes.superseded) {
+        if (has_written_value(database_, column)) {
+            throw Error(
+                ErrorKind::refused,
+                "column_exists",
+                fmt::format("pours.{} has values, and its new name is taken", printable(column)),
+                "Merge the two columns on this device, and drop the old one."
+            );
+        }
+    }
+    retrying([&] { check_removals(rest); });
 }
 
 /// Runs under the write lock, so no pour can come between the checks and the change.

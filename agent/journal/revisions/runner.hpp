@@ -25,6 +25,8 @@ struct RunContext {
     /// The real journal's cursor, also for a copy: acknowledgements go on arriving.
     std::function<Seq()> acked;
     bool keeps_used_columns = true;
+    /// Whether a drop also waits for unacknowledged values that equal the default.
+    bool keeps_defaults = true;
 };
 
 struct RunResult {

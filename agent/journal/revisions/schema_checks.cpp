@@ -63,6 +63,17 @@ void compile_triggers(
     }
 }
 
+/// Trial writes can't find these faults, because they may depend on any value of a pour.
+void read_trigger_facts(const std::string& name, const std::string& sql, SchemaFacts& facts) {
+    const auto info = analyze_trigger(sql);
+    if (info.raises_ignore) {
+        facts.forbidden.insert(fmt::format("RAISE(IGNORE) in a trigger on pours ({})", name));
+    }
+    if (info.fires_on_status) {
+        facts.forbidden.insert(fmt::format("a trigger on updates of pours.status ({})", name));
+    }
+}
+
 void read_column_facts(Database& database, SchemaFacts& facts) {
     std::size_t sent = 0;
     for (const auto& column : read_column_info(database, "pours")) {
@@ -103,6 +114,9 @@ SchemaFacts read_schema_facts(Database& database) {
             views.insert(lower_case(row.text(1)));
         } else if (row.text(0) == "trigger") {
             with_triggers.insert(lower_case(row.text(2)));
+            if (lower_case(row.text(2)) == "pours") {
+                read_trigger_facts(row.text(1), row.text(3), facts);
+            }
         }
     }
     for (const auto& view : views) {

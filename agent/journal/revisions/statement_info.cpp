@@ -70,6 +70,21 @@ void read_alter(std::string_view sql, const std::vector<Token>& tokens, Statemen
     }
 }
 
+std::string read_object(const std::vector<Token>& tokens) {
+    const std::size_t type = tokens.size() > 1 && is_word(tokens[1], "UNIQUE") ? 2 : 1;
+    std::size_t at = type + 1;
+    for (const char* word : {"IF", "NOT", "EXISTS"}) {
+        if (at < tokens.size() && is_word(tokens[at], word)) {
+            ++at;
+        }
+    }
+    if (at + 1 < tokens.size() && tokens[at + 1].text == ".") {
+        at += 2;
+    }
+    return at < tokens.size() ? lower_case(tokens[type].text) + " " + unquoted_name(tokens[at])
+                              : "";
+}
+
 }  // namespace
 
 StatementInfo analyze_statement(std::string_view sql) {
@@ -87,6 +102,27 @@ StatementInfo analyze_statement(std::string_view sql) {
     }
     if (info.keyword == "ALTER") {
         read_alter(sql, tokens, info);
+    } else if (info.keyword == "CREATE" || info.keyword == "DROP") {
+        info.object = read_object(tokens);
+    }
+    return info;
+}
+
+TriggerInfo analyze_trigger(std::string_view create_sql) {
+    TriggerInfo info;
+    const auto tokens = significant_tokens(create_sql);
+    bool in_header = true;
+    bool on_update = false;
+    for (std::size_t i = 0; i + 2 < tokens.size(); ++i) {
+        in_header = in_header && !is_word(tokens[i], "ON");
+        if (in_header && is_word(tokens[i], "UPDATE")) {
+            on_update = true;
+            info.fires_on_status = !is_word(tokens[i + 1], "OF");
+        } else if (in_header && on_update && unquoted_name(tokens[i]) == "status") {
+            info.fires_on_status = true;
+        } else if (is_word(tokens[i], "RAISE") && is_word(tokens[i + 2], "IGNORE")) {
+            info.raises_ignore = true;
+        }
     }
     return info;
 }

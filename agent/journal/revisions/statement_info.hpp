@@ -16,12 +16,20 @@ struct StatementInfo {
     std::string column;
     std::string new_name;
     std::string definition;  ///< of an added column, with its name
+    std::string object;      ///< of a CREATE or DROP, such as "table events"
 
     [[nodiscard]] bool alters_pours(Alter how) const { return alter == how && table == "pours"; }
 };
 
 /// Never fails. SQLite refuses a malformed statement later.
 [[nodiscard]] StatementInfo analyze_statement(std::string_view sql);
+
+struct TriggerInfo {
+    bool raises_ignore = false;
+    bool fires_on_status = false;  ///< an UPDATE of the column `status` fires it
+};
+
+[[nodiscard]] TriggerInfo analyze_trigger(std::string_view create_sql);
 
 /// A column's definition after its name, in one spelling.
 [[nodiscard]] std::string normal_column_type(std::string_view definition);

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/journal/revisions/adopted_objects.hpp"
 #include "agent/journal/revisions/schema_checks.hpp"
 #include "agent/journal/schema/create_parts.hpp"
 #include "agent/journal/schema/rebuild.hpp"
@@ -58,25 +59,57 @@ std::map<std::string, std::string> column_definitions(Database& database) {
     return definitions;
 }
 
-/// Updates the notes for an ALTER TABLE of `pours`. Returns false if it must be skipped.
-bool prepare_alter(Database& database, const Migration& migration, const StatementInfo& info) {
+/// On a new device, the tap's program may have created the column that a past rename leads to.
+bool is_superseded_by(Database& database, const Migration& migration, const std::string& new_name) {
+    return migration.kind == Migration::Kind::upgrade &&
+           user_columns(database).contains(new_name) && !is_revision_column(database, new_name);
+}
+
+/// A rename changes the text of its column, and of those that refer to it.
+void refresh_definitions(Database& database) {
+    for (const auto& [column, definition] : column_definitions(database)) {
+        if (!is_builtin_column(column) && is_revision_column(database, column)) {
+            note_definition(database, column, definition);
+        }
+    }
+}
+
+/// Updates the notes for an ALTER TABLE of `pours`. Returns the SQL to run, which may be none.
+std::string prepare_alter(
+    Database& database,
+    const Migration& migration,
+    const StatementInfo& info,
+    const std::string& sql
+) {
     const auto columns = column_definitions(database);
     const auto existing = columns.find(info.column);
     const bool exists = existing != columns.end();
     if (info.alter == Alter::drop_column) {
         const bool kept = keeps_column(database, migration, info.column);
         note_adopted(database, info.column, "");
-        return exists && !kept;
+        note_definition(database, info.column, "");
+        return exists && !kept ? sql : "";
     }
     if (info.alter == Alter::rename_column) {
-        if (exists) {
+        const bool superseded =
+            info.column != info.new_name && is_superseded_by(database, migration, info.new_name);
+        if (exists && !superseded) {
             note_renamed(database, info.column, info.new_name);
         }
-        return exists || !columns.contains(info.new_name);
+        note_definition(database, info.column, "");
+        if (!exists && !columns.contains(info.new_name)) {
+            return sql;
+        }
+        note_definition(database, info.new_name, quote_name(info.new_name));
+        if (!exists) {
+            return {};
+        }
+        return superseded ? "ALTER TABLE pours DROP COLUMN " + quote_name(info.column) : sql;
     }
     if (!exists) {
         note_added(database, info.column);
-        return true;
+        note_definition(database, info.column, info.definition);
+        return sql;
     }
     if (normal_column_type(existing->second) != normal_column_type(info.definition)) {
         throw Error(
@@ -93,7 +126,8 @@ bool prepare_alter(Database& database, const Migration& migration, const Stateme
     if (migration.kind == Migration::Kind::upgrade) {
         note_adopted(database, info.column, migration.entry.revision);
     }
-    return false;
+    note_definition(database, info.column, info.definition);
+    return {};
 }
 
 PoursAccess run_one(
@@ -115,8 +149,11 @@ PoursAccess run_one(
     }
     const auto info = analyze_statement(sql);
     check_statement(info);
-    if (info.table == "pours" && info.alter != Alter::none &&
-        !prepare_alter(database, migration, info)) {
+    if (info.table == "pours" && info.alter != Alter::none) {
+        const auto needed = prepare_alter(database, migration, info, sql);
+        return needed.empty() ? PoursAccess{} : run_user_sql(database, needed, {}, limits);
+    }
+    if (info.keyword == "DROP" && keeps_object(database, migration, info.object)) {
         return {};
     }
     return run_user_sql(database, sql, {}, limits);
@@ -139,15 +176,22 @@ ColumnChanges trace_columns(Database& database, const StatementGroup& group) {
             continue;
         }
         const std::string source = sources.at(info.column);
-        if (info.alters_pours(Alter::rename_column) && !sources.contains(info.new_name)) {
+        const bool renames =
+            info.alters_pours(Alter::rename_column) && info.column != info.new_name;
+        if (renames && !sources.contains(info.new_name)) {
             sources.erase(info.column);
             sources.emplace(info.new_name, source);
+        } else if (renames && is_superseded_by(database, group.migration, info.new_name)) {
+            sources.erase(info.column);
+            changes.dropped.insert(source);
+            changes.superseded.insert(source);
         } else if (info.alters_pours(Alter::drop_column) && !keeps_column(database, group.migration, source)) {
             sources.erase(info.column);
             changes.dropped.insert(source);
         }
     }
     changes.dropped.erase("");
+    changes.superseded.erase("");
     return changes;
 }
 
@@ -179,6 +223,9 @@ PoursAccess run_group(
     Database& database, const StatementGroup& group, const StatementLimits& limits
 ) {
     create_column_notes(database);
+    if (group.first == 0 && group.migration.kind == Migration::Kind::upgrade) {
+        note_adopted_objects(database, group.migration);
+    }
     const auto before = read_schema_facts(database);
     const ModernAlter modern(database);
     PoursAccess total;
@@ -197,6 +244,7 @@ PoursAccess run_group(
         require_before_deadline(database);
     }
     check_schema_facts(database, before);
+    refresh_definitions(database);
     return total;
 }
 
@@ -227,7 +275,8 @@ Error statement_error(
             "revision_failed",
             what,
             "Correct the revision or this journal's data. `tapline-agent journal verify --dir DIR "
-            "FILE` tries a revision on a copy."};
+            "FILE` tries a revision on a copy. " +
+                std::string(baseline_advice)};
     }
     return {error.kind(), error.code(), what, error.hint()};
 }

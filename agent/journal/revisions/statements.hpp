@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "agent/journal/revisions/column_values.hpp"
@@ -12,6 +13,13 @@
 #include "agent/journal/revisions/sandbox.hpp"
 
 namespace tapline::journal {
+
+inline constexpr std::string_view rename_advice =
+    "A column in use can't be renamed: add the new column, switch the tap's program to it, then "
+    "drop the old one.";
+inline constexpr std::string_view baseline_advice =
+    "A table or column that no revision has created needs a baseline revision first "
+    "(docs/journal-revisions.md).";
 
 /// The statements [first, end) of a migration's section.
 struct StatementGroup {
@@ -29,7 +37,8 @@ struct StatementLimits {
 struct ColumnChanges {
     /// By each column's name afterwards, its name now. That is empty for a new column.
     std::map<std::string, std::string> sources;
-    ColumnNames dropped;  ///< by their names now
+    ColumnNames dropped;     ///< by their names now
+    ColumnNames superseded;  ///< dropped instead of renamed, because the tap has added the new name
 };
 
 /// It doesn't write.

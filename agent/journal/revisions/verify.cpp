@@ -48,7 +48,8 @@ void require_schema(Database& database, const Schema& expected, std::string_view
             "downgrade_differs",
             fmt::format("{}: {}", problem, first_few(differences, 3)),
             "Make the downgrade undo exactly what the upgrade does, or declare the revision "
-            "`Irreversible`."
+            "`Irreversible`. " +
+                std::string(baseline_advice)
         );
     }
 }
@@ -73,7 +74,14 @@ void verify_revision(
     const auto before = user_schema(database);
     const auto changes = trace_columns(database, {up, 0, up.section.statements.size()});
     for (const auto& column : user_columns(database)) {
-        if (!changes.sources.contains(column)) {
+        if (changes.sources.contains(column)) {
+            continue;
+        }
+        if (!changes.dropped.contains(column)) {
+            result.notes.push_back(
+                fmt::format("pours.{} is renamed. {}", printable(column), rename_advice)
+            );
+        } else {
             result.notes.push_back(fmt::format(
                 "pours.{} goes away, so each device waits until its tap has stopped writing it",
                 printable(column)

@@ -266,7 +266,7 @@ ProbeFailure Prober::prune() {
 std::vector<Probe> Prober::probes() {
     std::vector<Probe> all{
         {std::string(inferred_insert), false, [this] { return insert_samples(); }},
-        {"the agent's change of a pour's status", true, [this] { return set_statuses(); }},
+        {std::string(status_change), true, [this] { return set_statuses(); }},
         {"the agent's pruning", true, [this] { return prune(); }}};
     static const auto release_writes = read_release_writes();
     for (const auto* statements : {&registered_, &release_writes}) {

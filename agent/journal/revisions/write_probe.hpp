@@ -16,6 +16,7 @@ namespace tapline::journal {
 using ProbeNames = std::set<std::string>;
 
 inline constexpr std::string_view inferred_insert = "an INSERT like the tap's newest pours";
+inline constexpr std::string_view status_change = "the agent's change of a pour's status";
 
 /// Takes the write lock for a moment.
 [[nodiscard]] ProbeNames passing_probes(
