@@ -75,6 +75,23 @@ class TapMigrations(unittest.TestCase):
             self.pour()
             self.expect(4 + 2 * start)
 
+    def test_a_rebuild_that_leaves_out_held_pours_is_reported(self):
+        agent = self.stage.add_agent(self.journal).start()
+        self.pour()
+        self.expect(1)
+        self.stage.central.stop()
+        for repairs, rows in enumerate(("", "WHERE status = 'new'"), 1):
+            self.pour()
+            wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status = 'new'"), 30, "held pours")
+            agent.sigkill()
+            self.script(COPY.format(COLUMNS + ", status").replace("FROM pours", f"FROM pours {rows}") + RENAME)
+            self.pour()
+            agent.start()
+            status = ["status", "--journal", self.journal, "--status-file", agent.status_file]
+            wait_until(lambda: f"({repairs} repair" in run_command("tapline-agent", status).stdout, 30, "a repair", 0.2)
+            self.assertEqual(re.findall(r"(\d+) unsent pours? may be LOST", run_command("tapline-agent", status).stdout),
+                             ["3"] if rows else [])
+
     def test_resent_pours_keep_their_outcome_whatever_it_was(self):
         agent = self.stage.add_agent(self.journal).start()
         self.pour()

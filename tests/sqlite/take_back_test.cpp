@@ -238,6 +238,39 @@ TEST_CASE_METHOD(MigratingTap, "Take-back and salvage keep the log of user revis
     CHECK(journal::read_user_state(file).head() == "glass");
 }
 
+TEST_CASE_METHOD(MigratingTap, "Take-back spells columns so that the tap doesn't migrate again") {
+    run("ALTER TABLE pours DROP start_ts; ALTER TABLE pours RENAME tail_volume_ml TO tail_ml");
+    REQUIRE(repair() == "repaired");
+    CHECK(
+        one("SELECT count(*) FROM pragma_table_info('pours') WHERE name IN ('START_TS', "
+            "'tail_volume_ml')") == "2"
+    );
+}
+
+TEST_CASE_METHOD(MigratingTap, "Take-back restores the columns of user revisions") {
+    const auto create = one("SELECT sql FROM sqlite_schema WHERE name = 'pours'");
+    const auto columns = one("SELECT group_concat(name) FROM pragma_table_info('pours')");
+    journal::apply_user_revision(
+        file,
+        revision::parse_user_revision(
+            {"glass.sql",
+             "-- Revision ID: glass\n-- Revises:\n\n-- tapline: upgrade\n"
+             "ALTER TABLE pours ADD cup TEXT DEFAULT 'pint'; ALTER TABLE pours ADD foam;\n"
+             "ALTER TABLE pours RENAME cup TO glass; ALTER TABLE pours DROP foam;\n"
+             "-- tapline: downgrade\n"}
+        )
+    );
+    run(fmt::format(
+        "ALTER TABLE pours RENAME TO o; {}; INSERT INTO pours SELECT {} FROM o; DROP TABLE o",
+        create,
+        columns
+    ));
+    REQUIRE(repair() == "repaired");
+    CHECK(one("SELECT group_concat(name) FROM pragma_table_info('pours')") == columns + ",glass");
+    CHECK(one("SELECT DISTINCT glass FROM pours") == "pint");
+    CHECK(unsent() == ids_from(21, 30));
+}
+
 TEST_CASE("Take-back limits its records and the epochs that it asks for") {
     auto database = journal::Database::scratch();
     std::int64_t epochs = 0;

@@ -9,6 +9,7 @@
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
 #include "agent/journal/pours/rows.hpp"
+#include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/ledger.hpp"
 #include "agent/journal/schema/step_tables.hpp"
@@ -33,6 +34,15 @@ constexpr std::string_view sql_status_bounds = R"sql(
 SELECT max(CASE WHEN status IN ('confirmed', 'quarantined') THEN rowid END),
        min(CASE WHEN coalesce(status, 'new') IN ('new', 'held') THEN rowid END)
 FROM pours)sql";
+constexpr std::string_view sql_lost_columns = R"sql(
+SELECT c.name, c.definition FROM _tapline_user_column AS c
+WHERE c.definition <> '' AND c.name NOT IN (SELECT lower(name) FROM pragma_table_xinfo('pours'))
+ORDER BY c.rowid)sql";
+constexpr std::string_view sql_newest_seen = R"sql(
+SELECT max(coalesce((SELECT max(seq) FROM _tapline_pour), 0),
+           coalesce((SELECT max(seen_through) FROM _tapline_boot), 0)))sql";
+constexpr std::string_view sql_count_unsent = R"sql(
+SELECT count(*) FROM pours WHERE coalesce(status, '') NOT IN ('confirmed', 'quarantined'))sql";
 
 bool pours_has_column(Database& database, std::string_view name) {
     const auto columns = read_column_info(database, "pours");
@@ -103,7 +113,8 @@ bool is_altered(Database& database) {
         return true;
     }
     return !has_guards(database) &&
-           (!reproduces_last_batch(database, 0) || !find_stray_pours(database).empty());
+           (!reproduces_last_batch(database, 0) || !find_stray_pours(database).empty() ||
+            !lost_revision_columns(database).empty() || count_lost_pours(database, false) > 0);
 }
 
 std::vector<StrayPours> find_stray_pours(Database& database) {
@@ -140,6 +151,32 @@ Numbering find_numbering(Database& database) {
         shift = identity.acked_through + 1 - first;  // every row is sent again
     }
     return {*shift, kept_seq && *shift == 0, identity.acked_through == 0};
+}
+
+std::vector<ColumnText> lost_revision_columns(Database& database) {
+    std::vector<ColumnText> lost;
+    if (has_guards(database) || compile_error(database, std::string(sql_lost_columns))) {
+        return lost;
+    }
+    for (auto row = database.prepare(sql_lost_columns); row.step();) {
+        lost.push_back({row.text(0), row.text(1)});
+    }
+    return lost;
+}
+
+std::int64_t count_lost_pours(Database& database, bool marks_held) {
+    if (has_guards(database) || !has_evidence_tables(database)) {
+        return 0;
+    }
+    const Identity identity = Cursor(database).read();
+    const auto unsent = database.integer(sql_newest_seen) - identity.acked_through;
+    const auto sql =
+        fmt::format("{}{}", sql_count_unsent, marks_held ? " AND status IS NOT 'new'" : "");
+    const auto kept =
+        pours_has_column(database, "status") && statuses_follow_cursor(database, identity)
+            ? database.integer(sql)
+            : database.integer("SELECT count(*) FROM pours");
+    return std::max<std::int64_t>(unsent - kept, 0);
 }
 
 }  // namespace tapline::journal

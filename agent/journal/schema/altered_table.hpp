@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "agent/journal/file/database.hpp"
+#include "agent/journal/schema/create_parts.hpp"
 
 namespace tapline::journal {
 
@@ -35,5 +36,12 @@ struct Numbering {
 };
 
 [[nodiscard]] Numbering find_numbering(Database& database);
+
+/// The columns of the user's revisions that a rebuild has left out.
+[[nodiscard]] std::vector<ColumnText> lost_revision_columns(Database& database);
+
+/// Estimates how many unsent pours a rebuild has left out, from the newest seq that the agent has
+/// seen. If it marks pours `held`, rows that are `new` count as later pours.
+[[nodiscard]] std::int64_t count_lost_pours(Database& database, bool marks_held);
 
 }  // namespace tapline::journal

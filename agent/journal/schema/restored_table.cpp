@@ -1,7 +1,7 @@
 #include "agent/journal/schema/restored_table.hpp"
 
 #include <algorithm>
-#include <iterator>
+#include <array>
 #include <map>
 #include <utility>
 
@@ -19,6 +19,10 @@
 namespace tapline::journal {
 
 namespace {
+
+/// The tap's releases add the first three unless they find these very names.
+constexpr std::array<std::string_view, 5> always_lower_case{
+    "short_id", "duration_ms", "tail_volume_ml", "seq", "legacy_status"};
 
 // Central decides anew on a quarantined row above the cursor.
 constexpr std::string_view sql_restored_status = R"sql(
@@ -108,20 +112,8 @@ std::string RestoredTable::recorded_at_source() const {
     return fmt::format("nullif(o.recorded_at, {})", quote_text(database_.text(sql_time_of_copy)));
 }
 
-/// Whether an unknown column stands among the built-in ones, right after `predecessor`.
-bool RestoredTable::was_renamed(std::string_view predecessor) const {
-    const auto built_in = [this](const auto& column) {
-        return expected_.columns.contains(column.name);
-    };
-    const auto before = std::ranges::find_if(columns_, [&](const auto& column) {
-        return column.name == predecessor;
-    });
-    return before != columns_.end() && std::any_of(std::next(before), columns_.end(), built_in) &&
-           !built_in(*std::next(before));
-}
-
-/// A program that renames a column "if it is still there" would fail at its next start. SQL ignores
-/// case but such a test doesn't, so a renamed column returns in upper case.
+/// A program that migrates a column "if it is still there" would fail at its next start. SQL
+/// ignores case but such a test doesn't, so a missing column returns in upper case.
 std::string RestoredTable::create_sql() const {
     auto scratch = Database::scratch();
     MigrateOptions unlimited;
@@ -130,17 +122,13 @@ std::string RestoredTable::create_sql() const {
     std::string sql = pours_definition(scratch);
     const auto spelled =
         all_texts(database_.prepare("SELECT name FROM pragma_table_info('pours')"));
-    std::string predecessor;
     for (const auto& column : columns_of_create(sql)) {
         const std::string upper = upper_case(column.name);
-        const bool present = has_column(column.name);
-        const bool renamed = present ? has_item(spelled, upper) : was_renamed(predecessor);
+        const bool restored = !has_column(column.name) || has_item(spelled, upper);
         const auto at = sql.find(" " + column.name + " ");
-        if (renamed && at != std::string::npos && column.name != "seq" &&
-            column.name != "legacy_status") {
+        if (restored && at != std::string::npos && !has_item(always_lower_case, column.name)) {
             sql.replace(at + 1, upper.size(), upper);
         }
-        predecessor = present ? column.name : predecessor;
     }
     return fmt::format("CREATE TABLE {} {}", pours_table.shadow, sql.substr(sql.find('(')));
 }
@@ -158,6 +146,21 @@ void RestoredTable::add_own_columns() {
         }
         const auto clause = column->default_sql ? " DEFAULT (" + *column->default_sql + ")" : "";
         database_.exec(fmt::format("{}{} {}{}", add, quote_name(added.name), column->type, clause));
+    }
+}
+
+void RestoredTable::add_revision_columns() {
+    for (const auto& column : lost_revision_columns(database_)) {
+        const auto add = fmt::format("ALTER TABLE {} ADD COLUMN ", pours_table.shadow);
+        try {
+            database_.exec(add + column.definition);
+        } catch (const Error& error) {
+            if (error.code() != "sqlite") {
+                throw;
+            }
+            // Its definition may refer to another column that is gone.
+            database_.exec(add + quote_name(column.name));
+        }
     }
 }
 
@@ -180,6 +183,7 @@ void RestoredTable::add_own_keys() {
 void RestoredTable::create() {
     database_.exec(create_sql());
     add_own_columns();
+    add_revision_columns();
     add_own_keys();
 }
 

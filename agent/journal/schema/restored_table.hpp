@@ -28,9 +28,9 @@ class RestoredTable {
     [[nodiscard]] bool has_column(std::string_view name) const;
     [[nodiscard]] std::string source_of(std::string_view name) const;
     [[nodiscard]] std::string recorded_at_source() const;
-    [[nodiscard]] bool was_renamed(std::string_view predecessor) const;
     [[nodiscard]] std::string create_sql() const;
     void add_own_columns();
+    void add_revision_columns();
     void add_own_keys();
 
     Database& database_;

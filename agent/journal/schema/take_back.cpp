@@ -173,6 +173,7 @@ class TableRepair {
                 database_, "the pours are in the table " + printable(strays.front().table)
             );
         }
+        report_lost_pours();
         write([] {});
         if (strays.empty()) {
             return;
@@ -189,9 +190,27 @@ class TableRepair {
         }
     }
 
+    /// It must run before write() marks later pours `held`, which would hide the loss.
+    void report_lost_pours() {
+        const auto lost = count_lost_pours(database_, options_.mark_held);
+        if (lost == 0) {
+            return;
+        }
+        changes_.push_back(counted(lost, "unsent pour") + " may be LOST");
+        spdlog::error(
+            "{}: {}: another program rebuilt the table pours, and it has fewer unsent pours than "
+            "before. A rebuild must copy every row, also the `held` ones (docs/tap-migrations.md)",
+            database_.file().string(),
+            changes_.back()
+        );
+    }
+
     void list_changes() {
         if (!has_guards(database_)) {
             changes_.emplace_back("table rebuilt");
+        }
+        for (const auto& column : lost_revision_columns(database_)) {
+            changes_.push_back(fmt::format("column {} removed", column.name));
         }
         for (const auto& change : differences_of_pours(database_, revision_, Beside::any_name)) {
             std::string_view object = change.object;
