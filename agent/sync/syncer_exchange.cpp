@@ -106,12 +106,13 @@ asio::awaitable<void> Syncer::drain() {
         if (answered.answer && std::holds_alternative<wire::Ack>(*answered.answer)) {
             accept(*ready_, std::get<wire::Ack>(*answered.answer));
             ready_ = std::move(prepared.ahead);
-            // A long backlog is no silence: central tells two live copies by who says hello.
-            if (clock_.now_mono() >= heartbeat_at_) {
-                states_.on(SyncEvent::hello_needed);
-            }
         } else if (answered.answer) {
             co_await obey(std::get<wire::Problem>(std::move(*answered.answer)));
+        }
+        // Hellos go on during a backlog or refused batches. They bring revision orders, and central
+        // tells two live copies by them.
+        if (answered.answer && clock_.now_mono() >= heartbeat_at_) {
+            states_.on(SyncEvent::hello_needed);
         }
         if (answered.failure) {
             throw Error(*answered.failure);

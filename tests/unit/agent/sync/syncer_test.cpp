@@ -188,6 +188,18 @@ TEST_CASE("Syncer: 503 waits at least as long as Retry-After says") {
     CHECK(bar.central.hellos.size() == 1);
 }
 
+TEST_CASE("Syncer: hellos go on while batches get 503") {
+    Bar bar;
+    bar.central.directives.heartbeat_s = 5;
+    bar.central.refusal = problem(503, "unknown_schema", "retry");
+    bar.central.faults.assign(1'000, Fault::refuse);
+    bar.start();
+    bar.pour();
+    bar.run(2min, 1s);
+    CHECK(bar.central.batches.empty());
+    CHECK(bar.central.hellos.size() > 2);
+}
+
 TEST_CASE("Syncer: 413 halves the batch until it fits") {
     Bar bar;
     bar.central.largest_batch = 60;
