@@ -191,6 +191,33 @@ TEST_CASE_METHOD(OrderFixture, "Orders: a step must be recorded and probed to su
     CHECK(run(1) == "glass/failed/writer_sql");
 }
 
+TEST_CASE_METHOD(OrderFixture, "Orders: a fault of the attempt file or a fetch repeats no step") {
+    const int calls = GENERATE(1, 2, 3, 5, 6);
+    publish_column("glass");
+    publish_column("foam");
+    run(calls);
+    const auto record = file.string() + ".tapline.attempt";
+    SECTION("truncated") {
+        std::filesystem::resize_file(record, std::filesystem::file_size(record) / 2);
+    }
+    SECTION("unwritable") {
+        const auto before = head();
+        std::filesystem::remove(record);
+        std::filesystem::create_directory(record);
+        run(8);
+        CHECK(head() == before);
+        std::filesystem::remove(record);
+    }
+    SECTION("not fetched") {
+        published[1].failure = "no answer";
+        CHECK_THAT(run(), !Catch::Contains("/failed/"));
+        published[1].failure.clear();
+    }
+    restart();
+    CHECK(run() == "foam/applied/");
+    CHECK(journal::read_user_state(file).log.size() == 2);
+}
+
 TEST_CASE_METHOD(OrderFixture, "Oversized values are saved once, up to a limit") {
     sql("ALTER TABLE pours ADD COLUMN photo; UPDATE pours SET photo = zeroblob(300000) WHERE seq = "
         "1");
