@@ -67,7 +67,7 @@ class RolloutOverview(PageCase):
         self.assertRegex(dict(site.get("/").needs())["rollout_paused"], "match day.*rollout resume$")
 
         self.assertIn("rollout rollback", page.text("needs"))
-        self.good("rollout", "rollback")
+        self.good("rollout", "rollback", "--taps-updated")
         device = Sender(self.stage.central, "tap-done")
         at_glass = {"head": "glass", "chain_digest": self.sql("SELECT chain_digest FROM tapline.user_revision")[0][0]}
         attempt = send_report(device, **at_glass)["order"]["attempt"]

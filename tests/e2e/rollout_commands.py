@@ -64,10 +64,13 @@ class RolloutCommands(unittest.TestCase):
         for part in ("because bad failed", "UNIQUE", "1 device at by_card", "resume --skip bad"):
             self.assertIn(part, text)
         self.rollout("status", code=1)
+        self.assertEqual(self.error(*self.start, "--all", code=3), "rollout_paused")
 
         self.write("INDEX")
         self.assertEqual(self.error(*self.start, "--all", code=3), "revision_in_use")
-        self.rollout("rollback")
+        self.assertEqual(self.error("rollback", code=3), "taps_not_updated")
+        self.rollout("rollback", "--taps-updated")
+        self.assertEqual(self.error("extend", "--all", code=3), "rolled_back")
         self.assertIn("2 devices at j0001", self.wait())
         self.rollout(*self.start, "--all")
         self.assertIn("2 devices at by_card", self.wait())

@@ -129,7 +129,7 @@ void roll_back_rollout(pg::Session& session, const RolloutOptions& options) {
         options,
         fmt::format("this downgrades production journals to {}", rollout::display_name(target))
     );
-    rollout::roll_back(session, target, revision::who());
+    rollout::roll_back(session, target, revision::who(), options.stage.taps_updated);
 }
 
 bool has_journal_with(const rollout::Overview& overview, rollout::Reason reason) {
@@ -220,7 +220,7 @@ constexpr const char* rollout_examples = R"(Examples:
   tapline-central rollout start --dir migrations --device tap-1 --wait
   tapline-central rollout extend --all --when-closed
   tapline-central rollout resume --skip tap-7
-  tapline-central rollout rollback --wait
+  tapline-central rollout rollback --taps-updated --wait
 See docs/rollouts.md.)";
 
 }  // namespace
@@ -267,6 +267,11 @@ void add_rollout_commands(Command& app, Context& context) {
     Command* status = add("status", "show the progress; exit 1 if a device has failed", nullptr);
     for (Command* command : {start, extend, rollback}) {
         add_confirm_option(*command, options->confirm);
+        command->add_flag(
+            "--taps-updated",
+            options->stage.taps_updated,
+            "no tap's program uses what this drops or renames"
+        );
     }
     for (Command* command : {start, extend, resume, rollback, status}) {
         add_rollout_wait_options(*command, *options);

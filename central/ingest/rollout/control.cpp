@@ -1,5 +1,6 @@
 #include "central/ingest/rollout/control.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <set>
@@ -8,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/lock.hpp"
+#include "central/ingest/rollout/removals.hpp"
 #include "central/ingest/rollout/store.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -111,7 +113,8 @@ std::string describe_stage(const Stage& stage) {
     if (stage.all_devices) {
         parts.emplace_back("all devices");
     }
-    return joined(parts) + (stage.when_closed ? ", while closed" : "");
+    return joined(parts) + (stage.when_closed ? ", while closed" : "") +
+           (stage.taps_updated ? ", taps updated" : "");
 }
 
 void end_rollout(pg::Session& session, const Rollout& rollout) {
@@ -201,6 +204,97 @@ void require_reversible(pg::Session& session, const Plan& plan, std::size_t ordi
     }
 }
 
+/// A repeated deploy script must not spread a revision that has failed. The rollouts of replaced
+/// files have already ended.
+void refuse_after_failure(const Plan& plan) {
+    for (const Rollout& rollout : plan.rollouts) {
+        if (!rollout.is_rollback && rollout.pause && !rollout.pause->failed_device.empty()) {
+            throw Error(
+                ErrorKind::refused,
+                "rollout_paused",
+                fmt::format(
+                    "the rollout of {} is paused because {} failed",
+                    rollout.target,
+                    rollout.pause->failed_device
+                ),
+                "see why with `tapline-central rollout status`, then correct the revision's file, "
+                "resume the rollout or roll it back"
+            );
+        }
+    }
+}
+
+/// A rollback already covers every device that wasn't skipped.
+void refuse_extended_rollback(const Rollout& rollback, const Stage& stage) {
+    const auto is_included = [&](const std::string& device) { return rollback.includes(device); };
+    if (stage.all_devices || !stage.bars.empty() ||
+        std::any_of(stage.devices.begin(), stage.devices.end(), is_included)) {
+        throw Error(
+            ErrorKind::refused,
+            "rolled_back",
+            fmt::format("the rollout was rolled back to {}", display_name(rollback.target)),
+            "start a new one with `tapline-central rollout start`; a rollback can only be extended "
+            "to a skipped device"
+        );
+    }
+}
+
+/// Whether the move to `target` needs a new decision to run the revision at `index` on a journal.
+bool is_new_step(
+    const Plan& plan,
+    const std::vector<JournalState>& journals,
+    std::size_t index,
+    std::size_t target
+) {
+    const bool upgrade = index < target;
+    for (const Rollout& rollout : plan.rollouts) {
+        if (upgrade && rollout.all_devices && !rollout.is_rollback &&
+            plan.ordinal_of(rollout.target) > index) {
+            return false;
+        }
+    }
+    return std::any_of(journals.begin(), journals.end(), [&](const JournalState& journal) {
+        return upgrade ? applied_ordinal(plan, journal).value_or(0) <= index
+                       : may_be_above(plan, journal, index);
+    });
+}
+
+/// Only the operator knows whether a tap's program still names a column. Its pours don't show that
+/// while it writes NULL or the default.
+void refuse_removals(
+    pg::Session& session, const Plan& plan, std::size_t target, revision::Direction direction
+) {
+    const bool upgrade = direction == revision::Direction::upgrade;
+    const auto journals = read_journals(session);
+    const std::size_t end = upgrade ? target : plan.chain.size();
+    std::vector<std::string> names;
+    for (std::size_t i = upgrade ? 0 : target; i < end; ++i) {
+        if (!is_new_step(plan, journals, i, target)) {
+            continue;
+        }
+        const std::string& id = plan.chain[i].id;
+        const revision::Revision file = revision::parse_user_revision(
+            {id + ".sql", read_published_file(session, id).value_or("")}
+        );
+        for (const std::string& name : removed_names(file.section(direction))) {
+            names.push_back(printable(name));
+        }
+    }
+    if (!names.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "taps_not_updated",
+            fmt::format(
+                "this drops or renames {}, and a tap whose program still uses that would stop "
+                "pouring",
+                first_few(names, 20)
+            ),
+            "first deploy a program that doesn't use it, also to offline devices, and update their "
+            "writer_statements; then repeat this command with --taps-updated"
+        );
+    }
+}
+
 }  // namespace
 
 void start(
@@ -212,7 +306,11 @@ void start(
     const std::string devices = resolve_devices(session, stage);
     limit_rollouts(session, before, publish(session, before, publication, who));
     const Plan plan = read_plan(session);
+    refuse_after_failure(plan);
     end_superseded(session, plan, publication.count, stage);
+    if (!stage.taps_updated) {
+        refuse_removals(session, plan, publication.count, revision::Direction::upgrade);
+    }
     const std::string target = plan.id_at(publication.count);
     session.query(
         insert_rollout_sql, target, false, stage.all_devices, devices, stage.when_closed, who
@@ -236,6 +334,12 @@ void extend(pg::Session& session, const Stage& stage, const std::string& who) {
             "a paused rollout can't be extended",
             "see why with `tapline-central rollout status`, then run `rollout resume`"
         );
+    }
+    if (rollout.is_rollback) {
+        refuse_extended_rollback(rollout, stage);
+    } else if (!stage.taps_updated) {
+        const std::size_t target = plan.ordinal_of(rollout.target).value_or(0);
+        refuse_removals(session, plan, target, revision::Direction::upgrade);
     }
     session.query(
         extend_rollout_sql,
@@ -285,7 +389,9 @@ std::string resolve_rollback(const Plan& plan, const std::string& typed) {
     return plan.id_at(revision::resolve_user_target(ids, current, typed.empty() ? "-1" : typed));
 }
 
-void roll_back(pg::Session& session, const std::string& revision_id, const std::string& who) {
+void roll_back(
+    pg::Session& session, const std::string& revision_id, const std::string& who, bool taps_updated
+) {
     pg::Transaction transaction(session, durable_commit_sql);
     const Plan plan = lock_plan(session);
     const std::size_t ordinal = plan.ordinal_of(revision_id).value_or(plan.chain.size());
@@ -299,6 +405,9 @@ void roll_back(pg::Session& session, const std::string& revision_id, const std::
     }
     require_minimum(plan, ordinal);
     require_reversible(session, plan, ordinal);
+    if (!taps_updated) {
+        refuse_removals(session, plan, ordinal, revision::Direction::downgrade);
+    }
     for (const Rollout& rollout : plan.rollouts) {
         if (rollout.is_rollback) {
             end_rollout(session, rollout);
@@ -306,7 +415,8 @@ void roll_back(pg::Session& session, const std::string& revision_id, const std::
     }
     limit_rollouts(session, plan, ordinal);
     session.query(insert_rollout_sql, revision_id, true, true, "{}", false, who);
-    log_event(session, "rollback", revision_id, who, "all devices");
+    const Stage stage{.all_devices = true, .taps_updated = taps_updated};
+    log_event(session, "rollback", revision_id, who, describe_stage(stage));
     transaction.commit();
 }
 

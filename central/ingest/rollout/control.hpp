@@ -15,6 +15,8 @@ struct Stage {
     std::vector<std::string> devices{};
     std::vector<std::string> bars{};  ///< stands for the devices that these bars have now
     bool when_closed = false;
+    /// The operator confirms that the taps' programs don't use what the revisions drop or rename.
+    bool taps_updated = false;
 };
 
 /// Publishes the files and starts a rollout of the last one. An earlier rollout to all devices
@@ -35,6 +37,11 @@ void resume(pg::Session& session, const std::vector<std::string>& skip, const st
 [[nodiscard]] std::string resolve_rollback(const Plan& plan, const std::string& typed);
 
 /// Downgrades every journal that is above this revision.
-void roll_back(pg::Session& session, const std::string& revision_id, const std::string& who);
+void roll_back(
+    pg::Session& session,
+    const std::string& revision_id,
+    const std::string& who,
+    bool taps_updated = false
+);
 
 }  // namespace tapline::rollout

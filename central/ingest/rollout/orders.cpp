@@ -83,10 +83,12 @@ UPDATE tapline.rollout SET paused_at = clock_timestamp(), failed_device = $3, pa
 WHERE ended_at IS NULL AND paused_at IS NULL AND rollout_id >= $1 AND is_rollback = $2 AND $3 <> ALL (skipped)
 )sql";
 
-// $2 is an attempt's id, which is also the time of its order in milliseconds.
+// $2 is an attempt's id, which is also the time of its order in milliseconds. The journal $4
+// may have got that order in an earlier epoch.
 constexpr std::string_view pause_outdated_sql = R"sql(
 UPDATE tapline.rollout SET paused_at = clock_timestamp(), pause_reason = $3
 WHERE rollout_id = $1 AND extract(epoch FROM resumed_at) * 1000 < $2::bigint
+AND NOT EXISTS (SELECT FROM tapline.journal_report WHERE journal_id = $4 AND attempt >= $2)
 )sql";
 
 /// What one hello changes.
@@ -178,8 +180,10 @@ bool pause_outdated_rollback(
         transition.device
     );
     const Attempt& next = transition.next;
-    if (session.query(pause_outdated_sql, next.rollout_id, outcome->attempt, reason).affected() ==
-        0) {
+    const pg::Result paused = session.query(
+        pause_outdated_sql, next.rollout_id, outcome->attempt, reason, hello.journal_id
+    );
+    if (paused.affected() == 0) {
         return false;
     }
     log_event(session, "paused", next.target, "central", reason);

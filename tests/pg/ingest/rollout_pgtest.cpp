@@ -12,6 +12,7 @@
 #include "central/ingest/fleet/retire.hpp"
 #include "central/ingest/rollout/control.hpp"
 #include "central/ingest/rollout/overview.hpp"
+#include "central/ingest/rollout/removals.hpp"
 #include "central/ingest/rollout/store.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -200,6 +201,7 @@ TEST_CASE("A failure pauses the rollout until it is retried or skipped", "[rollo
     CHECK(taps.status() == "paused: failed paused");
     CHECK(taps.overview().pause.value().failed_device == "tap-1");
     CHECK(rollout_error([&] { taps.start(rollout_files(2)); }) == "rollout_paused");
+    CHECK(rollout_error([&] { taps.start(rollout_files(1)); }) == "rollout_paused");
     CHECK(taps.overview().plan.chain.size() == 1);
 
     rollout::resume(taps.session, {}, "anna");
@@ -233,7 +235,7 @@ TEST_CASE("A published file can be replaced once no device can have it", "[rollo
     taps.fail(2);
     const auto replace = [&] { taps.start(rollout_files(1, "cup"), {.devices = {"tap-2"}}); };
     CHECK(rollout_error(replace) == "revision_in_use");
-    rollout::roll_back(taps.session, "", "anna");
+    rollout::roll_back(taps.session, "", "anna", true);
     CHECK(taps.order(1).value().downgrade);
     taps.apply(1);
     CHECK(rollout_error(replace) == "revision_in_use");
@@ -252,7 +254,7 @@ TEST_CASE("A rollback keeps lower revisions in force and respects the minimum", 
     taps.apply(1);
     const auto roll_back = [&](const std::string& typed) {
         const auto target = rollout::resolve_rollback(rollout::read_plan(taps.session), typed);
-        return rollout_error([&] { rollout::roll_back(taps.session, target, "anna"); });
+        return rollout_error([&] { rollout::roll_back(taps.session, target, "anna", true); });
     };
     CHECK(roll_back("head") == "nothing_to_roll_back");
     CHECK(roll_back("") == "no error");
@@ -286,6 +288,76 @@ TEST_CASE("A rollback from a restored backup pauses instead of downgrading", "[r
     CHECK(taps.overview().pause.value().by == "central");
     rollout::resume(taps.session, {}, "anna");
     CHECK(taps.order(1).value().downgrade);
+}
+
+TEST_CASE("A rollback goes on when a journal starts a new epoch", "[rollout]") {
+    RolloutFixture taps(1);
+    taps.start(rollout_files(1));
+    taps.apply(1);
+    rollout::roll_back(taps.session, "", "anna", true);
+    taps.session.run("UPDATE tapline.rollout SET resumed_at = now() - interval '1 day'");
+    taps.report(1, taps.order(1).value(), wire::AttemptState::waiting);
+    // The order is now stored under another epoch than the one in the hello.
+    taps.session.run("UPDATE tapline.journal_report SET epoch = epoch + 1");
+    CHECK(taps.order(1));
+    CHECK_FALSE(taps.overview().pause);
+}
+
+TEST_CASE("Only a corrected file restarts a stage that has failed", "[rollout]") {
+    RolloutFixture taps(2);
+    taps.start(rollout_files(1), {.devices = {"tap-1"}});
+    taps.fail(1);
+    CHECK(rollout_error([&] { taps.start(rollout_files(1)); }) == "rollout_paused");
+    CHECK(rollout_error([&] { taps.start(rollout_files(2)); }) == "rollout_paused");
+    taps.start(rollout_files(1, "cup"));
+    CHECK(taps.apply(1) == "rev1");
+}
+
+TEST_CASE("A rollback is extended only to a skipped device", "[rollout]") {
+    RolloutFixture taps(1);
+    taps.start(rollout_files(1));
+    rollout::roll_back(taps.session, "", "anna");
+    const auto extend = [&](const rollout::Stage& stage) {
+        return rollout_error([&] { rollout::extend(taps.session, stage, "anna"); });
+    };
+    CHECK(extend({true}) == "rolled_back");
+    CHECK(extend({.bars = {"harbour"}}) == "rolled_back");
+    CHECK(extend({.devices = {"tap-1"}}) == "rolled_back");
+    rollout::resume(taps.session, {"tap-1"}, "anna");
+    CHECK(extend({.devices = {"tap-1"}}) == "no error");
+}
+
+TEST_CASE("Each stage that drops or renames something needs a confirmation", "[rollout]") {
+    const revision::SourceFile file{"tidy_up.sql", R"sql(-- Revision ID: tidy
+-- Revises:
+-- tapline: upgrade
+alter table main.pours /* unused */ drop "a b";
+ALTER TABLE pours RENAME COLUMN c TO d;
+ALTER TABLE e RENAME TO f;
+DROP TABLE IF EXISTS main.g;
+DROP VIEW h;
+DROP INDEX i;
+ALTER TABLE pours ADD j DEFAULT 'DROP TABLE k';
+-- tapline: rebuild table=l drop=m
+CREATE TABLE l (n);
+-- tapline: downgrade
+ALTER TABLE pours DROP COLUMN j;
+)sql"};
+    const auto names = rollout::removed_names(revision::parse_user_revision(file).upgrade);
+    CHECK(joined(names) == "pours.\"a b\", pours.c, e, g, h, l.m");
+
+    RolloutFixture taps(2);
+    const rollout::Publication files{revision::load_user_revisions({file}), 1};
+    CHECK(rollout_error([&] { taps.start(files); }) == "taps_not_updated");
+    CHECK(rollout::read_plan(taps.session).chain.empty());
+    taps.start(files, {.devices = {"tap-1"}, .taps_updated = true});
+    taps.apply(1);
+    const auto extend = [&] { rollout::extend(taps.session, {true}, "anna"); };
+    CHECK(rollout_error(extend) == "taps_not_updated");
+    rollout::extend(taps.session, {.all_devices = true, .taps_updated = true}, "anna");
+    CHECK(rollout_error([&] { taps.start(files); }) == "no error");
+    CHECK_THROWS_WITH(rollout::roll_back(taps.session, "", "anna"), Catch::Contains("pours.j"));
+    CHECK_FALSE(taps.order(1));
 }
 
 TEST_CASE("Devices that can't take part are served, listed and given no order", "[rollout]") {
