@@ -76,7 +76,6 @@ class Values(BooksCase):
         self.stage.verb("revision", "--dir", files, "--lineage", "app", "-m", "glass", "--sql", "-",
                         stdin=re.search(r"```sql\n(.*?)```", manual, re.S)[1])
         self.central("upgrade", "--dir", files)
-        self.central("grants", "--gateway-role", self.stage.GATEWAY_ROLE)
         self.pour_glass("new", "'tulip'")
         self.drain()
         self.assertEqual(dict(self.rows("SELECT client_tx_id, glass FROM pours WHERE glass IS NOT NULL")),

@@ -84,7 +84,6 @@ class RolloutCampaign(unittest.TestCase):
         files.add("journal", "add_glass", *ADD_GLASS, "--requires-central", "store_glass")
         files.add("app", "stop_guessing", *CONTRACT, "--phase", "contract", "--requires-journal", "add_glass")
         self.stage.verb("upgrade", "store_glass", "--dir", files.path)
-        self.stage.verb("grants", "--gateway-role", Stage.GATEWAY_ROLE)
 
     def start_fleet(self, stack):
         kinds = collections.Counter(FLEET).elements()

@@ -12,6 +12,7 @@
 #include "central/cli/support/production_hints.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
+#include "central/db/access/grants.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/migration/migrate.hpp"
 #include "central/schema/migration/stamp.hpp"
@@ -47,6 +48,22 @@ void warn_of_outdated_roles(const Context& context) {
             "`tapline-central grants --{1}-role {0}`\n",
             role.text(0),
             role.text(1)
+        );
+    }
+}
+
+/// The revisions are already committed, so a failure here is only a warning.
+void update_settling_roles(const Context& context) {
+    try {
+        pg::Session session(context.connect_options());
+        for (const std::string& role : access::grant_rights_of_rules(session)) {
+            std::cerr << fmt::format("granted {} what the settling rules now need\n", role);
+        }
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "warning: pours may not settle until the database's owner repeats `tapline-central "
+            "grants --gateway-role ROLE`: {}\n",
+            error.what()
         );
     }
 }
@@ -107,6 +124,7 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     }
     const revision::RunReport report = migration::migrate(scope, set, request, run, std::cerr);
     print(context, report_json(report), report_text(set, report));
+    update_settling_roles(context);
     const auto needs_grants = [](const revision::StepDone& step) {
         return step.id == "t0014_periods" || step.id == "t0017_pour_values";
     };

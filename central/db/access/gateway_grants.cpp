@@ -1,5 +1,8 @@
+#include <algorithm>
+#include <chrono>
 #include <set>
 #include <span>
+#include <variant>
 
 #include <strings.h>
 
@@ -122,6 +125,20 @@ constexpr std::string_view granted_schemas_sql =
     " aclexplode(c.relacl) a WHERE a.grantee = $1::regrole";
 constexpr std::string_view kind_sql =
     "SELECT kind FROM tapline.granted_role WHERE role = $1 AND kind <> $2";
+constexpr std::string_view may_read_granted_roles_sql = R"sql(
+SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE n.nspname = 'tapline' AND c.relname = 'granted_role'
+AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')
+)sql";
+constexpr std::string_view settling_roles_sql = R"sql(
+SELECT quote_ident(r.rolname) FROM tapline.granted_role g JOIN pg_roles r ON r.rolname = g.role
+WHERE g.kind IN ($1, $2) ORDER BY 1
+)sql";
+// $1 quoted role, $2 table, $3 privilege, $4 quoted column or '' for the whole table
+constexpr std::string_view role_has_right_sql = R"sql(
+SELECT CASE $4::text WHEN '' THEN has_table_privilege($1::regrole::oid, $2::text, $3::text)
+    ELSE has_column_privilege($1::regrole::oid, $2::text, (parse_ident(nullif($4, '')))[1], $3::text) END
+)sql";
 
 /// "till.pours" -> "till"
 std::string schema_of(const std::string& table) {
@@ -316,7 +333,68 @@ GrantPlan plan_settling_grants(
     return plan;
 }
 
+std::vector<std::string> missing_rule_grants(
+    pg::Session& session, const bar::Rules& rules, const std::string& role
+) {
+    std::vector<std::string> statements;
+    for (const bar::Right& right : rules.rights) {
+        const bar::ParsedRight parsed = bar::parse_right(right);
+        const auto is_granted = [&](const std::string& column) {
+            return session.query(role_has_right_sql, role, right.table, parsed.privilege, column)[0]
+                .boolean(0);
+        };
+        if (!std::all_of(parsed.columns.begin(), parsed.columns.end(), is_granted)) {
+            statements.push_back(
+                fmt::format("GRANT USAGE ON SCHEMA {} TO {}", schema_of(right.table), role)
+            );
+            grant_on_their_table(session, role, right, statements);
+        }
+    }
+    return statements;
+}
+
 }  // namespace
+
+std::vector<std::string> grant_rights_of_rules(pg::Session& session) {
+    if (session.run(may_read_granted_roles_sql).empty()) {
+        return {};
+    }
+    const pg::Result roles = session.query(settling_roles_sql, gateway_kind, page_kind);
+    if (roles.empty()) {
+        return {};
+    }
+    const bar::Situation situation = bar::inspect_schema(session);
+    const auto fit = bar::usable(situation.rules, situation.schema);
+    if (!std::holds_alternative<const bar::Rules*>(fit)) {
+        return {};
+    }
+    const bar::Rules& rules = *std::get<const bar::Rules*>(fit);
+    pg::Transaction transaction(session);
+    session.set_local_timeouts(std::chrono::seconds(10), std::chrono::seconds(30));
+    std::vector<std::string> changed;
+    for (const pg::Row row : roles) {
+        const std::string role(row.text(0));
+        const auto statements = missing_rule_grants(session, rules, role);
+        if (statements.empty()) {
+            continue;
+        }
+        for (const std::string& statement : statements) {
+            session.query(statement);
+        }
+        // PostgreSQL only warns about a GRANT that has no effect.
+        if (!missing_rule_grants(session, rules, role).empty()) {
+            throw Error(
+                ErrorKind::refused,
+                "missing_grants",
+                fmt::format("this role can't grant {} what the settling rules need", role),
+                "as the database's owner, repeat `tapline-central grants` for that role"
+            );
+        }
+        changed.push_back(role);
+    }
+    transaction.commit();
+    return changed;
+}
 
 GrantPlan plan_gateway_grants(pg::Session& session, const std::string& role, bool revoke) {
     return plan_settling_grants(session, role, revoke, gateway_kind, GuestNames::hidden);

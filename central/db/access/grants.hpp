@@ -55,6 +55,11 @@ enum class GuestNames { unchanged, readable, hidden };
 /// and changes nothing when the role could still create tables, by membership in another one.
 void run_grants(pg::Session& session, const GrantPlan& plan, bool revoke = false);
 
+/// Gives the recorded gateway and page roles the privileges that the settling rules in use need and
+/// they lack. It revokes nothing, and returns the roles that got some. Throws Error{refused,
+/// "missing_grants"} if this session's role can't grant them.
+[[nodiscard]] std::vector<std::string> grant_rights_of_rules(pg::Session& session);
+
 /// Whether this session's role could change the schema: a superuser, or an owner.
 [[nodiscard]] bool may_change_schema(pg::Session& session);
 
