@@ -58,8 +58,10 @@ class ImportPours(unittest.TestCase):
 
     def refused(self, path, code, expect=5, *options):
         before = self.state()
-        self.assertEqual(self.bring(path, *options, expect=expect)["error"]["kind"], code)
+        error = self.bring(path, *options, expect=expect)["error"]
+        self.assertEqual(error["kind"], code)
         self.assertEqual(self.state(), before, code)
+        return error
 
     def all_is_there_once(self):
         self.stage.wait_quiet()
@@ -186,7 +188,7 @@ class ImportPours(unittest.TestCase):
         for _ in range(10):
             sql(copy, "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml)"
                       " VALUES (hex(randomblob(8)), '00', 1, 500)")
-        self.refused(self.export(copy, "fork.jsonl"), "fork")
+        self.assertIn("without --all", self.refused(self.export(copy, "fork.jsonl"), "fork")["hint"])
         sql(copy, "INSERT INTO pours (client_tx_id, card_uid, tap_id, volume_ml) VALUES ('longer', '00', 1, 500)")
         self.refused(self.export(copy, "longer.jsonl"), "fork")
         self.refused(self.export(copy, "behind.jsonl", "--from", "325"), "fork")
