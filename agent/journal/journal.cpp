@@ -27,6 +27,7 @@
 #include "agent/journal/pours/clock_tracker.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/pours/held_copies.hpp"
 #include "agent/journal/pours/oversized_rows.hpp"
 #include "agent/journal/pours/retention.hpp"
 #include "agent/journal/pours/rows.hpp"
@@ -262,7 +263,12 @@ class SqliteJournal final : public Journal {
 
     Marked mark_held(Seq through, std::int64_t limit) override {
         drop_notes_if_overwritten();
-        return backlog_.hold(cursor_.read().acked_through, through, limit);
+        if (const auto schema = schema_cookie(database_);
+            schema != schema_ && !is_altered(database_)) {
+            rows_.set_added(columns_to_send(database_, revisions_.back().second));
+            schema_ = schema;
+        }
+        return backlog_.hold(cursor_.read().acked_through, through, limit, !reserve_.needed());
     }
 
     Marked heal_settled() override {
@@ -655,6 +661,7 @@ void SqliteJournal::record_ack(const AckRecord& ack) {
     }
     if (ack.acked_through > identity.acked_through) {
         rows_.confirm(identity.acked_through, ack.acked_through);
+        delete_held_copies(database_, ack.acked_through);
         cursor_.advance(identity.epoch, ack.first_seq, {ack.acked_through, ack.hash});
     }
     std::int64_t released_through = 0;

@@ -42,9 +42,9 @@ class TapMigrations(unittest.TestCase):
         with contextlib.closing(sqlite3.connect(self.journal)) as connection:
             connection.executescript(text)
 
-    def pour(self, card=None):
-        sql(self.journal, f"INSERT INTO pours ({COLUMNS}) VALUES (?, ?, 1, 10, 400)",
-            (str(uuid.uuid4()), card or self.card))
+    def pour(self, card=None, volume_ml=400):
+        sql(self.journal, f"INSERT INTO pours ({COLUMNS}) VALUES (?, ?, 1, 10, ?)",
+            (str(uuid.uuid4()), card or self.card, volume_ml))
 
     def expect(self, charged, quarantined=()):
         wait_until(lambda: self.stage.unmarked() == 0, 30, "all pours to be acknowledged")
@@ -75,7 +75,7 @@ class TapMigrations(unittest.TestCase):
             self.pour()
             self.expect(4 + 2 * start)
 
-    def test_a_rebuild_that_leaves_out_held_pours_is_reported(self):
+    def test_held_pours_that_a_rebuild_leaves_out_are_restored(self):
         agent = self.stage.add_agent(self.journal).start()
         self.pour()
         self.expect(1)
@@ -85,12 +85,15 @@ class TapMigrations(unittest.TestCase):
             wait_until(lambda: not sql(self.journal, "SELECT 1 FROM pours WHERE status = 'new'"), 30, "held pours")
             agent.sigkill()
             self.script(COPY.format(COLUMNS + ", status").replace("FROM pours", f"FROM pours {rows}") + RENAME)
-            self.pour()
+            self.pour(volume_ml=100 + repairs)
             agent.start()
             status = ["status", "--journal", self.journal, "--status-file", agent.status_file]
             wait_until(lambda: f"({repairs} repair" in run_command("tapline-agent", status).stdout, 30, "a repair", 0.2)
-            self.assertEqual(re.findall(r"(\d+) unsent pours? may be LOST", run_command("tapline-agent", status).stdout),
+            self.assertEqual(re.findall(r"(\d+) unsent pours? left out", run_command("tapline-agent", status).stdout),
                              ["3"] if rows else [])
+        self.stage.central.start()
+        self.expect(5)
+        self.assertEqual(sql(self.journal, "SELECT count(*) FROM _tapline_held"), [(0,)])
 
     def test_resent_pours_keep_their_outcome_whatever_it_was(self):
         agent = self.stage.add_agent(self.journal).start()

@@ -9,6 +9,7 @@
 
 #include "agent/journal/check.hpp"
 #include "agent/journal/journal.hpp"
+#include "agent/journal/pours/held_copies.hpp"
 #include "agent/journal/revisions/migrate.hpp"
 #include "agent/journal/revisions/revision_log.hpp"
 #include "agent/journal/schema/drift_log.hpp"
@@ -132,6 +133,63 @@ TEST_CASE_METHOD(MigratingTap, "Take-back finds the unsent pours of a renumbered
     CHECK(wants_epoch());
     CHECK(one("SELECT count(*) FROM tapline_clock") == "0");
     CHECK(one("SELECT count(*) FROM pours WHERE status = 'new'") == "1");
+}
+
+TEST_CASE_METHOD(MigratingTap, "Take-back restores the held pours that a rebuild left out") {
+    const std::string rows = GENERATE("WHERE status = 'new'", "WHERE status <> 'held'");
+    run("ALTER TABLE pours ADD glass; UPDATE pours SET glass = x'00ff' WHERE seq = 21");
+    const auto values =
+        "SELECT hex(glass) || quote(recorded_at) || price_cents FROM pours WHERE client_tx_id = '" +
+        id_of(21) + "'";
+    const auto before = one(values);
+    REQUIRE(journal::Journal::open(file)->mark_held(30, 100).rows == 10);
+    for (const int number : {31, 32}) {
+        rebuild(", glass)", rows);
+        run(fmt::format(
+            "INSERT INTO pours (client_tx_id, card_uid, volume_ml) VALUES ('{}', 'c', {})",
+            id_of(number),
+            number
+        ));
+        REQUIRE(repair() == "repaired");
+        CHECK(std::ranges::is_permutation(unsent(), ids_from(21, number)));
+        CHECK(one(values) == before);
+    }
+    CHECK(one("SELECT count(*) FROM sqlite_schema WHERE name = 'tapline_salvage'") == "0");
+    CHECK_THAT(
+        journal::check(file).repaired_drift,
+        Catch::Contains("11 unsent pours left out") && !Catch::Contains("LOST")
+    );
+}
+
+TEST_CASE_METHOD(MigratingTap, "Take-back doubts a restored pour that may have got another id") {
+    journal::Journal::open(file)->mark_held(30, 100);
+    rebuild(")");
+    run("UPDATE pours SET client_tx_id = 'respelled' WHERE rowid = 21");
+    REQUIRE(repair() == "repaired");
+    CHECK(unsent().back() == id_of(21));
+    CHECK_THAT(
+        one("SELECT evidence FROM tapline_salvage WHERE seq = 31"), Catch::Contains("respelled")
+    );
+}
+
+TEST_CASE_METHOD(MigratingTap, "Take-back's copies of held pours are limited in number and size") {
+    const auto opened = journal::Journal::open(file);
+    run(fmt::format(
+        "ALTER TABLE pours ADD photo; UPDATE pours SET photo = zeroblob({})",
+        journal::max_held_copy_bytes
+    ));
+    opened->mark_held(30, 100);
+    CHECK(one("SELECT count(*) FROM _tapline_held WHERE pour NOT LIKE '%photo%'") == "10");
+    run(fmt::format(
+        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT {}) INSERT INTO pours (status) "
+        "SELECT 'held' FROM n",
+        journal::max_held_copies - 2
+    ));
+    pour(31);
+    for (int look = 0; look < 3; ++look) {
+        opened->mark_held(INT64_MAX, 100);
+    }
+    CHECK(one("SELECT min(seq) || ' ' || count(*) FROM _tapline_held") == "30 2");
 }
 
 TEST_CASE_METHOD(MigratingTap, "Take-back notices new numbers in a table of the usual shape") {

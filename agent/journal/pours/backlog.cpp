@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
+#include "agent/journal/pours/held_copies.hpp"
 #include "agent/journal/pours/identity.hpp"
 #include "common/error.hpp"
 
@@ -54,7 +55,7 @@ std::int64_t Backlog::depth(Seq acked, Seq max_seq) {
     return counted_ + std::max<Seq>(max_seq - counted_through_, 0);
 }
 
-Marked Backlog::hold(Seq acked, Seq through, std::int64_t limit) {
+Marked Backlog::hold(Seq acked, Seq through, std::int64_t limit, bool with_copies) {
     const Seq last = std::min(through, rows_.max_seq());
     if (held_through_ <= acked || last < held_through_) {
         held_through_ = std::max(acked, last - rows_per_look);
@@ -71,6 +72,9 @@ Marked Backlog::hold(Seq acked, Seq through, std::int64_t limit) {
             Transaction transaction(database_, Manners::readers_first);
             for (const auto seq : found) {
                 marked.rows += rows_.hold(seq);
+            }
+            if (with_copies) {
+                save_held_copies(database_, rows_, found);
             }
             clock_.commit_with_notes(transaction);
         }

@@ -35,7 +35,7 @@ class Backlog {
     [[nodiscard]] std::int64_t depth(Seq acked, Seq max_seq);
 
     /// Journal::mark_held. The newest rows first: the tap waits for its last one.
-    Marked hold(Seq acked, Seq through, std::int64_t limit);
+    Marked hold(Seq acked, Seq through, std::int64_t limit, bool with_copies);
 
     /// Journal::heal_settled; acked as it was when the file was opened, newest rows first.
     Marked heal(Seq acked);

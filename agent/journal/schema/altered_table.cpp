@@ -12,6 +12,7 @@
 #include "agent/journal/schema/extras.hpp"
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/ledger.hpp"
+#include "agent/journal/schema/omitted_pours.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/row_hash.hpp"
 
@@ -114,7 +115,8 @@ bool is_altered(Database& database) {
     }
     return !has_guards(database) &&
            (!reproduces_last_batch(database, 0) || !find_stray_pours(database).empty() ||
-            !lost_revision_columns(database).empty() || count_lost_pours(database, false) > 0);
+            !lost_revision_columns(database).empty() || count_lost_pours(database, false) > 0 ||
+            count_omitted_pours(database) > 0);
 }
 
 std::vector<StrayPours> find_stray_pours(Database& database) {

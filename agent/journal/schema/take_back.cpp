@@ -16,6 +16,7 @@
 #include "agent/journal/file/wal_mode.hpp"
 #include "agent/journal/pours/cursor.hpp"
 #include "agent/journal/pours/evidence_tables.hpp"
+#include "agent/journal/pours/held_copies.hpp"
 #include "agent/journal/pours/rows.hpp"
 #include "agent/journal/pours/salvage_notes.hpp"
 #include "agent/journal/schema/added_columns.hpp"
@@ -23,6 +24,7 @@
 #include "agent/journal/schema/damage_check.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/flipped.hpp"
+#include "agent/journal/schema/omitted_pours.hpp"
 #include "agent/journal/schema/restored_table.hpp"
 #include "agent/journal/schema/step_tables.hpp"
 #include "common/counted.hpp"
@@ -75,6 +77,8 @@ SELECT n.seq, json_object('why', 'an earlier row has the same id',
                           'id_found', CAST(o.client_tx_id AS TEXT))
 FROM tapline_step_pours AS n CROSS JOIN pours AS o ON o.rowid = n.seq - ?1
 WHERE n.client_tx_id IS NULL AND o.client_tx_id IS NOT NULL)sql";
+constexpr std::string_view sql_next_held =
+    "SELECT seq FROM pours WHERE seq > ?1 AND status = 'held' ORDER BY seq LIMIT ?2";
 constexpr std::string_view sql_empty_altered = R"sql(
 DELETE FROM tapline_step_gone WHERE rowid IN (SELECT rowid FROM tapline_step_gone LIMIT ?1))sql";
 
@@ -192,8 +196,12 @@ class TableRepair {
 
     /// It must run before write() marks later pours `held`, which would hide the loss.
     void report_lost_pours() {
-        const auto lost = count_lost_pours(database_, options_.mark_held);
-        if (lost == 0) {
+        omitted_ = count_omitted_pours(database_);
+        if (omitted_ > 0) {
+            changes_.push_back(counted(omitted_, "unsent pour") + " left out and restored");
+        }
+        const auto lost = count_lost_pours(database_, options_.mark_held) - omitted_;
+        if (lost <= 0) {
             return;
         }
         changes_.push_back(counted(lost, "unsent pour") + " may be LOST");
@@ -307,7 +315,7 @@ class TableRepair {
         drop_capture(database_);
         database_.prepare(sql_occupy_cursor).bind(1, test_id_prefix).bind(2, test_card_uid).run();
         bool wants_epoch = !numbering_.same_hashes;
-        if (!numbering_.same_seqs) {
+        if (!numbering_.same_seqs || omitted_ > 0) {
             wants_epoch = wants_epoch || salvage_epoch_due(database_);
             forget_numbers();
         }
@@ -350,6 +358,28 @@ class TableRepair {
         }
     }
 
+    /// The copies are made anew afterwards, because the pours may have other numbers now.
+    void restore_held_pours() {
+        const Seq last_kept = database_.integer("SELECT max(seq) FROM pours");
+        pace_.run([&](std::int64_t rows) {
+            bool more = false;
+            write([&] { more = restore_omitted_pours(database_, last_kept, rows); });
+            return more;
+        });
+        Rows restored(database_);
+        restored.set_added(columns_to_send(database_, revision_));
+        Seq after = restored.max_seq() - max_held_copies;
+        pace_.run([&](std::int64_t rows) {
+            std::vector<Seq> held;
+            write([&] {
+                held = all_integers(database_.prepare(sql_next_held).bind(1, after).bind(2, rows));
+                save_held_copies(database_, restored, held);
+            });
+            after = held.empty() ? after : held.back();
+            return std::ssize(held) == rows;
+        });
+    }
+
     void clean_up() {
         if (!has_step_leftovers(database_)) {
             return;
@@ -361,6 +391,11 @@ class TableRepair {
                 return deleted == rows;
             });
         }
+        const auto state = step_state(database_).value_or(StepState{});
+        if (state.job == take_back_job && state.swapped && has_guards(database_) &&
+            differences_of_pours(database_, revision_, Beside::any_name).empty()) {
+            restore_held_pours();
+        }
         discard_steps(database_, options_.steps);
         schema_ = schema_cookie(database_);
     }
@@ -371,6 +406,7 @@ class TableRepair {
     std::int64_t schema_;  ///< the schema cookie after our own last change
     Pace pace_;
     Numbering numbering_;
+    std::int64_t omitted_ = 0;
     std::vector<std::string> changes_;
 };
 
