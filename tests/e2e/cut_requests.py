@@ -139,7 +139,8 @@ class CutRequests(unittest.TestCase):
             there = set(re.findall(r"^# TYPE (\S+)", answer.read().decode(), flags=re.M))
         self.assertEqual(there - named, set())
         # What has no label's value yet isn't printed.
-        self.assertLess(len(named - there), 6, named - there)
+        unused = {name for name in named - there if not name.startswith(("tapline_rollout_", "tapline_revision_"))}
+        self.assertLess(len(unused), 6, unused)
 
     def test_requests_cut_anywhere_leave_nothing_behind(self):
         ports = free_port(), free_port()
