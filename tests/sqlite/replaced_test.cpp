@@ -99,6 +99,21 @@ TEST_CASE("pours of a journal that was written over aren't taken for those of be
     CHECK(again->next_batch(30, bar.settled.hash, {})->rows.size() == 12);
 }
 
+TEST_CASE("A deleted journal takes acks, so that its last pours can be sent") {
+    Bar bar;
+    pour_into(bar.file, 1001, 1005);
+    const auto batch = bar.opened->next_batch(30, bar.settled.hash, {}).value();
+    for (const char* suffix : {"", "-wal", "-shm"}) {
+        fs::remove(bar.file.string() + suffix);
+    }
+    fs::rename(bar.copy, bar.file);
+    bar.opened->record_ack(ack_whole(batch));
+    CHECK(bar.opened->identity().acked_through == 35);
+    CHECK(bar.opened->swapped());
+    bar.opened.reset();
+    CHECK(Journal::open(bar.file)->identity().acked_through == 30);
+}
+
 TEST_CASE("nothing is written beside a -shm that was removed") {
     Bar bar;
     fs::remove(bar.file.string() + "-shm");

@@ -507,7 +507,8 @@ FileSplit Database::split() {
 void Database::check_wal_index() {
     const FileSplit found = split();
     const auto& shm = connection_->opened.shm;
-    if (shm && key_of(file().string() + "-shm") != shm && !other_user_of(*shm)) {
+    if (shm && key_of(file().string() + "-shm") != shm && !other_user_of(*shm) &&
+        !is_deleted(connection_->opened)) {
         throw replaced_error(
             file(), "its -shm was removed, so this connection can't see commits of other processes"
         );

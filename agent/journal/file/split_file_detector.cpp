@@ -90,6 +90,15 @@ FileSplit detect_split(const std::filesystem::path& journal, const JournalKeys& 
     return new_shm && now.main == ours.main ? FileSplit::blocks_checkpoints : FileSplit::none;
 }
 
+bool is_deleted(const JournalKeys& ours) {
+    const auto has_no_name = [](const std::optional<FileKey>& key) {
+        struct stat status {};
+
+        return key && ::fstat(own_descriptor(*key), &status) == 0 && status.st_nlink == 0;
+    };
+    return has_no_name(ours.main) && has_no_name(ours.wal);
+}
+
 void withdraw_shm(const std::filesystem::path& journal) {
     const std::string shm = journal.string() + "-shm";
     const std::string empty = journal.string() + ".tapline-shm";

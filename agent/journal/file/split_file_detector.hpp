@@ -46,4 +46,7 @@ void invalidate_shm(const std::filesystem::path& journal);
 /// storage_busy for blocks_checkpoints and blocks_writes, storage/"replaced" for blocks_reads.
 [[nodiscard]] Error split_error(const std::filesystem::path& journal, FileSplit split);
 
+/// Whether the journal and its -wal have lost their last names, so that nobody else can open them.
+[[nodiscard]] bool is_deleted(const JournalKeys& ours);
+
 }  // namespace tapline::journal
