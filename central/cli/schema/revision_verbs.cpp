@@ -12,6 +12,7 @@
 #include "central/cli/support/production_hints.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/access/environment.hpp"
+#include "central/db/access/grants.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/migration/migrate.hpp"
 #include "central/schema/migration/stamp.hpp"
@@ -32,7 +33,8 @@ using revision::LineageSet;
 constexpr std::string_view outdated_roles_sql = R"sql(
 SELECT r.rolname, CASE WHEN has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT') THEN 'gateway' ELSE 'page' END
 FROM pg_roles r
-WHERE r.rolname !~ '^pg_' AND NOT has_table_privilege(r.oid, to_regclass('tapline.correction'), 'SELECT')
+WHERE r.rolname !~ '^pg_'
+AND NOT has_table_privilege(r.oid, coalesce(to_regclass('tapline.rollout'), to_regclass('tapline.correction')), 'SELECT')
 AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
     OR has_any_column_privilege(r.oid, to_regclass('tapline.page_event'), 'INSERT'))
 ORDER BY 1
@@ -46,6 +48,22 @@ void warn_of_outdated_roles(const Context& context) {
             "`tapline-central grants --{1}-role {0}`\n",
             role.text(0),
             role.text(1)
+        );
+    }
+}
+
+/// The revisions are already committed, so a failure here is only a warning.
+void update_settling_roles(const Context& context) {
+    try {
+        pg::Session session(context.connect_options());
+        for (const std::string& role : access::grant_rights_of_rules(session)) {
+            std::cerr << fmt::format("granted {} what the settling rules now need\n", role);
+        }
+    } catch (const Error& error) {
+        std::cerr << fmt::format(
+            "warning: pours may not settle until the database's owner repeats `tapline-central "
+            "grants --gateway-role ROLE`: {}\n",
+            error.what()
         );
     }
 }
@@ -106,10 +124,11 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     }
     const revision::RunReport report = migration::migrate(scope, set, request, run, std::cerr);
     print(context, report_json(report), report_text(set, report));
-    if (direction == Direction::upgrade &&
-        std::ranges::count(
-            report.steps, std::string_view("t0014_periods"), &revision::StepDone::id
-        ) > 0) {
+    update_settling_roles(context);
+    const auto needs_grants = [](const revision::StepDone& step) {
+        return step.id == "t0014_periods" || step.id == "t0017_pour_values";
+    };
+    if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(context);
     }
 }

@@ -188,6 +188,18 @@ TEST_CASE("Syncer: 503 waits at least as long as Retry-After says") {
     CHECK(bar.central.hellos.size() == 1);
 }
 
+TEST_CASE("Syncer: hellos go on while batches get 503") {
+    Bar bar;
+    bar.central.directives.heartbeat_s = 5;
+    bar.central.refusal = problem(503, "unknown_schema", "retry");
+    bar.central.faults.assign(1'000, Fault::refuse);
+    bar.start();
+    bar.pour();
+    bar.run(2min, 1s);
+    CHECK(bar.central.batches.empty());
+    CHECK(bar.central.hellos.size() > 2);
+}
+
 TEST_CASE("Syncer: 413 halves the batch until it fits") {
     Bar bar;
     bar.central.largest_batch = 60;
@@ -442,7 +454,7 @@ TEST_CASE("Syncer: a backlog that takes minutes doesn't keep it from saying hell
     CHECK(bar.central.hellos.size() >= 4);
 }
 
-TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its three loops sleep") {
+TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its four loops sleep") {
     Bar bar;
     bar.central.directives.heartbeat_s = 60;
     bar.start();
@@ -450,7 +462,7 @@ TEST_CASE("Syncer: while idle it says hello once a heartbeat and only its three 
     const auto hellos = bar.central.hellos.size();
     bar.run(10min, 1s);
     CHECK(bar.central.hellos.size() == hellos + 10);
-    CHECK(bar.clock.sleepers() == 3);
+    CHECK(bar.clock.sleepers() == 4);
 }
 
 TEST_CASE("Syncer: the boot and each step of the clock are noted at once") {
