@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <map>
 #include <string>
 
 namespace tapline::pg {
@@ -19,6 +20,8 @@ struct ConnectOptions {
     std::string role{};
     /// Lifts the time limits of the server, database and role, for work that may take hours.
     bool unlimited = false;
+    /// Custom settings, such as app.vat, that each session begins with.
+    std::map<std::string, std::string> variables{};
 };
 
 /// Narrows several hosts to the current primary, by connecting. PostgreSQL's own programs need

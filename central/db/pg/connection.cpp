@@ -4,8 +4,13 @@
 #include <chrono>
 #include <cstdlib>
 
+#include <boost/algorithm/string/replace.hpp>
+#include <fmt/format.h>
+
+#include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::pg {
@@ -13,10 +18,9 @@ namespace tapline::pg {
 namespace {
 
 constexpr std::string_view session_defaults_sql =
-    "SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; SET bytea_output = 'hex'; "
-    "SET standard_conforming_strings = on; SET default_transaction_isolation = 'read committed'; "
+    "SET default_transaction_isolation = 'read committed'; "
     // By a warning alone PostgreSQL tells that a COMMIT didn't wait for its standby.
-    "SET client_min_messages = 'notice'; SELECT pg_backend_pid()";
+    "SET client_min_messages = 'notice'";
 
 /// Lifts the session's time limits. The server's version tells which limits it has, because asking
 /// pg_settings is slow.
@@ -107,10 +111,23 @@ Connection::Connection(const ConnectOptions& options)
       client_(pqxx::connection::seize_raw_connection(handle_.get())) {}
 
 void Connection::apply_session_defaults() {
-    backend_pid_ = run(session_defaults_sql).one_field().as<int>();
-    if (options_.unlimited) {
-        run(unlimited_sql(client_.server_version()));
+    defaults_sql_ = fmt::format(
+        "{}{}; {}",
+        options_.unlimited ? unlimited_sql(client_.server_version()) : "",
+        for_session(fixed_settings_sql),
+        session_defaults_sql
+    );
+    std::map<std::string, std::string> values = options_.variables;
+    // A pooler passes these two on with SET, so they wouldn't survive a RESET ALL.
+    for (const char* name : {"application_name", "client_encoding"}) {
+        values[name] = handle_.parameter(name);
     }
+    for (const auto& [name, value] : values) {
+        // An E string means the same whatever standard_conforming_strings is.
+        const std::string text = boost::replace_all_copy(quote_sql(value, '\''), "\\", "\\\\");
+        defaults_sql_ += fmt::format("; SET {} = E{}", quote_sql(name, '"'), text);
+    }
+    backend_pid_ = run(defaults_sql_ + "; SELECT pg_backend_pid()").one_field().as<int>();
 }
 
 pqxx::result Connection::run(std::string_view sql) {

@@ -21,6 +21,12 @@ class Connection {
     /// Applies the settings that Session promises, and reads backend_pid().
     void apply_session_defaults();
 
+    [[nodiscard]] const std::string& defaults_sql() const noexcept { return defaults_sql_; }
+
+    [[nodiscard]] const ConnectOptions& options() const noexcept { return options_; }
+
+    void on_notice(NoticeHandler handler) noexcept { handle_.on_notice(std::move(handler)); }
+
     /// Runs a call into libpqxx and turns its failure into an Error.
     template <typename Call>
     void checked(const Call& call) {
@@ -79,6 +85,7 @@ class Connection {
     std::vector<pqxx::dbtransaction*> scopes_{&autocommit_};
     /// The SQL of each prepared statement, by name.
     std::map<std::string, std::string_view, std::less<>> prepared_;
+    std::string defaults_sql_;
     int backend_pid_ = 0;
 };
 

@@ -59,13 +59,6 @@ int on_event(PGEventId event, void* details, void* outcome) noexcept {
     return 1;
 }
 
-void on_notice(void* outcome, const PGresult* notice) noexcept {
-    // See PostgreSQL's syncrep.c. The SQLSTATE, 01000, is that of every warning.
-    if (error_field(notice, PG_DIAG_SOURCE_FUNCTION) == "SyncRepWaitForLSN") {
-        static_cast<Outcome*>(outcome)->standby_wait_canceled = true;
-    }
-}
-
 }  // namespace
 
 std::optional<Settings> parse_url(const std::string& url) {
@@ -91,6 +84,17 @@ bool ping(const Settings& settings) {
     return call_with(settings, PQpingParams) == PQPING_OK;
 }
 
+std::string unescape_bytea(const std::string& text) {
+    std::size_t size = 0;
+    const std::unique_ptr<unsigned char, decltype(&PQfreemem)> bytes(
+        PQunescapeBytea(reinterpret_cast<const unsigned char*>(text.c_str()), &size), PQfreemem
+    );
+    if (!bytes) {
+        throw std::bad_alloc();
+    }
+    return {bytes.get(), bytes.get() + size};
+}
+
 Handle::Handle(const Settings& settings) : cancel_(nullptr, PQfreeCancel) {
     std::unique_ptr<PGconn, decltype(&PQfinish)> opened(
         call_with(settings, PQconnectdbParams), PQfinish
@@ -101,9 +105,30 @@ Handle::Handle(const Settings& settings) : cancel_(nullptr, PQfreeCancel) {
     if (PQstatus(opened.get()) != CONNECTION_OK) {
         throw connect_error(PQerrorMessage(opened.get()));
     }
-    PQsetNoticeReceiver(opened.get(), on_notice, &outcome_);
+    PQsetNoticeReceiver(opened.get(), receive_notice, this);
     cancel_.reset(PQgetCancel(opened.get()));
     connection_ = opened.release();
+}
+
+void Handle::receive_notice(void* handle, const PGresult* notice) noexcept {
+    Handle& self = *static_cast<Handle*>(handle);
+    // See PostgreSQL's syncrep.c. The SQLSTATE, 01000, is that of every warning.
+    if (error_field(notice, PG_DIAG_SOURCE_FUNCTION) == "SyncRepWaitForLSN") {
+        self.outcome_.standby_wait_canceled = true;
+    }
+    if (self.notice_handler_) {
+        self.notice_handler_({
+            .severity = error_field(notice, PG_DIAG_SEVERITY_NONLOCALIZED),
+            .message = error_field(notice, PG_DIAG_MESSAGE_PRIMARY),
+            .detail = error_field(notice, PG_DIAG_MESSAGE_DETAIL),
+            .hint = error_field(notice, PG_DIAG_MESSAGE_HINT),
+        });
+    }
+}
+
+std::string Handle::parameter(const char* name) const {
+    const char* value = PQparameterStatus(connection_, name);
+    return value == nullptr ? "" : value;
 }
 
 Diagnostics Handle::last_error() const {

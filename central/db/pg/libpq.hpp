@@ -5,6 +5,7 @@
 //   context, and some lack the SQLSTATE. Our error codes depend on all three.
 // - Tell whether the server is in a transaction or a COPY, which a user's script may have begun.
 // - Watch a COMMIT while it runs, so that its wait for a standby can be limited.
+// - Read a bytea in the escape format, or a setting without a query.
 // - Cancel from another thread. Its cancel_query() reads the connection, which may be closing.
 //
 // Private to central/db/pg.
@@ -20,9 +21,11 @@
 #include <vector>
 
 #include "central/db/pg/errors.hpp"
+#include "central/db/pg/notice.hpp"
 
 struct pg_conn;
 struct pg_cancel;
+struct pg_result;
 
 namespace tapline::pg::libpq {
 
@@ -34,6 +37,7 @@ using Settings = std::vector<std::pair<std::string, std::string>>;
 [[nodiscard]] std::optional<Settings> parse_url(const std::string& url);
 [[nodiscard]] bool is_keyword(std::string_view name);
 [[nodiscard]] bool ping(const Settings& settings);
+[[nodiscard]] std::string unescape_bytea(const std::string& text);
 
 /// What the server has answered to the latest statement.
 struct Outcome {
@@ -63,6 +67,11 @@ class Handle {
 
     void clear_outcome() noexcept { outcome_ = {}; }
 
+    void on_notice(NoticeHandler handler) noexcept { notice_handler_ = std::move(handler); }
+
+    /// Returns a setting that the server reports by itself, or "".
+    [[nodiscard]] std::string parameter(const char* name) const;
+
     /// The server's error, or libpq's if the server sent none.
     [[nodiscard]] Diagnostics last_error() const;
     [[nodiscard]] bool in_transaction() const noexcept;
@@ -74,9 +83,12 @@ class Handle {
     void cancel() const noexcept;
 
   private:
+    static void receive_notice(void* handle, const pg_result* notice) noexcept;
+
     pg_conn* connection_ = nullptr;
     std::unique_ptr<pg_cancel, void (*)(pg_cancel*)> cancel_;
     Outcome outcome_;
+    NoticeHandler notice_handler_;
 };
 
 }  // namespace tapline::pg::libpq

@@ -5,6 +5,7 @@
 #include <pqxx/result>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/pg/libpq.hpp"
 #include "central/db/pg/session.hpp"
 #include "common/error.hpp"
 
@@ -105,15 +106,11 @@ std::string Row::bytes(int column) const {
     if (value.empty()) {
         return {};
     }
-    if (!value.starts_with("\\x")) {
+    constexpr pqxx::oid bytea_oid = 17;
+    if (result_->data_->column_type(column) != bytea_oid) {
         decoding::throw_wrong_type(*this, column, "a bytea");
     }
-    try {
-        const auto decoded = pqxx::from_string<pqxx::bytes>(value);
-        return {static_cast<const char*>(static_cast<const void*>(decoded.data())), decoded.size()};
-    } catch (const pqxx::failure&) {
-        decoding::throw_wrong_type(*this, column, "a bytea");
-    }
+    return libpq::unescape_bytea(std::string(value));
 }
 
 }  // namespace tapline::pg

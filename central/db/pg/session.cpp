@@ -67,6 +67,20 @@ void Session::set_local_timeouts(
     ));
 }
 
+std::string Session::reset_sql() const {
+    // RESET ALL leaves the role as it is.
+    return "RESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL; " + connection_->defaults_sql();
+}
+
+std::string Session::variable(const std::string& name) const {
+    const auto& variables = connection_->options().variables;
+    return variables.contains(name) ? variables.at(name) : "";
+}
+
+void Session::on_notice(NoticeHandler handler) noexcept {
+    connection_->on_notice(std::move(handler));
+}
+
 void Session::cancel() noexcept {
     connection_->handle().cancel();
 }

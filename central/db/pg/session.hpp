@@ -46,6 +46,7 @@
 
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/connect_options.hpp"
+#include "central/db/pg/notice.hpp"
 
 namespace pqxx {
 class result;
@@ -187,7 +188,7 @@ class Params {
 class Session {
   public:
     /// Connects. TimeZone is UTC, client_encoding UTF8, DateStyle ISO, bytea_output hex, and
-    /// search_path as the database has it; nothing else is set on the session.
+    /// search_path as the database has it. See settings.hpp for running the user's SQL.
     explicit Session(const ConnectOptions& options);
     ~Session();
     Session(Session&& other) noexcept;
@@ -218,6 +219,17 @@ class Session {
     /// Limits for the current transaction (SET LOCAL); 0 switches a limit off. A statement that
     /// waits or runs longer fails with code "lock_timeout" or "canceled".
     void set_local_timeouts(std::chrono::milliseconds lock, std::chrono::milliseconds statement);
+
+    /// Undoes every SET, SET LOCAL, RESET and change of role since the session was opened.
+    void reset_settings() { run(reset_sql()); }
+
+    /// What reset_settings() runs, to be sent with other statements.
+    [[nodiscard]] std::string reset_sql() const;
+    /// Returns one of ConnectOptions::variables, or "".
+    [[nodiscard]] std::string variable(const std::string& name) const;
+
+    /// Without a handler, notices are dropped.
+    void on_notice(NoticeHandler handler) noexcept;
 
     /// Asks the server to stop the statement that runs now; it then fails with code "canceled" in
     /// its own thread. The one member that another thread may call. Best effort, never throws.

@@ -65,9 +65,23 @@ TEST_CASE("Session.WhatADatabaseSetsForItselfIsNoMatterOfAPersonsWork") {
     CHECK(session.run("SELECT current_user")[0].text(0) == options.role);
     session.run("RESET ROLE");
     CHECK(session.run("SELECT current_user")[0].text(0) == options.role);
+    session.run("SET ROLE NONE; SET TimeZone = 'Asia/Tokyo'; RESET statement_timeout");
+    session.reset_settings();
+    CHECK(session.run("SELECT current_user")[0].text(0) == options.role);
+    CHECK(session.run("SHOW TimeZone")[0].text(0) == "UTC");
+    CHECK(session.run("SHOW statement_timeout")[0].text(0) == "0");
     pg::Session admin = database.connect();
     session = pg::Session({database.url()});
     admin.run(fmt::format("DROP ROLE \"{}\"", options.role));
+}
+
+TEST_CASE("Session reads bytea in the escape format") {
+    TestDatabase database(TestDatabase::Schema::empty);
+    pg::Session session = database.connect();
+    const pg::Result rows =
+        session.run("SET bytea_output = 'escape'; SELECT decode('5c7800ff', 'hex'), 'a'");
+    CHECK(rows[0].bytes(0) == std::string("\\x\0\xff", 4));
+    CHECK(session_error_of([&] { return rows[0].bytes(1); }).code() == "result_type");
 }
 
 TEST_CASE("Session.CommitKeepsAndUnwindingRollsBack") {
