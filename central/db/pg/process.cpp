@@ -3,7 +3,6 @@
 #include <cerrno>
 #include <charconv>
 #include <csignal>
-#include <cstdlib>
 #include <cstring>
 #include <functional>
 
@@ -14,8 +13,8 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/programs.hpp"
 #include "common/error.hpp"
-#include "common/strings.hpp"
 #include "common/system/child.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
@@ -27,7 +26,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* account_name = "postgres";
-constexpr const char* debian_server_root = "/usr/lib/postgresql";
 
 /// Only calls that are safe between fork and exec in a program with threads.
 bool become(const Account& account) noexcept {
@@ -57,36 +55,6 @@ int major_of(const fs::path& directory) noexcept {
     int major = -1;
     const auto parsed = std::from_chars(name.data(), name.data() + name.size(), major);
     return parsed.ec == std::errc{} ? major : -1;
-}
-
-bool has_programs(const fs::path& directory) {
-    return access((directory / "initdb").c_str(), X_OK) == 0 &&
-           access((directory / "postgres").c_str(), X_OK) == 0;
-}
-
-fs::path newest_installed() {
-    std::error_code ignored;
-    fs::path best;
-    int best_major = -1;
-    for (const fs::directory_entry& entry : fs::directory_iterator(debian_server_root, ignored)) {
-        const int major = major_of(entry.path());
-        if (major > best_major && has_programs(entry.path() / "bin")) {
-            best_major = major;
-            best = entry.path() / "bin";
-        }
-    }
-    return best;
-}
-
-fs::path on_path() {
-    const char* path = std::getenv("PATH");
-    for (const std::string& entry : split_at(path == nullptr ? "" : path, ':')) {
-        fs::path directory(entry);
-        if (directory.is_absolute() && has_programs(directory)) {
-            return directory;
-        }
-    }
-    return {};
 }
 
 }  // namespace
@@ -119,28 +87,23 @@ Account postgres_account() {
 }
 
 fs::path postgres_programs(const std::string& major) {
-    if (!major.empty()) {
-        fs::path wanted = fs::path(debian_server_root) / major / "bin";
-        if (has_programs(wanted)) {
-            return wanted;
-        }
-    }
-    fs::path found = major.empty() ? newest_installed() : fs::path();
-    if (found.empty()) {
-        found = on_path();
-    }
-    if (found.empty()) {
-        const std::string package = major.empty() ? "postgresql" : "postgresql-" + major;
+    const int wanted = major.empty() ? 0 : major_of(major);
+    const auto installations = find_installations("postgres", "initdb", wanted);
+    if (major.empty() ? installations.empty() : !installations.contains(wanted)) {
         throw Error(
             ErrorKind::refused,
             "no_postgresql",
             fmt::format(
-                "PostgreSQL's programs are not installed ({}/*/bin, PATH)", debian_server_root
+                "PostgreSQL{}'s programs are not installed (/usr/lib/postgresql/*/bin, PATH)",
+                major.empty() ? "" : " " + major
             ),
-            fmt::format("apt install {}", package)
+            fmt::format(
+                "apt install postgresql{}, or add their directory to PATH",
+                major.empty() ? "" : "-" + major
+            )
         );
     }
-    return found;
+    return major.empty() ? installations.rbegin()->second : installations.at(wanted);
 }
 
 pid_t spawn(const Spawn& what, const Account& account) {

@@ -2,11 +2,19 @@
 #pragma once
 
 #include <filesystem>
+#include <map>
 
 #include "central/db/pg/session.hpp"
 #include "common/system/child.hpp"
 
 namespace tapline::pg {
+
+/// Returns the directories that contain both programs, by major version. It searches Debian's
+/// /usr/lib/postgresql/*/bin first. Unless that has `wanted_major` (0: any version), it also
+/// searches the absolute entries of PATH, and asks `program` there for its version.
+[[nodiscard]] std::map<int, std::filesystem::path> find_installations(
+    const char* program, const char* companion, int wanted_major
+);
 
 /// The directory with pg_dump and pg_restore for a server of that major version: the same one, else
 /// the oldest newer one, because an older pg_dump refuses a newer server (pg_dump, Notes).

@@ -1,4 +1,4 @@
-"""A PostgreSQL 15 of our own: a temporary directory, a Unix socket, no TCP."""
+"""A PostgreSQL of our own: a temporary directory, a Unix socket, no TCP."""
 
 import atexit
 import contextlib
@@ -44,6 +44,9 @@ INITDB_OPTIONS = ["-U", USER, "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8", "
 if "TAPLINE_CLUSTERS" in os.environ and not LONG:
     SETTINGS += "shared_buffers = 12MB\n"
     INITDB_OPTIONS.append("--wal-segsize=1")  # each server starts from a copy, which includes a segment
+# Central and the tests need a pg_dump that fits the server.
+if os.environ.get("TAPLINE_POSTGRES"):
+    os.environ["PATH"] = os.environ["TAPLINE_POSTGRES"] + os.pathsep + os.environ["PATH"]
 
 
 def server_programs():
