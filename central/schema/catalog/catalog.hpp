@@ -32,6 +32,9 @@ struct Object {
     /// Schema that decides which lineage it belongs to. Of a trigger it is the function's, because
     /// the lineage `tapline` puts triggers on the bar's tables. Not compared.
     std::string home;
+    /// What drafts need besides, such as a column's "position". Equal schemas may differ in these,
+    /// so they are neither compared nor stored in snapshots.
+    Attributes details{};
 };
 
 /// Object words are those of `check --json`: "table pours column volume_ml", "index ix_x";

@@ -18,6 +18,7 @@
 //   _acl _standard              what becomes the attribute "privileges" (privileges.hpp)
 //   _home                       schema that decides on the lineage, when it isn't _schema's
 //   _roles                      role names, one a line: becomes the attribute "roles"
+//   "_detail NAME"              goes into the object's details instead of its attributes
 // Of the attributes only "owner" names a role, and is made relative by the reader.
 #pragma once
 

@@ -46,6 +46,7 @@ SELECT 'publication' AS _word, p.pubname AS _name, pg_get_userbyid(p.pubowner) A
         CASE WHEN p.pubdelete THEN 'delete' END, CASE WHEN p.pubtruncate THEN 'truncate' END)
         AS publish,
     CASE WHEN p.pubviaroot THEN 'yes' END AS "via root",
+    CASE to_jsonb(p) ->> 'pubgencols' WHEN 's' THEN 'stored' END AS "generated columns",
     (SELECT string_agg(n.nspname, ', ' ORDER BY n.nspname COLLATE "C") FROM pg_publication_namespace pn
         JOIN pg_namespace n ON n.oid = pn.pnnspid WHERE pn.pnpubid = p.oid) AS schemas,
     d.description AS comment
@@ -86,7 +87,7 @@ SELECT 'default privileges of' AS _word, pg_get_userbyid(a.defaclrole) AS _role,
     format('%son %s', CASE WHEN n.oid IS NOT NULL THEN format('in schema %s ', n.nspname) END,
         CASE a.defaclobjtype WHEN 'r' THEN 'tables' WHEN 'S' THEN 'sequences'
         WHEN 'f' THEN 'functions' WHEN 'T' THEN 'types' WHEN 'n' THEN 'schemas'
-        ELSE a.defaclobjtype::text END) AS _name,
+        WHEN 'L' THEN 'large objects' ELSE a.defaclobjtype::text END) AS _name,
     n.nspname AS _home,
     array_to_string(a.defaclacl, E'\n') AS _acl,
     CASE WHEN n.oid IS NULL THEN array_to_string(acldefault(

@@ -19,6 +19,8 @@ SELECT a.attrelid::bigint AS _rel, 'column' AS _sub, a.attname AS _name,
     CASE WHEN a.attnotnull THEN 'yes' END AS "not null",
     CASE WHEN a.attgenerated = '' THEN pg_get_expr(ad.adbin, 0) END AS "default",
     CASE WHEN a.attgenerated <> '' THEN pg_get_expr(ad.adbin, ad.adrelid) END AS generated,
+    CASE WHEN a.attgenerated = 'v' THEN 'yes' END AS "virtual",
+    a.attnum AS "_detail position",
     CASE a.attidentity WHEN 'a' THEN 'always' WHEN 'd' THEN 'by default' END AS identity,
     CASE WHEN a.attcollation <> t.typcollation THEN a.attcollation::regcollation::text
         END AS collation,
@@ -46,6 +48,23 @@ LEFT JOIN pg_description d
 WHERE c.relkind IN ('r', 'p', 'f')
 )sql";
 
+// From PostgreSQL 18 on, NOT NULL is a constraint with a name. It stays a property of its column
+// here, so that a schema reads the same on every version. A generated name only records what the
+// table and the column were once called, and a dump doesn't keep an inherited constraint's name.
+constexpr std::string_view not_null_constraints = R"sql(
+SELECT con.conrelid::bigint AS _rel, 'column' AS _sub, a.attname AS _name,
+    CASE WHEN NOT con.convalidated THEN 'no' END AS "not null valid",
+    CASE WHEN con.connoinherit THEN 'no' END AS "not null inherit",
+    CASE WHEN con.coninhcount = 0 AND con.conname !~ '._.+_not_null[0-9]*$' THEN con.conname
+        END AS "not null name",
+    CASE WHEN con.coninhcount = 0 THEN d.description END AS "not null comment",
+    con.conname AS "_detail not null name"
+FROM pg_constraint con JOIN space s ON s.oid = con.connamespace
+JOIN pg_attribute a ON a.attrelid = con.conrelid AND a.attnum = con.conkey[1]
+LEFT JOIN pg_description d ON d.objoid = con.oid AND d.classoid = 'pg_constraint'::regclass
+WHERE con.contype = 'n'
+)sql";
+
 // Rows with a parent row of a foreign key are PostgreSQL's own, one per partition. What can be set
 // on the index behind a constraint is said here, and not once more as an index.
 constexpr std::string_view constraints = R"sql(
@@ -61,6 +80,8 @@ SELECT con.conrelid::bigint AS _rel, 'constraint' AS _sub, con.conname AS _name,
     sp.spcname AS tablespace,
     CASE WHEN i.indisclustered THEN 'yes' END AS clustered,
     CASE WHEN NOT i.indisvalid THEN 'no' END AS "index valid",
+    (SELECT h.inhparent::regclass::text FROM pg_inherits h WHERE h.inhrelid = i.indexrelid)
+        AS "_detail partition of",
     off.triggers AS "switched off",
     d.description AS comment
 FROM pg_constraint con JOIN space s ON s.oid = con.connamespace
@@ -152,7 +173,8 @@ LEFT JOIN pg_description d ON d.objoid = p.oid AND d.classoid = 'pg_policy'::reg
 
 std::span<const std::string_view> table_part_queries() {
     static const std::string keys = std::string(constraints).append(keys_only);
-    static const std::string_view queries[] = {columns, keys, triggers, rules, policies};
+    static const std::string_view queries[] = {
+        columns, not_null_constraints, keys, triggers, rules, policies};
     return queries;
 }
 

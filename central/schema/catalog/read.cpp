@@ -26,11 +26,12 @@ constexpr std::string_view internal_error = "XX000";
 // What would print the same schema differently from session to session. Compiling the statements
 // and searching for another order of their joins cost more than they bring here.
 constexpr std::string_view begin_sql = "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY";
-constexpr std::string_view settings_sql =
-    "SET LOCAL search_path = ''; SET LOCAL IntervalStyle = 'postgres'; SET LOCAL "
-    "extra_float_digits = 1; "
-    "SET LOCAL quote_all_identifiers = off; SET LOCAL lc_monetary = 'C'; SET LOCAL jit = off; "
-    "SET LOCAL row_security = on; SET LOCAL join_collapse_limit = 1";
+constexpr std::string_view settings_sql = R"sql(
+SET LOCAL search_path = ''; SET LOCAL TimeZone = 'UTC'; SET LOCAL DateStyle = 'ISO, YMD';
+SET LOCAL IntervalStyle = 'postgres'; SET LOCAL extra_float_digits = 1; SET LOCAL bytea_output = 'hex';
+SET LOCAL standard_conforming_strings = on; SET LOCAL quote_all_identifiers = off; SET LOCAL lc_monetary = 'C';
+SET LOCAL jit = off; SET LOCAL row_security = on; SET LOCAL join_collapse_limit = 1
+)sql";
 constexpr std::string_view export_sql = "SELECT pg_export_snapshot()";
 constexpr std::string_view database_owner_sql =
     "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = current_database()";

@@ -49,11 +49,13 @@ Reader::Columns::Columns(const pg::Result& rows) {
         {"owner", &owner},
     };
     for (int i = 0; i < rows.columns(); ++i) {
-        const auto found = known.find(rows.column_name(i));
+        std::string_view label = rows.column_name(i);
+        const auto found = known.find(label);
         if (found != known.end()) {
             *found->second = i;
+        } else if (take_prefix(label, "_detail ")) {
+            details.emplace(i, label);
         } else {
-            const std::string_view label = rows.column_name(i);
             attributes.emplace(i, label == "_value" ? std::string_view() : label);
         }
     }
@@ -191,6 +193,11 @@ void Reader::add_row(const Columns& columns, const pg::Row& row) {
         if (!row.is_null(column)) {
             const std::string_view gap = prefix.empty() || name.empty() ? "" : " ";
             object.attributes[fmt::format("{}{}{}", prefix, gap, name)] = row.text(column);
+        }
+    }
+    for (const auto& [column, name] : columns.details) {
+        if (!row.is_null(column)) {
+            object.details[name] = row.text(column);
         }
     }
     if (columns.role >= 0 && columns.acl >= 0 && object.attributes.empty()) {

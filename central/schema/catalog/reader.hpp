@@ -39,6 +39,7 @@ class Reader {
             of_column = -1, follows = -1, follows_name = -1, prefix = -1, role = -1, acl = -1,
             standard = -1, home = -1, roles = -1, identity = -1, owner = -1;
         std::map<int, std::string> attributes;
+        std::map<int, std::string> details;
     };
 
     void add_row(const Columns& columns, const pg::Row& row);

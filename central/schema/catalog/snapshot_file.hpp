@@ -36,9 +36,9 @@ struct Snapshot {
     bool built_in = false;
 
     /// Whether a server of that version prints the same schema alike. Of the built-in ones it is
-    /// known: their test runs on PostgreSQL 15 and 17.
+    /// known: their test runs on PostgreSQL 15, 17 and 18.
     [[nodiscard]] bool is_for(int server_major) const noexcept {
-        const bool known = built_in && server_major >= 15 && server_major <= 17;
+        const bool known = built_in && server_major >= 15 && server_major <= 18;
         return known || catalog.server_major == server_major;
     }
 };
