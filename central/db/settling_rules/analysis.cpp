@@ -5,6 +5,8 @@
 #include <mutex>
 #include <tuple>
 
+#include "central/db/sql/parse_tree.hpp"
+
 namespace tapline::bar {
 
 namespace {
@@ -44,6 +46,12 @@ sql::Write pour_insert(const Rules& rules) {
 }
 
 void require_pour_insert(const Rules& rules) {
+    if (sql::Tree::parse(rules.book.sql).problem()) {
+        throw_invalid_rules(
+            rules.name,
+            "tapline's parser can't read `book`; write it in the syntax of PostgreSQL 17"
+        );
+    }
     if (pour_insert(rules).columns.empty()) {
         throw_no_column_list(rules);
     }

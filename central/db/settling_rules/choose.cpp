@@ -5,6 +5,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,6 +13,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/fit.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/db/sql/text.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
@@ -147,12 +149,23 @@ std::string mark_for(pg::Session& session, const Rules& rules, const std::string
                                             : std::string(session.exec(rules.mark)[0].text(0));
 }
 
-std::vector<const Rules*> candidates(pg::Session& session) {
+struct RuleCandidates {
+    std::vector<const Rules*> newest_first;
+    std::set<std::string> legacy;  ///< the names of those that keep UTC
+
+    [[nodiscard]] Rules with_own_settings(Rules rules) const {
+        rules.keeps_utc = legacy.contains(rules.name);
+        return rules;
+    }
+};
+
+RuleCandidates read_candidates(pg::Session& session) {
     const pg::Result ours = session.run(ours_sql);
     const auto& built_in = ours[0].boolean(0) ? built_in_rules() : built_in_rules_without_prices();
     std::vector<const Rules*> newest_first;
+    std::vector<StoredRules> stored;
     if (ours[0].boolean(1)) {
-        const auto stored = pg::decode_all<StoredRules>(session.run(stored_sql));
+        stored = pg::decode_all<StoredRules>(session.run(stored_sql));
         for (const Rules& rules : stored_rules(stored, built_in)) {
             newest_first.insert(newest_first.begin(), &rules);
         }
@@ -160,10 +173,22 @@ std::vector<const Rules*> candidates(pg::Session& session) {
     for (const Rules& rules : built_in) {
         newest_first.push_back(&rules);
     }
-    return newest_first;
+    return {std::move(newest_first), find_legacy_rules(session, stored)};
 }
 
-Schema read_schema(pg::Session& session, const std::vector<const Rules*>& rules) {
+/// Runs `fits` or `rounds price`. The built-in ones only read the catalog.
+pg::Result ask_once(
+    pg::Session& session,
+    const RuleCandidates& candidates,
+    const Rules& rules,
+    const SqlStatement& section
+) {
+    return built_in_text(rules.name).empty()
+               ? query(session, candidates.with_own_settings(rules), section.sql)
+               : session.run(section.sql);
+}
+
+Schema read_schema(pg::Session& session, const RuleCandidates& candidates) {
     Schema schema;
     for (const auto& column : pg::decode_all<ColumnAccess>(session.run(columns_sql))) {
         schema.columns.emplace(column.name, column.needs_value);
@@ -176,8 +201,9 @@ Schema read_schema(pg::Session& session, const std::vector<const Rules*>& rules)
             }
         }
     }
-    for (const Rules* each : rules) {
-        if (!each->fits.empty() && !session.run(each->fits.sql)[0].boolean(0)) {
+    for (const Rules* each : candidates.newest_first) {
+        if (!each->fits.empty() &&
+            !ask_once(session, candidates, *each, each->fits)[0].boolean(0)) {
             schema.unfit.insert(each->name);
         }
     }
@@ -261,10 +287,15 @@ void refuse_without_unique_id(pg::Session& session, const Rules& rules) {
 
 /// Sessions keep pointers into the rules that they ran, and callers compare rules by address. So
 /// each variant is stored once, for the life of the program.
-const Rules* adapt_to_database(pg::Session& session, const Rules& general, const Schema& schema) {
-    Rules rules = adapted(general, schema);
+const Rules* adapt_to_database(
+    pg::Session& session,
+    const RuleCandidates& candidates,
+    const Rules& general,
+    const Schema& schema
+) {
+    Rules rules = adapted(candidates.with_own_settings(general), schema);
     if (!rules.rounds_price.empty()) {
-        const pg::Result answer = session.run(rules.rounds_price.sql);
+        const pg::Result answer = ask_once(session, candidates, rules, rules.rounds_price);
         if (answer.rows() != 1 || answer.columns() != 1) {
             refuse_text(rules.rounds_price, "the query must return one boolean");
         }
@@ -277,7 +308,8 @@ const Rules* adapt_to_database(pg::Session& session, const Rules& general, const
         !rules.has_charge_records &&
         session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0);
     std::string variant = fmt::format(
-        "{};{};{};{};{};{};{};{}",
+        "{};{};{};{};{};{};{};{};{}",
+        rules.keeps_utc,
         rules.price_is_rounded,
         rules.has_rollout_tables,
         rules.has_charge_records,
@@ -323,6 +355,34 @@ void warn_of_limits(const Rules& rules) {
     }
 }
 
+/// `bars` is the result of bar_mark().
+Chosen choose_by_mark(pg::Session& session, const std::string& bars) {
+    if (const auto entry = choice_cache().find(bars)) {
+        std::string mark = mark_for(session, *entry->rules, bars);
+        if (mark == entry->mark) {
+            return {entry->rules, std::move(mark)};
+        }
+    }
+    const Situation situation = inspect_schema(session);
+    auto fit = usable(situation.rules, situation.schema);
+    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+        throw Error(
+            ErrorKind::refused,
+            "unknown_schema",
+            *obstacle,
+            "docs/settling.md lists the schemas that this release supports"
+        );
+    }
+    const Rules* rules = std::get<const Rules*>(fit);
+    refuse_missing_rights(session, *rules);
+    refuse_without_unique_id(session, *rules);
+    std::string mark = mark_for(session, *rules, bars);
+    if (choice_cache().store(bars, *rules, mark)) {
+        warn_of_limits(*rules);
+    }
+    return {rules, std::move(mark)};
+}
+
 }  // namespace
 
 OptionalTables optional_tables(pg::Session& session) {
@@ -359,43 +419,35 @@ void require_rollout_tables(pg::Session& session) {
 }
 
 Situation inspect_schema(pg::Session& session) {
-    auto rules = candidates(session);
-    auto schema = read_schema(session, rules);
+    const RuleCandidates candidates = read_candidates(session);
+    auto rules = candidates.newest_first;
+    auto schema = read_schema(session, candidates);
     if (const Rules* general = readable(rules, schema)) {
         exempt_trigger_columns(session, *general, schema);
         std::replace(
-            rules.begin(), rules.end(), general, adapt_to_database(session, *general, schema)
+            rules.begin(),
+            rules.end(),
+            general,
+            adapt_to_database(session, candidates, *general, schema)
         );
     }
     return {std::move(schema), std::move(rules)};
 }
 
 Chosen choose_rules(pg::Session& session) {
-    const std::string bars(session.exec(bar_mark())[0].text(0));
-    if (const auto entry = choice_cache().find(bars)) {
-        std::string mark = mark_for(session, *entry->rules, bars);
-        if (mark == entry->mark) {
-            return {entry->rules, std::move(mark)};
-        }
+    return choose_by_mark(session, std::string(session.exec(bar_mark())[0].text(0)));
+}
+
+Chosen use_rules(pg::Session& session) {
+    TAPLINE_CHECK(session.in_transaction());
+    static const std::string text =
+        fmt::format("SELECT ({}), {}", bar_mark().sql, last_settings_sql());
+    const pg::Result last = session.exec({"mark_and_settings", text});
+    Chosen chosen = choose_by_mark(session, std::string(last[0].text(0)));
+    if (last[0].is_null(1) || last[0].boolean(1) != chosen.rules->keeps_utc) {
+        apply_settings(session, *chosen.rules);
     }
-    const Situation situation = inspect_schema(session);
-    auto fit = usable(situation.rules, situation.schema);
-    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
-        throw Error(
-            ErrorKind::refused,
-            "unknown_schema",
-            *obstacle,
-            "docs/settling.md lists the schemas that this release supports"
-        );
-    }
-    const Rules* rules = std::get<const Rules*>(fit);
-    refuse_missing_rights(session, *rules);
-    refuse_without_unique_id(session, *rules);
-    std::string mark = mark_for(session, *rules, bars);
-    if (choice_cache().store(bars, *rules, mark)) {
-        warn_of_limits(*rules);
-    }
-    return {rules, std::move(mark)};
+    return chosen;
 }
 
 void forget_rules() noexcept {

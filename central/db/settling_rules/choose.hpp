@@ -52,6 +52,10 @@ struct Chosen {
 /// "missing_grants"}, and what the session throws.
 [[nodiscard]] Chosen choose_rules(pg::Session& session);
 
+/// Like choose_rules(), for a caller that will run them. It also gives the open transaction their
+/// settings (settings.hpp), normally in the same round trip.
+[[nodiscard]] Chosen use_rules(pg::Session& session);
+
 /// The catalog is read again at the next call: a constraint may have changed, which no mark tells.
 void forget_rules() noexcept;
 

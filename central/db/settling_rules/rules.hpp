@@ -101,6 +101,7 @@ struct Rules {
 
     // These describe one database and role, and are set by `inspect_schema` (choose.hpp).
     bool price_is_rounded = false;
+    bool keeps_utc = false;  ///< instead of the database's settings (settings.hpp)
     /// "pours.kind": NOT NULL columns that `book` leaves out, so only pending rows can be filled.
     std::vector<std::string> unfilled_columns;
     std::vector<std::string> denied_sections;  ///< switched off only for lack of a privilege
