@@ -5,6 +5,7 @@
 
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/gaps.hpp"
@@ -68,7 +69,7 @@ FROM {2} r
 LEFT JOIN ({0}
 ) AS p (id, tap, payer, keg, ml, amount, poured, made) ON p.id::{1} = r.pour_id
 LEFT JOIN tapline.journal j ON j.journal_id = r.journal_id LEFT JOIN tapline.controller c ON c.name = j.controller
-WHERE r.settled_at >= $1::timestamptz - interval '1 day'
+WHERE r.settled_at >= $1::timestamptz - interval '24 hours'
 AND coalesce(r.corrected_at >= $1::timestamptz AND r.corrected_at < $2::timestamptz, true)
 AND (r.corrected_at IS NOT NULL
     OR coalesce(p.poured::timestamptz, r.settled_at) <@ tstzrange($1::timestamptz, $2::timestamptz))
@@ -92,7 +93,7 @@ AND coalesce(q.corrected_at, q.recorded_at, q.created_at) <@ tstzrange($1::times
 constexpr std::string_view kegs_sql = R"sql(
 SELECT left(coalesce(k.name::text, k.tap::text), 100), left(k.beer::text, 100),
     (SELECT c.bar FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller WHERE j.journal_id = k.journal::uuid),
-    coalesce(k.ml::int, 0), coalesce(k.day_ml, 0), k.last_pour, k.pace_s, left(k.keg::text, 100),
+    coalesce(k.ml::int, 0), coalesce(k.day_ml, 0), to_json(k.last_pour) #>> ARRAY[]::text[], k.pace_s, left(k.keg::text, 100),
     k.tap, k.kegs, k.empty, k.low
 FROM (SELECT t.tap, t.name, t.keg, t.beer, t.ml, r.day_ml, r.last_pour, r.journal, count(*) OVER () AS kegs,
         count(*) FILTER (WHERE t.ml <= 0) OVER () AS empty,
@@ -273,8 +274,13 @@ class DashboardReader {
         if (on_tap.empty()) {
             return;
         }
-        const auto rows = pg::decode_all<KegRow>(session_.query(
-            fmt::format(kegs_sql, on_tap, key_type(), receipts()), now(), max_kegs, keg_warning_s
+        const auto rows = pg::decode_all<KegRow>(bar::query(
+            session_,
+            **rules_,
+            fmt::format(kegs_sql, on_tap, key_type(), receipts()),
+            now(),
+            max_kegs,
+            keg_warning_s
         ));
         dashboard_.kegs_on_tap = rows.empty() ? 0 : rows[0].on_tap;
         dashboard_.empty_kegs = rows.empty() ? 0 : rows[0].empty;
@@ -282,7 +288,21 @@ class DashboardReader {
         for (const KegRow& row : rows) {
             dashboard_.kegs.push_back(row.keg);
         }
+        localize_last_pours();
         place_idle_kegs(rows);
+    }
+
+    /// They were read in the zone of the rules, which may not be the page's.
+    void localize_last_pours() {
+        pg::ArrayBuilder times_s;
+        for (const Keg& keg : dashboard_.kegs) {
+            keg.last_pour.known() ? times_s.integer(keg.last_pour.utc_s) : times_s.null();
+        }
+        auto keg = dashboard_.kegs.begin();
+        for (const pg::Row row :
+             session_.query("SELECT to_timestamp(unnest($1::bigint[]))", times_s)) {
+            (keg++)->last_pour = when_of(row.text(0));
+        }
     }
 
     /// A keg without a pour in the last day gets the bar of the device that is enrolled for its
@@ -316,7 +336,10 @@ class DashboardReader {
             has_charge_records() ? edit_accepted_sql : "false"
         );
         std::map<std::string, Takings> takings;
-        for (const pg::Row row : session_.query(sql, yesterday(), today())) {
+        const pg::Result by_bar = pours.empty()
+                                      ? session_.query(sql, yesterday(), today())
+                                      : bar::query(session_, **rules_, sql, yesterday(), today());
+        for (const pg::Row row : by_bar) {
             std::string bar;
             Takings sums;
             pg::decode_into(

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"
 
@@ -42,7 +43,7 @@ pours::NamesByKey read_kegs_on_tap(pg::Session& session, const bar::Rules& rules
     pours::NamesByKey kegs;
     if (!rules.on_tap.empty()) {
         const std::string sql = fmt::format(kegs_on_tap_sql, rules.on_tap.sql);
-        for (const pg::Row row : session.query(sql, max_kegs)) {
+        for (const pg::Row row : bar::query(session, rules, sql, max_kegs)) {
             kegs.emplace(row.text(0), row.text(1));
         }
     }

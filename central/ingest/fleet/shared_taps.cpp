@@ -36,7 +36,7 @@ ORDER BY 1, 2
 )sql";
 
 std::string select_reported_taps(pg::Session& session) {
-    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    const bar::Rules& rules = *bar::use_rules(session).rules;
     if (rules.pours.empty()) {
         return {};
     }
@@ -61,9 +61,12 @@ std::vector<SharedTap> find_shared_taps(
         return pg::decode_all<SharedTap>(session.query(sql, name, numbers));
     };
     try {
+        std::optional<pg::Transaction> transaction;
         std::optional<pg::Savepoint> savepoint;
         if (session.in_transaction()) {
             savepoint.emplace(session);
+        } else {
+            transaction.emplace(session);
         }
         return find(select_reported_taps(session));
     } catch (const Error& error) {

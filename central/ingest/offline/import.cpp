@@ -251,7 +251,8 @@ std::int64_t count_new(pg::Session& session, const wire::Batch& batch, Seq curso
     if (ids.empty()) {
         return rows;
     }
-    const auto& rules = *bar::choose_rules(session).rules;
+    const pours::Scope reading(session);
+    const auto& rules = *bar::use_rules(session).rules;
     const auto known = settle::find_pours(session, rules, {ids.begin(), ids.end()});
     return rows - std::count_if(ids.begin(), ids.end(), [&known](const std::string& id) {
                return known.contains(id);

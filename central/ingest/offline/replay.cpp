@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/settle/group.hpp"
 #include "central/ingest/settle/prepare.hpp"
@@ -67,14 +68,16 @@ std::string first_fault(pg::Session& copy, const std::string& journal_id) {
     if (proof == nullptr) {
         return {};
     }
-    const pg::Result faults = copy.exec(*proof, journal_id);
+    const pg::Result faults =
+        bar::query(copy, *bar::choose_rules(copy).rules, proof->sql, journal_id);
     return faults.empty() ? std::string() : std::string(faults[0].text(0));
 }
 
 /// Replayed pours find no pending row and seldom empty a keg, so they never run some statements
 /// that the bar's next pours will. PostgreSQL at least checks their syntax, names and types.
 std::string first_invalid_statement(pg::Session& copy) {
-    const bar::Rules& rules = *bar::choose_rules(copy).rules;
+    const pg::Transaction rolled_back(copy);
+    const bar::Rules& rules = *bar::use_rules(copy).rules;
     for (const bar::SqlStatement* text :
          {&rules.spellings,
           &rules.lock_visits,

@@ -505,7 +505,7 @@ Trial try_rules(pg::Session& session, const TrialPour& pour) {
     const pg::Savepoint savepoint(session);
     try {
         bar::forget_rules();
-        const bar::Rules& rules = *bar::choose_rules(session).rules;
+        const bar::Rules& rules = *bar::use_rules(session).rules;
         trial.rules = rules.name;
         check_sections(session, rules, trial);
         if (!trial.faults.empty()) {

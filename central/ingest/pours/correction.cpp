@@ -9,6 +9,7 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/settling_rules/analysis.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/accounts.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/input.hpp"
@@ -40,7 +41,7 @@ FROM tapline.receipt r WHERE (r.journal_id, r.epoch, r.seq) = ($1::uuid, $2::big
 // $1 the pour's key, $2 guest_id, $3 keg_id, $4 ml, $5 cents. Not every bar writes a pour's keg.
 constexpr std::string_view bar_row_sql = R"sql(
 SELECT (p.payer::text, coalesce(p.keg::text, $3::text), p.ml::bigint, p.money::numeric * 100)
-    IS NOT DISTINCT FROM ($2::text, $3::text, $4::bigint, $5::numeric), p.at::timestamptz
+    IS NOT DISTINCT FROM ($2::text, $3::text, $4::bigint, $5::numeric), to_json(p.at::timestamptz) #>> ARRAY[]::text[]
 FROM ({}
 ) AS p (key, tap, payer, keg, ml, money, at) WHERE p.key = $1
 )sql";
@@ -453,6 +454,7 @@ Effect run_correction(const Store& store, const CorrectionRequest& request) {
     validate(request);
     require_correcting_rights(store);
     begin_writing(session);
+    bar::apply_settings(session, store.rules());
     // Closing a period and erasing a guest lock this table, so the checks below see their results.
     session.run("INSERT INTO tapline.correction SELECT WHERE false");
     const std::string receipt = to_string(find_pour(store, request.id).receipt);

@@ -1,6 +1,7 @@
 #include "central/ingest/pours/explain.hpp"
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/search.hpp"
 #include "central/ingest/settle/assignment.hpp"
 
@@ -64,8 +65,11 @@ std::optional<Tenure> find_visit(const Store& store, const SettledPour& pour) {
     cards.text(pour.card_uid);
     since.timestamp_us(pour.time_us - longest_visit_us);
     std::vector<Tenure> visits;
-    for (const pg::Row row :
-         bar::ask(store.session(), store.rules().visit_times, 3, cards, since)) {
+    pg::Result rows;
+    bar::with_settings(store.session(), store.rules(), [&] {
+        rows = bar::ask(store.session(), store.rules().visit_times, 3, cards, since);
+    });
+    for (const pg::Row row : rows) {
         const Tenure visit{row.optional_integer(1), row.optional_integer(2)};
         if (visit.since_us <= pour.time_us &&
             visit.until_us.value_or(pour.time_us) >= pour.time_us) {

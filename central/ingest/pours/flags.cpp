@@ -78,7 +78,7 @@ SELECT count(DISTINCT (m.journal_id, m.epoch, m.seq)) FROM marked m
 constexpr std::string_view advance_watermark_sql = R"sql(
 UPDATE tapline.flag_watermark SET seen_before = n.at
 FROM (
-    SELECT least(now() - interval '1 day', coalesce(
+    SELECT least(now() - interval '24 hours', coalesce(
         (SELECT min(r.settled_at) FROM tapline.receipt r WHERE {1} AND {0} <> 0),
         (SELECT max(r.settled_at) FROM tapline.receipt r WHERE {1}), '-infinity')) AS at OFFSET 0) n
 WHERE seen_before < n.at

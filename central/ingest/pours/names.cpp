@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/store.hpp"
 #include "common/card_uid.hpp"
 #include "common/error.hpp"
@@ -33,7 +34,10 @@ NamesByKey to_names(const pg::Result& rows) {
 }
 
 NamesByKey read_names(
-    pg::Session& session, const bar::SqlStatement& section, const std::vector<std::string>& keys
+    pg::Session& session,
+    const bar::Rules& rules,
+    const bar::SqlStatement& section,
+    const std::vector<std::string>& keys
 ) {
     if (section.empty() || keys.empty()) {
         return {};
@@ -48,7 +52,7 @@ NamesByKey read_names(
         relation,
         key_equals("n.key", column_type(session, relation, "n.key"), "i.key")
     );
-    return to_names(session.query(sql, array));
+    return to_names(bar::query(session, rules, sql, array));
 }
 
 }  // namespace
@@ -56,13 +60,13 @@ NamesByKey read_names(
 NamesByKey guest_names(
     pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& guest_ids
 ) {
-    return read_names(session, rules.guests, guest_ids);
+    return read_names(session, rules, rules.guests, guest_ids);
 }
 
 NamesByKey beer_names(
     pg::Session& session, const bar::Rules& rules, const std::vector<std::string>& keg_ids
 ) {
-    return read_names(session, rules.kegs, keg_ids);
+    return read_names(session, rules, rules.kegs, keg_ids);
 }
 
 NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std::string& text) {
@@ -70,8 +74,12 @@ NamesByKey find_guests(pg::Session& session, const bar::Rules& rules, const std:
     if (!guests.empty() || rules.guests.empty() || trimmed(text).empty()) {
         return guests;
     }
-    const pg::Result rows = session.query(
-        fmt::format(guests_by_name_sql, names_relation(rules.guests)), text, max_matching_guests + 1
+    const pg::Result rows = bar::query(
+        session,
+        rules,
+        fmt::format(guests_by_name_sql, names_relation(rules.guests)),
+        text,
+        max_matching_guests + 1
     );
     if (rows.rows() > max_matching_guests) {
         throw Error(

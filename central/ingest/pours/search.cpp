@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/flags.hpp"
 #include "central/ingest/pours/input.hpp"
 #include "central/ingest/pours/names.hpp"
@@ -480,6 +481,7 @@ SearchPage search(const Store& store, const Filter& filter) {
     }
     const Scope scope(store.session());
     store.session().run(search_settings_sql);
+    bar::apply_settings(store.session(), store.rules());
     const auto limit = static_cast<std::size_t>(filter.limit);
     SearchPage page;
     page.pours = Search(store, filter).run(limit + 1);

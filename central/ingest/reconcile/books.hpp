@@ -27,6 +27,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/db/settling_rules/rules.hpp"
+#include "central/db/settling_rules/settings.hpp"
 
 namespace tapline::reconcile {
 
@@ -36,9 +37,10 @@ class Books {
     /// Error{refused, "own_tables"} where those that do can't show their pours.
     explicit Books(pg::Session& session);
 
+    /// Runs under the settings of the rules (settling_rules/settings.hpp).
     template <typename... Args>
     [[nodiscard]] pg::Result query(std::string_view sql, Args&&... args) const {
-        return session_->query(expand(sql), std::forward<Args>(args)...);
+        return bar::query(*session_, *rules_, expand(sql), std::forward<Args>(args)...);
     }
 
     /// False: the bar's own tables, of which nobody writes down what changes a balance.

@@ -6,6 +6,7 @@
 
 #include "central/db/pg/array.hpp"
 #include "central/db/pg/decode.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/correction.hpp"
 #include "common/error.hpp"
 
@@ -92,6 +93,11 @@ AND NOT EXISTS (SELECT FROM bar_changes c
 ORDER BY w.guest, w.guest_id, w.at, w.pour_id
 )sql";
 
+/// A typed time without an offset is in UTC, whichever zone the rules run in.
+std::string with_utc_offset(pg::Session& session, const std::string& time) {
+    return std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
+}
+
 /// Books with the rules' section `correct`, in one transaction for each guest.
 void book_refunds(
     const Books& books,
@@ -111,6 +117,7 @@ void book_refunds(
         }
         pg::Transaction transaction(session);
         session.set_local_timeouts(std::chrono::seconds(10), std::chrono::minutes(1));
+        bar::apply_settings(session, books.rules());
         session.exec(books.rules().correct, ids, guests, charged, right, who, reason);
         transaction.commit();
     }
@@ -146,9 +153,9 @@ std::vector<MispricedPour> find_mispriced(
         }
         beverage_id = beverages[0].text(0);
         per_liter = price->per_liter;
-        until = price->until;
+        until = with_utc_offset(books.session(), price->until);
         if (!price->from.empty()) {
-            from = price->from;
+            from = with_utc_offset(books.session(), price->from);
         }
     }
     const bool has_intervals = books.session().run(has_intervals_sql)[0].boolean(0);

@@ -19,7 +19,7 @@ SELECT p.pour_id, s.shift_id, to_char(p.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH2
     CASE WHEN p.poured_at > s.closed_at THEN 'outside_shift'
         WHEN p.created_at <= s.closed_at AND EXISTS (SELECT FROM tapline.quarantine_decision d WHERE d.pour_id = p.pour_id)
         THEN 'booking_corrected' ELSE 'after_z_report' END,
-    count(*) OVER (), count(*) FILTER (WHERE p.settled_at > now() - make_interval(days => $2::int)) OVER ()
+    count(*) OVER (), count(*) FILTER (WHERE p.settled_at > now() - make_interval(hours => 24 * $2::int)) OVER ()
 FROM pour p
 JOIN shift s ON s.ordinal = width_bucket(p.at, (SELECT array_agg(o.opened_at ORDER BY o.ordinal) FROM shift o))
 WHERE p.at <= s.closed_at AND (p.poured_at > s.closed_at OR p.settled_at > s.reported_at)

@@ -24,7 +24,7 @@ namespace {
 // flags, $7 whether balances are reconciled. A receipt stays while it has an unseen flag, or while
 // the open period has a correction of it. It also stays if the bar's row is dated after the period,
 // because that row would then count as a pour of the bar's own.
-constexpr std::string_view move_receipts_sql = R"sql(
+constexpr std::string_view next_receipts_sql = R"sql(
 WITH {bar}, batch AS MATERIALIZED (
     SELECT r.ctid AS row_id FROM tapline.receipt r
     WHERE (r.journal_id, r.epoch, r.seq) > ($3::uuid, $4::bigint, $5::bigint)
@@ -37,8 +37,13 @@ WITH {bar}, batch AS MATERIALIZED (
         WHEN $7::boolean AND (SELECT max(greatest(p.created_at, p.poured_at)) FROM bar_pours p
             WHERE p.pour_id = r.pour_id) > $1::timestamptz THEN false
         ELSE true END
-    ORDER BY r.journal_id, r.epoch, r.seq LIMIT $2::bigint),
-receipts AS (DELETE FROM tapline.receipt r WHERE r.ctid = ANY (ARRAY(SELECT b.row_id FROM batch b)) RETURNING r.*),
+    ORDER BY r.journal_id, r.epoch, r.seq LIMIT $2::bigint)
+SELECT array_agg(row_id) FROM batch
+)sql";
+
+// $1 those rows. This runs apart from the rules, so that the file has UTC and hex in any database.
+constexpr std::string_view move_receipts_sql = R"sql(
+WITH receipts AS (DELETE FROM tapline.receipt r WHERE r.ctid = ANY (ARRAY(SELECT unnest($1::tid[]))) RETURNING r.*),
 corrections AS (
     DELETE FROM tapline.correction t WHERE (t.journal_id, t.epoch, t.seq) IN (SELECT journal_id, epoch, seq FROM receipts) RETURNING t.*),
 marks AS (
@@ -170,8 +175,8 @@ class Archiver {
         pours::ReceiptId last{"00000000-0000-0000-0000-000000000000", 0, 0};
         while (true) {
             reconcile::WriteTransaction transaction(session_);
-            const pg::Result rows = books_.query(
-                move_receipts_sql,
+            const pg::Result batch = books_.query(
+                next_receipts_sql,
                 result_.ends_at,
                 request_.batch_rows,
                 last.journal_id,
@@ -180,6 +185,7 @@ class Archiver {
                 pours::reported_flags,
                 books_.has_accounts()
             );
+            const pg::Result rows = session_.query(move_receipts_sql, batch[0].optional_text(0));
             if (rows.empty()) {
                 return;
             }

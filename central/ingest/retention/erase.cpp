@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/pours/names.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
 #include "central/ingest/pours/store.hpp"
@@ -246,6 +247,7 @@ EraseResult erase_guest(pg::Session& session, const EraseRequest& request) {
     }
     reconcile::WriteTransaction transaction(session);
     const pours::Store store(session);
+    bar::apply_settings(session, store.rules());
     std::set<std::string> cards = remember_cards(store, request);
     EraseResult result;
     result.name = pours::guest_names(session, store.rules(), {guest_id})[guest_id];

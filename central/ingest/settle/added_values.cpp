@@ -149,7 +149,7 @@ std::int64_t store_missing_values(pg::Session& session, const wire::Batch& batch
             ids.emplace_back(without_receipt.emplace(storable_id(row), &row).first->first);
         }
     }
-    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    const bar::Rules& rules = *bar::use_rules(session).rules;
     if (!ids.empty()) {
         for (const auto& [id, existing] : find_pours(session, rules, ids)) {
             const RawPour& row = *without_receipt.at(std::string(id));

@@ -10,6 +10,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/settle/carry_adjustments.hpp"
 #include "central/ingest/settle/charge.hpp"
 #include "common/strings.hpp"
@@ -222,8 +223,10 @@ class Carrying {
         );
         keep_known(to_, "SELECT keg_id FROM public.kegs WHERE keg_id = ANY($1::uuid[])", draws_);
         const bar::Rules& rules = *bar::choose_rules(to_).rules;
-        draw_kegs(to_, rules, draws_);
-        charge_guests(to_, rules, cents_);
+        bar::with_settings(to_, rules, [&] {
+            draw_kegs(to_, rules, draws_);
+            charge_guests(to_, rules, cents_);
+        });
         carried_.again.assign(again_.begin(), again_.end());
         carry_write_offs(from_, to_, carried_.again, before_.kegs);
         return std::move(carried_);

@@ -9,6 +9,7 @@
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/ladder.hpp"
 #include "common/error.hpp"
@@ -65,11 +66,14 @@ struct WriteOffRow {
     std::string json_without_keg;
 };
 
-/// Returns "" if the change has altered a column that a correction writes.
+/// Returns "" if the change has altered a column that a correction writes, or these are unknown.
 std::string make_copy_corrections_sql(pg::Session& from, pg::Session& to) {
     const bar::Rules& rules = *bar::choose_rules(to).rules;
     std::set<std::string> columns;
     for (const auto* section : {&rules.amend, &rules.amend_visit, &rules.tell_amendment}) {
+        if (!section->empty() && bar::analysis_of(*section).may_write_anything) {
+            return {};
+        }
         for (const auto& write : bar::analysis_of(*section).writes) {
             if (write.table.may_be({"public", "pours"})) {
                 columns.insert(write.columns.begin(), write.columns.end());
@@ -96,11 +100,16 @@ std::string make_copy_corrections_sql(pg::Session& from, pg::Session& to) {
     return fmt::format(copy_corrections_sql, joined(assignments), insert);
 }
 
+void draw_carried(pg::Session& to, const std::string& keg_id, const Draw& draw) {
+    const bar::Rules& rules = *bar::choose_rules(to).rules;
+    bar::with_settings(to, rules, [&] { draw_kegs(to, rules, {{keg_id, draw}}); });
+}
+
 /// Returns false if the restored database lacks the keg, or refuses the new volume.
 bool try_draw(pg::Session& to, const std::string& keg_id, const Draw& draw) {
     try {
         pg::Savepoint savepoint(to);
-        draw_kegs(to, *bar::choose_rules(to).rules, {{keg_id, draw}});
+        draw_carried(to, keg_id, draw);
         savepoint.release();
         return true;
     } catch (const Error& error) {
@@ -181,7 +190,7 @@ void carry_write_offs(
             to.query(insert, is_drawn ? row.json : row.json_without_keg);
         } else if (is_whole) {
             const Draw back{-row.draw.volume_ml, row.draw.last_us};
-            draw_kegs(to, *bar::choose_rules(to).rules, {{row.keg_id, back}});
+            draw_carried(to, row.keg_id, back);
         }
     }
 }

@@ -316,7 +316,7 @@ FoundFacts find_facts(
     for (std::size_t i = 0; i < rows.size(); ++i) {
         wanted[i].row = i;
     }
-    auto chosen = known != nullptr ? *known : bar::choose_rules(session);
+    auto chosen = known != nullptr ? *known : bar::use_rules(session);
     for (int turn = 1; !look_up(session, chosen, rows, wanted, facts); ++turn) {
         if (turn == turns) {
             throw Error(
@@ -327,7 +327,7 @@ FoundFacts find_facts(
                 "40001"
             );
         }
-        chosen = bar::choose_rules(session);
+        chosen = bar::use_rules(session);
     }
     look_up_respelled(session, chosen, rows, facts);
     return {chosen.rules, std::move(facts)};

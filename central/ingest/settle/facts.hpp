@@ -19,7 +19,7 @@ struct FoundFacts {
 };
 
 /// Rows that the validator refused are looked up as far as they can be read. Throws as
-/// bar::choose_rules.
+/// bar::use_rules.
 [[nodiscard]] FoundFacts find_facts(
     pg::Session& session, const std::vector<SettleRow>& rows, const bar::Chosen* known = nullptr
 );

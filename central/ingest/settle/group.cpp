@@ -45,7 +45,7 @@ GroupContext read_group_context(pg::Session& session, const std::vector<Part>& p
     }
     // A repeated batch is answered even while no rules fit.
     if (has_fresh_rows) {
-        context.chosen = bar::choose_rules(session);
+        context.chosen = bar::use_rules(session);
     }
     if (has_fresh_rows ? context.chosen.rules->has_charge_records
                        : bar::has_charge_records(session)) {

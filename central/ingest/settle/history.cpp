@@ -20,7 +20,7 @@ namespace {
 // keeps an entry that somebody has backdated by hand from casting doubt on all pours since.
 constexpr std::string_view history_entries_sql = R"sql(
 SELECT h.card_uid, h.tap_id, (extract(epoch FROM h.changed_at) * 1000000)::bigint,
-    (extract(epoch FROM CASE WHEN h.visible_at BETWEEN h.changed_at AND h.changed_at + interval '1 day'
+    (extract(epoch FROM CASE WHEN h.visible_at BETWEEN h.changed_at AND h.changed_at + interval '24 hours'
         THEN h.visible_at ELSE h.changed_at END) * 1000000)::bigint,
     (h.old_price * 100)::bigint, (h.new_price * 100)::bigint
 FROM (
@@ -29,7 +29,7 @@ FROM (
     UNION ALL
     SELECT NULL, tap_id, changed_at, {0}, NULL, NULL FROM tapline.tap_keg_history WHERE tap_id = ANY ($2::int[])
     {1}) h
-WHERE h.changed_at BETWEEN ($3::timestamptz[])[1] - interval '1 day' AND ($3::timestamptz[])[2]
+WHERE h.changed_at BETWEEN ($3::timestamptz[])[1] - interval '24 hours' AND ($3::timestamptz[])[2]
     AND greatest(h.changed_at, h.visible_at) > ($3::timestamptz[])[1]
 ORDER BY h.changed_at DESC LIMIT $4::int
 )sql";

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ingest/settle/closed_period.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/history.hpp"
@@ -31,12 +32,16 @@ std::vector<Keg> possible_kegs(
                        : Interval{time.poured_us, time.poured_us};
     const PourScope scope{pour.card_uid, pour.tap_id, interval};
     std::vector<Probe> probes{{pour.card_uid, pour.tap_id, interval.until_us}};
-    for (const std::int64_t at_us :
-         History(session, rules, {scope}).timeline(scope).probe_times()) {
-        probes.push_back({pour.card_uid, pour.tap_id, at_us});
-    }
+    std::vector<Facts> answers;
+    bar::with_settings(session, rules, [&] {
+        for (const std::int64_t at_us :
+             History(session, rules, {scope}).timeline(scope).probe_times()) {
+            probes.push_back({pour.card_uid, pour.tap_id, at_us});
+        }
+        answers = probe_facts(session, rules, probes);
+    });
     std::vector<Keg> kegs;
-    for (const Facts& facts : probe_facts(session, rules, probes)) {
+    for (const Facts& facts : answers) {
         if (facts.keg) {
             kegs.push_back(*facts.keg);
         }
@@ -74,7 +79,10 @@ ChargeEstimate estimate_charge(pg::Session& session, std::int64_t id, const Oper
 
 std::string current_card_holder(pg::Session& session, const std::string& card_uid) {
     const bar::Rules& rules = *bar::choose_rules(session).rules;
-    const auto holder = probe_facts(session, rules, {{card_uid, 0, std::nullopt}}).front().holder;
+    std::optional<Holder> holder;
+    bar::with_settings(session, rules, [&] {
+        holder = probe_facts(session, rules, {{card_uid, 0, std::nullopt}}).front().holder;
+    });
     return holder ? holder->guest_id : "";
 }
 

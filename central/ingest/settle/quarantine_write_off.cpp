@@ -143,7 +143,7 @@ MoveResult deduct_written_off(
         const auto& [code, detail] = std::get<Rejection>(repaired);
         throw Error(ErrorKind::data, code, printable(detail), "give both --volume and --keg");
     }
-    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    const bar::Rules& rules = *bar::use_rules(session).rules;
     result.volume_ml = pour->volume_ml;
     if (pour->volume_ml == 0 || (!is_explicit && may_be_deducted(session, rules, item, *pour))) {
         return result;

@@ -5,6 +5,8 @@
 #include <set>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/settle/authorisations.hpp"
 #include "central/ingest/settle/parts.hpp"
@@ -14,8 +16,11 @@ namespace tapline::settle {
 
 namespace {
 
-constexpr std::string_view microseconds_sql =
-    "SELECT (extract(epoch FROM t) * 1000000)::bigint FROM unnest($1::timestamptz[]) AS t";
+// {} is the section `idle taps`.
+constexpr std::string_view idle_taps_sql = R"sql(
+SELECT i.tap_id, (extract(epoch FROM i.expired::timestamptz) * 1000000)::bigint FROM ({}
+) AS i (tap_id, expired)
+)sql";
 
 /// The parameters of the section `release`.
 class Releases {
@@ -57,19 +62,11 @@ class Releases {
 
 /// Returns for each idle tap the time before which its authorisations have expired.
 std::map<std::int64_t, std::int64_t> read_idle_taps(pg::Session& session, const bar::Rules& rules) {
-    const auto idle =
-        rules.idle_taps.empty() ? pg::Result() : bar::ask(session, rules.idle_taps, 2);
-    if (idle.empty()) {
-        return {};
-    }
-    pg::ArrayBuilder times;
-    for (const auto row : idle) {
-        times.text(row.text(1));
-    }
-    const pg::Result converted = session.query(microseconds_sql, times);
     std::map<std::int64_t, std::int64_t> expiry_us;
-    for (int i = 0; i < idle.rows(); ++i) {
-        expiry_us[idle[i].integer(0)] = converted[i].integer(0);
+    if (!rules.idle_taps.empty()) {
+        for (const pg::Row row : session.query(fmt::format(idle_taps_sql, rules.idle_taps.sql))) {
+            expiry_us[row.integer(0)] = row.integer(1);
+        }
     }
     return expiry_us;
 }
@@ -113,7 +110,7 @@ void release_idle_taps(pg::Session& session, const GroupOptions& options) {
     if (begin_settling(session, options)) {
         return;
     }
-    const bar::Rules& rules = *bar::choose_rules(session).rules;
+    const bar::Rules& rules = *bar::use_rules(session).rules;
     auto expiry_us = read_idle_taps(session, rules);
     if (expiry_us.empty()) {
         return;

@@ -27,7 +27,7 @@ std::optional<std::string> id_in_index(const RawPour& row) {
 
 void refuse_settled_twin(pg::Session& session, std::int64_t quarantine_id, const RawPour& row) {
     const auto twin = id_in_index(row);
-    if (!twin || find_pours(session, *bar::choose_rules(session).rules, {*twin}).empty()) {
+    if (!twin || find_pours(session, *bar::use_rules(session).rules, {*twin}).empty()) {
         return;
     }
     throw Error(

@@ -6,6 +6,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/ops/setup/sample_rows.hpp"
 #include "central/ops/setup/trial_schema.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -24,7 +25,8 @@ constexpr std::string_view stored_text_sql =
     "SELECT body FROM tapline.settling_rules WHERE name = $1";
 constexpr std::string_view store_rules_sql =
     "INSERT INTO tapline.settling_rules (name, body) VALUES ($1, $2)"
-    " ON CONFLICT (name) DO UPDATE SET body = excluded.body, added_at = now()";
+    " ON CONFLICT (name) DO UPDATE SET body = excluded.body, added_at = now()"
+    " WHERE settling_rules.body <> excluded.body";
 
 bar::StoredRules read_rules_file(const std::string& path) {
     auto bytes = read_file_head(path, max_rules_bytes + 1);
@@ -107,6 +109,7 @@ offline::Trial run_trial(
     }
     if (fresh) {
         session.query(store_rules_sql, fresh->name, fresh->body);
+        session.run(bar::mark_new_rules_sql());
     }
     if (options.pour.tap_id != 0) {
         return offline::try_rules(session, options.pour);
@@ -120,6 +123,7 @@ offline::Trial run_trial(
     if (!rules.unfilled_columns.empty()) {
         return {rules.name, {}, {bar::partial_fit_text(rules.unfilled_columns)}};
     }
+    bar::apply_settings(session, rules);
     offline::Trial trial =
         offline::try_rules(session, insert_sample_rows(session, options.pour.volume_ml));
     if (const auto sections = disabled_sections(rules); !sections.empty()) {
@@ -129,6 +133,21 @@ offline::Trial run_trial(
         );
     }
     return trial;
+}
+
+/// Before the switch, storing rules may change the zone in which pours are settled.
+void note_rule_settings(pg::Session& session, offline::Trial& trial) {
+    if (!trial.faults.empty() || bar::is_switched(session)) {
+        return;
+    }
+    if (const auto settings = bar::differing_settings(session); !settings.empty()) {
+        trial.seen.push_back(fmt::format(
+            "note: these rules {} {} (docs/sql-settings.md)",
+            bar::choose_rules(session).rules->keeps_utc ? "keep UTC instead of"
+                                                        : "no longer run in UTC, but with",
+            joined(settings, "; ")
+        ));
+    }
 }
 
 }  // namespace
@@ -152,6 +171,7 @@ offline::Trial check_rules(pg::Session& session, const RulesCheck& options) {
             name
         ));
     }
+    note_rule_settings(session, trial);
     if (options.store && trial.faults.empty()) {
         transaction.commit();
     }

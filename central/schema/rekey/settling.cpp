@@ -5,6 +5,7 @@
 #include "central/db/pg/texts.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/schema/rekey/schema.hpp"
 #include "central/schema/revision/own_tables.hpp"
 
@@ -72,8 +73,9 @@ const bar::Rules* present_rules(pg::Session& session) {
 }
 
 /// PostgreSQL records the columns that a function's body uses, so no alias can mislead us.
-Names columns_used_by(pg::Session& session, const std::string& sql) {
+Names columns_used_by(pg::Session& session, const bar::Rules& rules, const std::string& sql) {
     const pg::Transaction rolled_back(session);
+    bar::apply_settings(session, rules);
     session.run("PREPARE rekey_probe AS " + sql);
     const std::string types(session.run(parameters_sql)[0].text(0));
     session.run("DEALLOCATE rekey_probe");
@@ -134,7 +136,7 @@ std::string old_columns_in_rules(pg::Session& session, const Conversion& convers
     }
     Names used = rules->needs;
     for (const bar::SqlStatement* text : bar::sections_of(*rules)) {
-        const Names more = columns_used_by(session, text->sql);
+        const Names more = columns_used_by(session, *rules, text->sql);
         used.insert(used.end(), more.begin(), more.end());
     }
     Names old;
@@ -156,7 +158,7 @@ std::vector<Translation> receipt_translations(pg::Session& session, const Conver
         return {};
     }
     const auto first = [&](const std::string& sql) {
-        return joined(pg::first_column(session.run(sql)));
+        return joined(pg::first_column(bar::query(session, *rules, sql)));
     };
     std::vector<Translation> all;
     // A uuid is in one map only, which tells us the table that a column of the receipts refers to.

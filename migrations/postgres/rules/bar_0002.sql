@@ -111,7 +111,7 @@ FROM guests g, (SELECT $2::text AS visit, ($3::timestamptz[])[1] AS at) AS i WHE
 -- $1 card_uid, $2 since when -> each visit of the card that opened or closed since then: card, when it opened, when it
 -- closed or NULL (microseconds)
 -- Uses: visits SELECT (card_uid, opened_at, closed_at)
-SELECT i.card_uid, (extract(epoch FROM v.opened_at) * 1000000)::bigint, (extract(epoch FROM v.closed_at) * 1000000)::bigint
+SELECT i.card_uid, (extract(epoch FROM v.opened_at::timestamptz) * 1000000)::bigint, (extract(epoch FROM v.closed_at::timestamptz) * 1000000)::bigint
 FROM unnest($1::text[], $2::timestamptz[]) AS i(card_uid, since) JOIN visits v ON v.card_uid = i.card_uid
 WHERE greatest(v.opened_at, v.closed_at) >= i.since
 

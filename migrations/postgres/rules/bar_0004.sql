@@ -14,8 +14,8 @@
 -- overwrites it. The newest come first. What was booked by hand is looked for in all visits of the card:
 -- where a pour's time isn't known, its visit may be an earlier one.
 SELECT p.pour_id, p.visit_id, p.tap_id, p.is_manual_reconcile, coalesce(p.short_id, ''),
-    (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at) * 1000000)::bigint,
-    (extract(epoch FROM greatest(p.created_at, coalesce(v.lock_set_at, now()))) * 1000000)::bigint
+    (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM greatest(p.created_at, coalesce(v.lock_set_at, now()))::timestamptz) * 1000000)::bigint
 FROM pours p JOIN visits v ON v.visit_id = p.visit_id
 WHERE p.visit_id = ANY($1::uuid[]) AND p.sync_status = 'pending_sync' AND NOT p.is_manual_reconcile
 UNION ALL
@@ -87,8 +87,8 @@ SELECT e.visit_id, e.tap_id FROM ended e
 -- Uses: pours SELECT (visit_id, tap_id, card_uid, sync_status, created_at)
 -- Uses: visits SELECT (visit_id, card_uid, status, active_tap_id, lock_set_at)
 SELECT a.visit_id, a.tap_id, (array_agg(a.card_uid ORDER BY a.locked_at NULLS FIRST))[1],
-    (extract(epoch FROM coalesce(min(a.created_at), max(a.locked_at))) * 1000000)::bigint,
-    (extract(epoch FROM max(a.locked_at)) * 1000000)::bigint
+    (extract(epoch FROM coalesce(min(a.created_at), max(a.locked_at))::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM max(a.locked_at)::timestamptz) * 1000000)::bigint
 FROM (
     SELECT p.visit_id, p.tap_id, p.card_uid, p.created_at, NULL::timestamptz AS locked_at FROM pours p
     WHERE p.sync_status = 'pending_sync' AND p.tap_id = ANY($1::int[])
@@ -103,8 +103,8 @@ GROUP BY a.visit_id, a.tap_id HAVING count(a.visit_id) > 0
 -- Uses: pours SELECT (pour_id, client_tx_id, visit_id, tap_id, short_id, volume_ml, is_manual_reconcile, created_at, poured_at)
 -- Uses: visits SELECT (visit_id, card_uid, opened_at)
 SELECT p.pour_id, p.visit_id, coalesce(o.card_uid, ''), p.tap_id, coalesce(p.short_id, ''), p.volume_ml,
-    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END) * 1000000)::bigint,
-    (extract(epoch FROM p.poured_at) * 1000000)::bigint,
+    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM p.poured_at::timestamptz) * 1000000)::bigint,
     p.client_tx_id NOT LIKE 'pending-sync:%' AND p.client_tx_id NOT LIKE 'manual-reconcile:%'
 FROM pours p JOIN visits o ON o.visit_id = p.visit_id
 WHERE p.pour_id = ANY($1::uuid[]) AND p.is_manual_reconcile

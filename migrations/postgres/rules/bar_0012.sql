@@ -16,7 +16,7 @@ INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, deta
 SELECT gen_random_uuid(), 'stub', 'pos_stub_pour_notified', 'Pour', p.pour_id::text, json_build_object(
     'event_type', 'pour', 'event_id', p.pour_id, 'guest_id', p.guest_id, 'visit_id', p.visit_id,
     'amount_cents', (p.amount_charged * 100)::bigint, 'volume_ml', p.volume_ml,
-    'timestamp_db', to_char(p.synced_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"+00:00"'),
+    'timestamp_db', to_char(p.synced_at::timestamptz AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"+00:00"'),
     'sync_status', p.sync_status, 'client_tx_id', p.client_tx_id, 'source', 'stub')::text, now()
 FROM pours p WHERE p.pour_id = ANY($1::uuid[])
 
@@ -28,8 +28,8 @@ SELECT true
 -- Uses: pours SELECT (pour_id, client_tx_id, visit_id, tap_id, short_id, volume_ml, is_manual_reconcile, created_at, reconciled_at)
 -- Uses: visits SELECT (visit_id, card_uid, opened_at, closed_at)
 SELECT p.pour_id, p.visit_id, coalesce(o.card_uid, ''), p.tap_id, coalesce(p.short_id, ''), p.volume_ml,
-    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END) * 1000000)::bigint,
-    (extract(epoch FROM coalesce(p.reconciled_at, o.closed_at, now())) * 1000000)::bigint,
+    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM coalesce(p.reconciled_at, o.closed_at, now())::timestamptz) * 1000000)::bigint,
     p.client_tx_id NOT LIKE 'pending-sync:%' AND p.client_tx_id NOT LIKE 'manual-reconcile:%'
 FROM pours p JOIN visits o ON o.visit_id = p.visit_id
 WHERE p.pour_id = ANY($1::uuid[]) AND p.is_manual_reconcile
@@ -43,7 +43,7 @@ ORDER BY 8, 1
 -- details is free text, and one row that isn't JSON would make a cast fail for every pour.
 -- Uses: audit_logs SELECT (action, target_id, details, timestamp)
 -- Uses: pours SELECT (client_tx_id)
-SELECT f.tap_id, f.card_uid, f.event_id, f.short_id, f.volume_ml, (extract(epoch FROM f.at) * 1000000)::bigint, f.stopped
+SELECT f.tap_id, f.card_uid, f.event_id, f.short_id, f.volume_ml, (extract(epoch FROM f.at::timestamptz) * 1000000)::bigint, f.stopped
 FROM (
     SELECT a.target_id AS tap_id, substring(a.details::text FROM '"card_uid" *: *"([^"]*)"') AS card_uid,
         coalesce(substring(a.details::text FROM '"event_id" *: *"([^"]*)"'), '') AS event_id,

@@ -19,7 +19,7 @@ INSERT INTO audit_logs (log_id, actor_id, action, target_entity, target_id, deta
 SELECT gen_random_uuid(), 'stub', 'pos_stub_pour_notified', 'Pour', p.pour_id::text, json_build_object(
     'event_type', 'pour', 'event_id', p.pour_id, 'guest_id', p.guest_id, 'visit_id', p.visit_id,
     'amount_cents', (p.amount_charged * 100)::bigint, 'volume_ml', p.volume_ml,
-    'timestamp_db', to_char(p.synced_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"+00:00"'),
+    'timestamp_db', to_char(p.synced_at::timestamptz AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"+00:00"'),
     'sync_status', p.sync_status, 'client_tx_id', p.client_tx_id, 'source', 'stub')::text, now()
 FROM paid p
 UNION ALL

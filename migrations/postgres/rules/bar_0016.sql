@@ -52,7 +52,7 @@ LEFT JOIN LATERAL (
 -- Uses: visits SELECT (visit_id, card_uid, opened_at, closed_at)
 -- Uses: cards SELECT (card_uid, status)
 -- Uses: pours SELECT (card_uid, visit_id)
-SELECT i.card_uid, (extract(epoch FROM v.opened_at) * 1000000)::bigint, (extract(epoch FROM v.closed_at) * 1000000)::bigint
+SELECT i.card_uid, (extract(epoch FROM v.opened_at::timestamptz) * 1000000)::bigint, (extract(epoch FROM v.closed_at::timestamptz) * 1000000)::bigint
 FROM unnest($1::text[], $2::timestamptz[]) AS i(card_uid, since)
 JOIN cards c ON c.card_uid = i.card_uid
 CROSS JOIN LATERAL (
