@@ -42,6 +42,7 @@ constexpr int format = 1;
 std::string manifest_text(const Manifest& manifest) {
     Json json{{"format", format}};
     to_json(json, manifest);
+    json["settings"] = manifest.settings;
     return exact_json_text(json, 1) + "\n";
 }
 
@@ -56,7 +57,9 @@ Manifest parse_manifest(const std::string& text, const std::string& source) {
                 "use the tapline-central that wrote it"
             );
         }
-        return json.get<Manifest>();
+        auto manifest = json.get<Manifest>();
+        manifest.settings = json.value("settings", manifest.settings);
+        return manifest;
     } catch (const Json::exception& failure) {
         throw Error(
             ErrorKind::data,

@@ -34,7 +34,10 @@ struct Manifest {
     std::string sha256;      ///< of the dump, hex
     TableSums tables;
     std::vector<std::string> properties;  ///< of the database itself (properties.hpp)
-    std::string verified_at;              ///< restored somewhere and found equal; empty: not yet
+    /// Those that a dump doesn't set, but that constraints, materialized views and money depend on.
+    /// Older manifests have none.
+    std::map<std::string, std::string> settings;
+    std::string verified_at;  ///< restored somewhere and found equal; empty: not yet
     std::string verified_by;
     std::int64_t restore_ms = 0;  ///< how long that took: what a way back by this backup costs
 };

@@ -46,6 +46,10 @@ SELECT format('ALTER DATABASE %I OWNER TO %I', $2::text, pg_get_userbyid(datdba)
 FROM pg_database WHERE datname = $1
 )sql";
 
+constexpr std::string_view restore_settings_sql = R"sql(
+SELECT name, reset_val FROM pg_settings WHERE name IN ('TimeZone', 'DateStyle', 'lc_monetary', 'lc_numeric', 'lc_time')
+)sql";
+
 std::string quoted(pg::Session& session, const std::string& name) {
     return std::string(session.query("SELECT format('%I', $1::text)", name)[0].text(0));
 }
@@ -94,6 +98,29 @@ std::vector<std::string> apply_properties(
         }
     }
     return refused;
+}
+
+RestoreSettings read_restore_settings(pg::Session& session) {
+    RestoreSettings settings;
+    for (const pg::Row row : session.run(restore_settings_sql)) {
+        settings.emplace(row.text(0), row.text(1));
+    }
+    return settings;
+}
+
+RestoreSettings use_restore_settings(pg::Session& session, const RestoreSettings& settings) {
+    RestoreSettings accepted;
+    for (const auto& [name, value] : settings) {
+        try {
+            session.query("SELECT set_config($1, $2, false)", name, value);
+            accepted.emplace(name, value);
+        } catch (const Error& error) {
+            if (error.sqlstate() != "22023") {  // invalid_parameter_value
+                throw;
+            }
+        }
+    }
+    return accepted;
 }
 
 }  // namespace tapline::backup

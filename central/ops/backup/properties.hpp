@@ -1,6 +1,7 @@
 // Database properties that a dump omits: settings, privileges, owner, comment and connection limit.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -26,5 +27,14 @@ struct Property {
 [[nodiscard]] std::vector<std::string> apply_properties(
     pg::Session& session, const std::vector<std::string>& kept, const std::string& to
 );
+
+using RestoreSettings = std::map<std::string, std::string>;
+
+/// Reads Manifest::settings as any other client of this database sees them.
+[[nodiscard]] RestoreSettings read_restore_settings(pg::Session& session);
+
+/// Sets them for the session, outside a transaction. Returns those that the server accepted, since
+/// another server may lack a locale or a zone.
+RestoreSettings use_restore_settings(pg::Session& session, const RestoreSettings& settings);
 
 }  // namespace tapline::backup

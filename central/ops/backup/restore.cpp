@@ -4,6 +4,7 @@
 
 #include "central/db/pg/programs.hpp"
 #include "central/ingest/fleet/backups.hpp"
+#include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/schema/catalog/compare.hpp"
@@ -47,6 +48,26 @@ catalog::Snapshot schema_of(const Store& store, const Manifest& manifest) {
         "don't rely on this backup; take another one. This can happen if the schema was changed "
         "while the backup was taken"
     );
+}
+
+Child restore_command(const pg::ConnectOptions& connect, const Manifest& manifest) {
+    pg::Session session(connect);
+    const auto programs = pg::client_programs(session.server_version() / 10'000, true);
+    Child child = pg::client_child(programs / "pg_restore", connect);
+    // A copy that a power cut takes is made anew.
+    std::string options = " -c synchronous_commit=off";
+    for (const auto& [name, value] : use_restore_settings(session, manifest.settings)) {
+        if (name == "TimeZone" || name == "DateStyle") {
+            child.environment[name == "TimeZone" ? "PGTZ" : "PGDATESTYLE"] = value;
+        } else {
+            options += fmt::format(" -c {}={}", name, joined(split_at(value, ' '), "\\ "));
+        }
+    }
+    // PgBouncer refuses connections with options.
+    if (!session.is_pooled()) {
+        child.environment["PGOPTIONS"] += options;
+    }
+    return child;
 }
 
 }  // namespace
@@ -97,19 +118,7 @@ std::chrono::milliseconds restore_into(
             "use another backup, and check the disk that stores this one"
         );
     }
-    int server_major = 0;
-    bool pooled = false;
-    {
-        const pg::Session session(work.connect);
-        pooled = session.is_pooled();
-        server_major = session.server_version() / 10'000;
-    }
-    const auto programs = pg::client_programs(server_major, true);
-    Child child = pg::client_child(programs / "pg_restore", work.connect);
-    // A copy that a power cut takes is made anew. PgBouncer refuses connections with options.
-    if (!pooled) {
-        child.environment.emplace("PGOPTIONS", "-c synchronous_commit=off");
-    }
+    Child child = restore_command(work.connect, manifest);
     child.arguments.insert(
         child.arguments.end(),
         {"--exit-on-error",
@@ -143,6 +152,7 @@ void require_equal(
     const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Purpose purpose
 ) {
     pg::Session session(copy);
+    use_restore_settings(session, manifest.settings);  // money is summed by its text
     pg::Transaction transaction(session, begin_sql);
     const bool same_major = session.server_version() / 10'000 == manifest.server_major;
     std::vector<std::string> lines = differences(manifest.tables, read_sums(session), same_major);

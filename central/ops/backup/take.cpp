@@ -203,6 +203,7 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     manifest.heads = heads_of(session);
     manifest.locale = catalog::read_locale(session);
     manifest.properties = read_properties(session);
+    manifest.settings = read_restore_settings(session);
     manifest.change = options.change;
     manifest.taken_by = options.who;
     manifest.id = make_id(session, options);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/pool.hpp"
+#include "central/db/pg/settings.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -102,7 +103,7 @@ TrialServer::TrialServer(
     const std::string& url,
     const std::function<void(const std::string& line)>& say
 )
-    : place_{home} {
+    : home_(home), place_{home} {
     pg::sweep_private_directories(roomy_directory());
     pg::Session session(home);
     const pg::Result found = session.run(home_sql);
@@ -114,9 +115,6 @@ TrialServer::TrialServer(
         return;
     }
     place_.owner = found[0].text(0);
-    search_path_ =
-        session.run("SELECT coalesce(nullif(current_setting('search_path'), ''), '\"\"')")[0].text(0
-        );
     const int major = session.server_version() / 10'000;
     place_.purpose = Purpose::elsewhere;
     place_.server.url = url;
@@ -149,13 +147,8 @@ TrialServer::TrialServer(
 }
 
 pg::ConnectOptions TrialServer::as_at_home(const catalog::ScratchDatabase& copy) const {
-    pg::ConnectOptions options = copy.connect();
+    pg::ConnectOptions options = pg::copy_settings(home_, copy.connect());
     if (!place_.owner.empty()) {
-        pg::Session session(options);
-        const pg::Result name = session.query("SELECT quote_ident($1)", copy.name());
-        session.run(
-            fmt::format("ALTER DATABASE {} SET search_path = {}", name[0].text(0), search_path_)
-        );
         options.role = place_.owner;
     }
     return options;

@@ -26,14 +26,14 @@ class TrialServer {
 
     [[nodiscard]] const TrialPlace& place() const noexcept { return place_; }
 
-    /// With the rights and the search_path of home's role: what a superuser may isn't what a change
+    /// With the rights and the settings of home's role: what a superuser may isn't what a change
     /// may.
     [[nodiscard]] pg::ConnectOptions as_at_home(const catalog::ScratchDatabase& copy) const;
 
   private:
     std::optional<pg::PrivateServer> private_;
+    pg::ConnectOptions home_;
     TrialPlace place_;
-    std::string search_path_;  ///< home's
 };
 
 }  // namespace tapline::backup
