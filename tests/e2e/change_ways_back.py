@@ -294,7 +294,8 @@ class WaysBack(ChangeCase):
         code, said, _ = self.verb("change", "rehearse")
         self.assertEqual((code, said["passed"]), (1, False))
         self.assertIn("only a trial", said["error"])
-        self.assertEqual(self.refused("cluster_wide", "verify-migrations", "--lineage", "app", "--dir", self.files)["kind"], "cluster_wide")
+        _, said, errors = self.verb("verify-migrations", "--lineage", "app", "--dir", self.files)
+        self.assertIn("aren't tried in a scratch database", f"{said}{errors}")
         self.assertEqual(self.stage.cluster.rows("SELECT datacl::text, datconnlimit FROM pg_database ORDER BY datname"), before)
 
 

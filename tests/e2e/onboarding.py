@@ -33,7 +33,7 @@ class Onboarding(PilotCase):
                 self.assertEqual(self.run_it(command)["current_after"], truth)
                 self.assertEqual(self.recognise(0)[1], None)
                 before = self.sql("SELECT heads_before, heads_after, database_role FROM tapline.revision_log "
-                                  "WHERE action = 'stamp' AND revision_id = 'bbbb'")
+                                  "WHERE lineage = 'app' AND action = 'stamp' AND revision_id = 'bbbb'")
                 stood = re.findall(r"VALUES \('(\w+)'\)", version)
                 self.assertEqual(before, [(stood, truth, self.cluster.USER)])
                 self.assertEqual(self.good("upgrade")["current_after"], ["cccc"])

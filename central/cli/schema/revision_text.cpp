@@ -78,6 +78,14 @@ ordered_json report_json(const revision::RunReport& report) {
              {"lineage", revision::to_string(step.lineage)},
              {"duration_ms", step.duration.count()}}
         );
+        for (const revision::Notice& notice : step.notices) {
+            list.back()["notices"].push_back(
+                {{"file", notice.file},
+                 {"line", notice.line},
+                 {"severity", notice.severity},
+                 {"message", notice.message}}
+            );
+        }
     }
     return {{"steps", list}, {"current_after", revision::all_ids(report.heads)}};
 }

@@ -2,7 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
+#include "central/schema/revision/legacy_settings.hpp"
+#include "central/schema/revision/scratch_run.hpp"
 #include "common/error.hpp"
 
 namespace tapline::catalog {
@@ -64,7 +67,7 @@ std::string read_locale(pg::Session& session) {
 ScratchDatabase::ScratchDatabase(
     const pg::ConnectOptions& server, const ScratchKind& kind, const std::string& locale
 )
-    : server_(server) {
+    : server_(server), connect_(server) {
     pg::Session session(server_);
     sweep_left_databases(session, kind);
     const std::string name(session.query(name_sql, kind.prefix)[0].text(0));
@@ -89,6 +92,18 @@ ScratchDatabase::ScratchDatabase(
         );
     }
     name_ = name;
+    connect_.url = pg::with_database(server_.url, name_);
+    if (kind.prefix != scratch_schema.prefix) {
+        return;
+    }
+    try {
+        connect_ = pg::copy_settings(server_, connect_);
+        revision::inherit_legacy_revisions(session, connect_);
+        revision::inherit_database_owner(session, connect_);
+    } catch (const Error&) {
+        drop(session, name_);
+        throw;
+    }
 }
 
 ScratchDatabase::~ScratchDatabase() {
@@ -106,12 +121,6 @@ ScratchDatabase::~ScratchDatabase() {
             error.what()
         );
     }
-}
-
-pg::ConnectOptions ScratchDatabase::connect() const {
-    pg::ConnectOptions options = server_;
-    options.url = pg::with_database(server_.url, name_);
-    return options;
 }
 
 }  // namespace tapline::catalog

@@ -16,7 +16,7 @@ struct ScratchKind {
     std::chrono::seconds lifetime;
 };
 
-/// Never holds anybody's rows.
+/// Never holds anybody's rows. It gets the settings of the database beside which it is created.
 inline constexpr ScratchKind scratch_schema{"tapline_scratch", std::chrono::hours(1)};
 /// Holds a restored backup; a large one takes hours.
 inline constexpr ScratchKind scratch_restored{"tapline_restored", std::chrono::hours(48)};
@@ -46,10 +46,12 @@ class ScratchDatabase {
     /// It stays, under this name; who calls has taken it over.
     void release() noexcept { name_.clear(); }
 
-    [[nodiscard]] pg::ConnectOptions connect() const;
+    /// Use all of these options, not only the URL.
+    [[nodiscard]] pg::ConnectOptions connect() const { return connect_; }
 
   private:
     pg::ConnectOptions server_;
+    pg::ConnectOptions connect_;
     std::string name_;
 };
 

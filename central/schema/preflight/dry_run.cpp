@@ -22,6 +22,7 @@ using revision::Revision;
 
 constexpr std::size_t max_shown_sql_bytes = 100;
 
+// If two tables have one name, the one on the search path comes last and counts.
 constexpr std::string_view table_stats_sql = R"sql(
 SELECT t.name, pg_total_relation_size(c.oid), c.reltuples::bigint,
     (SELECT count(DISTINCT l.pid) FROM pg_locks l
@@ -30,7 +31,9 @@ SELECT t.name, pg_total_relation_size(c.oid), c.reltuples::bigint,
 FROM unnest($1::text[]) AS t(name)
 JOIN pg_namespace n ON true
 JOIN pg_class c ON c.relnamespace = n.oid
-WHERE CASE WHEN n.nspname = 'public' THEN c.relname ELSE n.nspname || '.' || c.relname END = t.name
+WHERE n.nspname || '.' || c.relname = t.name
+    OR (c.relname = t.name AND (n.nspname = 'public' OR pg_table_is_visible(c.oid)))
+ORDER BY pg_table_is_visible(c.oid)
 )sql";
 
 struct TableStats {

@@ -8,6 +8,7 @@
 
 #include "central/db/sql/text.hpp"
 #include "central/schema/lint/lint.hpp"
+#include "central/schema/revision/user_sql.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -150,11 +151,15 @@ void refuse_row_losses(
     lint::Catalog catalog = catalog_at(set, applied);
     std::vector<std::string> non_empty;
     for (const revision::PartStep& step : steps) {
+        const revision::SqlSettings settings = revision::settings_of_step(
+            session,
+            set[step.part].name,
+            set[step.part].lineage.at(step.step.id),
+            step.step.direction
+        );
+        const pg::Transaction with_search_path(session, revision::user_settings_sql(settings));
         for (const std::string& table : dropped_tables(catalog, set[step.part], step.step)) {
-            const pg::Result name = session.query(
-                "SELECT to_regclass($1)::text FROM set_config('search_path', 'public', false)",
-                table
-            );
+            const pg::Result name = session.query("SELECT to_regclass($1)::text", table);
             if (!name[0].is_null(0) &&
                 session.run(fmt::format("SELECT EXISTS (SELECT 1 FROM {})", name[0].text(0)))[0]
                     .boolean(0)) {

@@ -128,11 +128,24 @@ Found read_node(sql::Node statement) {
     return std::nullopt;
 }
 
+/// For syntax that is newer than the parser. Resuming an index build needs only the names before
+/// the first bracket.
+Found read_unparsed(const std::string& text) {
+    for (const Token& token : tokenize(text, Dialect::postgres)) {
+        if (token.text == "(") {
+            const sql::Tree head = sql::Tree::parse(text.substr(0, token.offset) + "(x)");
+            return head.statement().is("IndexStmt") ? read_create_index(head.statement())
+                                                    : std::nullopt;
+        }
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<AloneStatement> find_alone(const std::string& sql) {
     const sql::Tree tree = sql::Tree::parse(sql);
-    return read_node(tree.statement());
+    return tree.problem() ? read_unparsed(sql) : read_node(tree.statement());
 }
 
 AloneStatement read_alone(const Revision& revision, const Statement& statement) {

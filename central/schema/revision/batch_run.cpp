@@ -11,9 +11,13 @@ namespace tapline::revision {
 namespace {
 
 // As SQL reads the names, else as they are written: a directive needn't quote them.
-// The last two are how SQL has to write them.
+// The third and fourth columns are how SQL has to write them. From PostgreSQL 18 on, attnotnull is
+// also true for a NOT NULL that is NOT VALID.
 constexpr std::string_view key_type_sql = R"sql(
-SELECT format_type(a.atttypid, a.atttypmod), a.attnotnull, t.relation::text, quote_ident(a.attname)
+SELECT format_type(a.atttypid, a.atttypmod), a.attnotnull AND NOT EXISTS (
+        SELECT FROM pg_constraint k
+        WHERE k.conrelid = a.attrelid AND k.contype = 'n' AND k.conkey[1] = a.attnum AND NOT k.convalidated),
+    t.relation::text, quote_ident(a.attname), (SELECT y.typcategory = 'D' FROM pg_type y WHERE y.oid = a.atttypid)
 FROM (SELECT coalesce(to_regclass($1), to_regclass('"' || replace($1, '.', '"."') || '"')) AS relation) t
 JOIN pg_attribute a ON a.attrelid = t.relation AND a.attname IN (lower($2), $2, (parse_ident($2))[1])
 WHERE a.attnum > 0 AND NOT a.attisdropped
@@ -43,23 +47,27 @@ BatchPages::BatchPages(pg::Session& session, const BatchStep& step, const Statem
     const std::string type(found[0].text(0));
     const std::string table(found[0].text(2));
     const std::string key(found[0].text(3));
+    // JSON prints times in ISO 8601. Other date styles abbreviate the zone, which is ambiguous.
+    const std::string key_text =
+        found[0].boolean(4) ? "to_json(" + key + ") #>> '{}'" : key + "::text";
     // A comment at the predicate's end must not swallow the bracket.
     where_ = fmt::format("(\n{}\n)", step.until);
     const auto page = [&](const std::string& behind) {
         return fmt::format(
             // Named, so that ORDER BY means the column and not its text.
-            "SELECT {0}::text AS tapline_key FROM {1} WHERE {2}{3} ORDER BY {0} LIMIT {4}",
+            "SELECT {5} AS tapline_key FROM {1} WHERE {2}{3} ORDER BY {0} LIMIT {4}",
             key,
             table,
             where_,
             behind,
-            step.rows
+            step.rows,
+            key_text
         );
     };
     first_page_sql_ = page("");
     next_page_sql_ = page(fmt::format(" AND {} > $1::{}", key, type));
     any_page_sql_ =
-        fmt::format("SELECT {}::text FROM {} WHERE {} LIMIT {}", key, table, where_, step.rows);
+        fmt::format("SELECT {} FROM {} WHERE {} LIMIT {}", key_text, table, where_, step.rows);
     left_sql_ = fmt::format(
         "SELECT count(*) FROM {} WHERE {} = ANY($1::{}[]) AND {}", table, key, type, where_
     );

@@ -10,6 +10,7 @@
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/known_heads.hpp"
+#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/lock_retry.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
@@ -147,7 +148,7 @@ void Runner::take_runner_lock() {
             ErrorKind::refused,
             "server_too_old",
             fmt::format("this server is PostgreSQL {}", session_.server_version() / 10'000),
-            "tapline needs PostgreSQL 15 to 17 (docs/install.md)"
+            "tapline needs PostgreSQL 15 to 18 (docs/install.md)"
         );
     }
     // The lock would stay with whoever gets the server's session next.
@@ -267,7 +268,7 @@ StepDone Runner::run_step(const PartStep& step, std::vector<std::string>& heads)
         throw;
     }
     heads = step.step.heads_after;
-    return {one.name, step.step.id, step.step.direction, since(begin)};
+    return {one.name, step.step.id, step.step.direction, since(begin), state_.notices.all()};
 }
 
 void Runner::log_failure(
@@ -286,6 +287,7 @@ void Runner::log_failure(
     try {
         pg::Transaction transaction(session_);
         ledger_.bootstrap(entry.lineage);
+        ledger_.write_notices(step.step, state_.notices);
         ledger_.write(entry);
         transaction.commit();
     } catch (const Error& error) {
@@ -384,6 +386,7 @@ void Runner::stamp_one(std::size_t index, const std::vector<std::string>& after)
         set_keeps_alembic(session_, false);
     }
     const std::map<std::string, std::string> known = ledger_.digests(one.name);
+    const std::vector<std::string> legacy = legacy_revisions(session_);
     LogEntry entry;
     entry.lineage = one.name;
     entry.action = "stamp";
@@ -401,6 +404,10 @@ void Runner::stamp_one(std::size_t index, const std::vector<std::string>& after)
         entry.downgrade_sql = revision.downgrade.raw;
         if (has_item(after, id) || before == known.end() || before->second != entry.digest) {
             ledger_.write(entry);
+        }
+        // Alembic and psql run with the database's settings.
+        if (before == known.end() && !has_item(legacy, id) && !is_built_in(one.name, revision)) {
+            session_.run(mark_revision_sql(id, who()));
         }
     }
 }

@@ -13,6 +13,7 @@
 //   refused/"unknown_revision"  a version row that no file knows
 //   refused/"fleet_behind", "journal_unknown", "fleet_unknown"
 //                               a contract that requires a journal (central/db/compat/contract.hpp)
+//   refused/"cluster_wide"      see scratch_run.hpp
 //   refused/"stopped"           RunOptions::stop was set
 //   usage/"not_alone"           a statement that transaction=off doesn't take
 //   usage/"batch_key", "batch_stuck" a batch step that would miss rows, or never end
@@ -41,6 +42,7 @@ struct StepDone {
     std::string id;
     Direction direction = Direction::upgrade;
     std::chrono::milliseconds duration{};
+    std::vector<Notice> notices{};
 };
 
 struct RunReport {

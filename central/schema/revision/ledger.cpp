@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/texts.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/known_heads.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -23,6 +24,11 @@ INSERT INTO tapline.revision_log (heads_after, lineage, revision_id, action, out
     duration_ms, system_user_name, downgrade_sql, error, heads_before)
 VALUES ($1::text[], $2, $3, $4, $5, nullif($6, ''), $7::bigint, $8, nullif($9, ''), nullif($10, ''),
     CASE WHEN $4 = 'stamp' THEN $11::text[] END)
+)sql";
+constexpr std::string_view write_notices_sql = R"sql(
+INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, heads_after, duration_ms,
+    system_user_name, error)
+SELECT 'notice', $1, $2, 'done', '{}', 0, $3, unnest($4::text[])
 )sql";
 
 /// The statements on a version table differ by its name only, and a name can't be a parameter.
@@ -57,9 +63,16 @@ SELECT EXISTS (
         WHERE s.setrole = r.oid AND d.datname = current_database()
         AND array_to_string(s.setconfig, ' ') LIKE '%search_path=%'))
 )sql";
-constexpr std::string_view role_to_public_sql =
-    "DO $$ BEGIN EXECUTE format('ALTER ROLE tapline IN DATABASE %I SET search_path = public', "
-    "current_database()); END $$";
+// The new setting outranks the database's, so it has to keep the other schemas of that path.
+constexpr std::string_view role_path_sql = R"sql(
+SELECT format('ALTER ROLE tapline IN DATABASE %I SET search_path = %s', current_database(), coalesce((
+    SELECT string_agg(quote_literal(btrim(name, ' "')), ', ') FROM unnest(string_to_array((
+        SELECT substr(setting, length('search_path=') + 1) FROM pg_db_role_setting s, unnest(s.setconfig) AS setting
+        WHERE setting LIKE 'search_path=%' AND s.setrole IN (0, 'tapline'::regrole::oid)
+            AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+        ORDER BY s.setrole DESC, s.setdatabase DESC LIMIT 1), ',')) AS name
+    WHERE btrim(name, ' "') <> '$user'), 'public'))
+)sql";
 constexpr std::string_view create_log_sql = R"sql(
 CREATE TABLE IF NOT EXISTS tapline.revision_log (
     log_id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -157,11 +170,14 @@ void Ledger::bootstrap(LineageName lineage) {
         session_.run(create_schema_sql);
     }
     if (session_.run(role_finds_us_first_sql)[0].boolean(0)) {
-        session_.run(role_to_public_sql);
+        session_.run(session_.run(role_path_sql)[0].text(0));
     }
     const std::int64_t log_state = session_.run(log_state_sql)[0].integer(0);
     if (log_state < 2) {
         session_.run(log_state == 0 ? create_log_sql : add_heads_before_sql);
+    }
+    if (log_state == 0) {
+        session_.run(bar::new_installation_sql());
     }
     if (!session_.run(has_accepted_sql)[0].boolean(0)) {
         session_.run(create_accepted_sql);
@@ -173,9 +189,10 @@ void Ledger::bootstrap(LineageName lineage) {
 
 std::string bootstrap_script(LineageName lineage) {
     return fmt::format(
-        "{};\n{};\n{};\n{};\n",
+        "{};\n{};\n{};\n{};\n{};\n",
         create_schema_sql,
         create_log_sql,
+        bar::new_installation_sql(),
         create_accepted_sql,
         sql_of(lineage).create
     );
@@ -244,6 +261,14 @@ std::map<std::string, std::string> Ledger::digests(LineageName lineage) {
 
 void Ledger::write(const LogEntry& entry) {
     log_entry(session_, {"write_revision_log", write_log_sql}, entry);
+}
+
+void Ledger::write_notices(const Step& step, NoticeList& notices) {
+    if (const std::vector<std::string> lines = notices.take_unlogged(); !lines.empty()) {
+        session_.query(
+            write_notices_sql, step.id, to_string(step.direction), who(), array_literal(lines)
+        );
+    }
 }
 
 void Ledger::record(const LogEntry& entry) {

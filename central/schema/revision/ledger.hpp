@@ -16,6 +16,8 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/notices.hpp"
+#include "common/revision/plan.hpp"
 
 namespace tapline::revision {
 
@@ -37,8 +39,8 @@ class Ledger {
   public:
     explicit Ledger(pg::Session& session) : session_(session) {}
 
-    /// Makes what is missing of the version table and the log, and gives a role named `tapline` the
-    /// search_path `public` in this database; otherwise changes nothing.
+    /// Makes what is missing of the version table and the log, and takes "$user" off the
+    /// search_path of a role named `tapline` in this database; otherwise changes nothing.
     void bootstrap(LineageName lineage);
 
     [[nodiscard]] bool has_table(LineageName lineage);
@@ -70,6 +72,8 @@ class Ledger {
     [[nodiscard]] std::map<std::string, std::string> digests(LineageName lineage);
 
     void write(const LogEntry& entry);
+    /// Logs the new notices as rows of the lineage `notice`, with the text in the column `error`.
+    void write_notices(const Step& step, NoticeList& notices);
 
   private:
     pg::Session& session_;

@@ -48,11 +48,13 @@ WITH me AS (
 )sql";
 // As central/schema/catalog finds the role that `@owner` stands for: the one that owns most.
 constexpr std::string_view owner_sql = R"sql(
-, owner AS (
+, majority AS (
     SELECT o.owner AS oid FROM ours o WHERE o.kind IN ('r', 'S', 'f', 'T')
     GROUP BY o.owner ORDER BY count(*) DESC,
         o.owner = (SELECT datdba FROM pg_database WHERE datname = current_database()) DESC, o.owner
     LIMIT 1
+), owner AS (
+    SELECT coalesce((SELECT r.oid FROM pg_roles r WHERE r.rolname = $2), (SELECT oid FROM majority)) AS oid
 )
 SELECT w.oid::bigint, ARRAY(SELECT o.oid FROM ours o WHERE o.owner = me.oid)::text
 FROM owner w, me WHERE w.oid <> me.oid AND pg_has_role(me.oid, w.oid, 'MEMBER')
@@ -91,12 +93,12 @@ std::string with_objects(std::string_view sql) {
 
 }  // namespace
 
-NewObjects::NewObjects(pg::Session& session, LineageName lineage)
+NewObjects::NewObjects(pg::Session& session, LineageName lineage, const std::string& owner)
     : session_(session), lineage_(lineage) {
-    if (session_.run(others_own_sql).empty()) {
+    if (owner.empty() && session_.run(others_own_sql).empty()) {
         return;
     }
-    const pg::Result found = session_.query(with_objects(owner_sql), to_string(lineage_));
+    const pg::Result found = session_.query(with_objects(owner_sql), to_string(lineage_), owner);
     if (!found.empty()) {
         owner_ = found[0].integer(0);
         before_ = found[0].text(1);

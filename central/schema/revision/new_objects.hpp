@@ -14,8 +14,8 @@ namespace tapline::revision {
 /// can't act for it, or the owner may not have objects there.
 class NewObjects {
   public:
-    /// Before the step's SQL.
-    NewObjects(pg::Session& session, LineageName lineage);
+    /// Before the step's SQL. `owner` names the owner; by default it is the role that owns most.
+    NewObjects(pg::Session& session, LineageName lineage, const std::string& owner);
 
     /// After it: gives away what this role has made meanwhile, with the owner's default privileges.
     /// What the SQL itself gave to somebody stays there.

@@ -10,6 +10,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/revision/lineage_set.hpp"
+#include "central/schema/revision/notices.hpp"
 #include "common/revision/plan.hpp"
 #include "common/revision/revision.hpp"
 
@@ -58,6 +59,8 @@ struct RunOptions {
     std::function<void(const StatementProgress&)> progress{};  ///< may be empty
     /// If set, this gets the line that announces each step, and `say` does not.
     std::function<void(const std::string& line)> announce_step{};
+    /// Gets each notice that `say` gets, while its statement runs. It must not use the session.
+    std::function<void(const Notice&)> on_notice{};
 };
 
 }  // namespace tapline::revision

@@ -3,11 +3,14 @@
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
+#include "central/db/pg/settings.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/rules_table.hpp"
+#include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/strings.hpp"
@@ -99,13 +102,46 @@ constexpr std::string_view half_done_guard =
     "    END IF;\n"
     "END $tapline$;\n";
 
+/// The counterpart of a pg::Session's settings.
+std::string script_settings() {
+    return fmt::format(
+        "SET client_encoding = 'UTF8'; SET client_min_messages = warning;\n{};\n",
+        pg::for_session(pg::fixed_settings_sql)
+    );
+}
+
+/// Only the database knows whether a downgrade belongs to a legacy revision.
+std::string step_settings(LineageName lineage, const Revision& revision, Direction direction) {
+    if (is_built_in(lineage, revision)) {
+        return {};
+    }
+    return fmt::format(
+        "DO $tapline$ BEGIN IF {} THEN\n"
+        "    EXECUTE $settings${}$settings$;\n"
+        "END IF; END $tapline$;\n"
+        "SET client_min_messages = notice;\n",
+        direction == Direction::downgrade ? "NOT " + is_legacy_sql(revision.id) : "true",
+        user_settings_sql(SqlSettings::database)
+    );
+}
+
+std::string settings_marks(LineageName lineage, const Revision& revision, Direction direction) {
+    if (direction == Direction::downgrade || is_built_in(lineage, revision)) {
+        return {};
+    }
+    std::string text = mark_revision_sql(revision.id, "offline script") + ";\n";
+    if (!rules_table_sql(revision.upgrade).empty()) {
+        text += fmt::format("{};\n", bar::mark_new_rules_sql());
+    }
+    return text;
+}
+
 std::string beginning(const LineageSet& set, const OfflineSteps& offline) {
     std::string text = fmt::format(
         "-- tapline-central {}: {} revisions\n"
         "-- Run it with: psql -X -v ON_ERROR_STOP=1 -f FILE \"$DATABASE_URL\"\n"
         "\\set ON_ERROR_STOP on\n"
-        "SET standard_conforming_strings = on;\n"
-        "SET client_min_messages = warning;\n"
+        "{}"
         "DO $tapline$ BEGIN\n"
         "    IF NOT pg_try_advisory_lock({}) THEN\n"
         "        RAISE EXCEPTION 'another upgrade of this database is running';\n"
@@ -114,6 +150,7 @@ std::string beginning(const LineageSet& set, const OfflineSteps& offline) {
         "{}BEGIN;\n",
         version,
         offline.steps.size(),
+        script_settings(),
         runner_lock_key,
         access::production_guard()
     );
@@ -193,14 +230,18 @@ std::string one_step(
         section.statement_timeout.value_or(std::chrono::milliseconds(0)).count()
     );
     // Each step has it: a client that goes on after errors would skip the one at the top.
-    text += std::string(access::production_guard()) + guard(one.name, before) + rows_guard(guarded);
+    text += std::string(access::production_guard()) + guard(one.name, before);
     if (const auto tables = early_tables_sql(section);
         !tables.empty() && one.name == LineageName::app) {
         text += fmt::format("{};\n", tables);
     }
+    text += step_settings(one.name, revision, step.direction) + rows_guard(guarded);
     for (const Statement& statement : section.statements) {
         text += statement.text + ";\n";
     }
+    text +=
+        "SET CONSTRAINTS ALL IMMEDIATE;\nRESET SESSION AUTHORIZATION; RESET ROLE; RESET ALL;\n" +
+        script_settings();
     const std::string after = text_array(step.heads_after);
     text += fmt::format(
         "DELETE FROM {0} WHERE version_num <> ALL ({1});\n"
@@ -208,8 +249,7 @@ std::string one_step(
         "INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, digest, "
         "heads_after, duration_ms, system_user_name, downgrade_sql) VALUES ({2}, {3}, {4}, 'done', "
         "{5}, {1},\n    extract(epoch FROM clock_timestamp() - now())::bigint * 1000, "
-        "'offline script', nullif({6}, ''));\n"
-        "COMMIT;\n",
+        "'offline script', nullif({6}, ''));\n",
         version_table(one.name),
         after,
         literal(to_string(one.name)),
@@ -218,7 +258,7 @@ std::string one_step(
         literal(digest(revision)),
         literal(revision.downgrade.raw)
     );
-    return text;
+    return text + settings_marks(one.name, revision, step.direction) + "COMMIT;\n";
 }
 
 }  // namespace

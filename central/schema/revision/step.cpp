@@ -1,13 +1,15 @@
 #include "central/schema/revision/step.hpp"
 
+#include <exception>
 #include <optional>
 
 #include <fmt/format.h>
 
-#include "central/schema/revision/cluster_wide.hpp"
+#include "central/db/settling_rules/settings.hpp"
 #include "central/schema/revision/new_objects.hpp"
 #include "central/schema/revision/row_guard.hpp"
 #include "central/schema/revision/rules_table.hpp"
+#include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
 #include "common/revision/errors.hpp"
@@ -25,13 +27,33 @@ bool raised_on_purpose(std::string_view sqlstate) {
     return sqlstate == "P0001" || sqlstate == "55006";
 }
 
-std::string hint_for(const Error& error) {
+std::string hint_for(const Error& error, SqlSettings settings) {
+    if (error.code() == "statement_unfit") {
+        return fmt::format(
+            "check the name, and that an earlier revision creates the object; this revision runs "
+            "with {}",
+            settings == SqlSettings::database
+                ? "the database's search_path"
+                : "the search_path public (docs/revision-file.md#settings)"
+        );
+    }
     // duplicate_table, duplicate_object
     if (error.sqlstate() == "42P07" || error.sqlstate() == "42710") {
         return "the object already exists; if another tool made the schema, `tapline-central "
                "recognise` identifies its revision and prints the command that records it";
     }
     return error.hint().empty() ? "the database is as it was before this revision" : error.hint();
+}
+
+std::string notice_text(const pg::Notice& notice) {
+    std::string text(notice.message);
+    if (!notice.detail.empty()) {
+        text += fmt::format(" DETAIL: {}", notice.detail);
+    }
+    if (!notice.hint.empty()) {
+        text += fmt::format(" HINT: {}", notice.hint);
+    }
+    return text;
 }
 
 }  // namespace
@@ -77,7 +99,11 @@ bool StepRunner::announce(const Piece& piece) const {
 }
 
 void StepRunner::run() {
-    refuse_cluster_wide(session_, revision_, step_.direction);
+    state_.notices = {};
+    if (lineage_.name == LineageName::app && !state_.scratch) {
+        state_.scratch.emplace(session_, lineage_.lineage);
+    }
+    sql_settings_ = settings_of_step(session_, lineage_.name, revision_, step_.direction);
     const bool whole = pieces_.size() == 1 && pieces_.front().kind == Piece::Kind::together;
     // Even a single piece has a row in the ledger where a half-done upgrade was turned around.
     if (whole && (section_.transaction || !half_done_.find(lineage_.name, step_.id))) {
@@ -89,7 +115,6 @@ void StepRunner::run() {
 }
 
 std::string StepRunner::settings() const {
-    // The bar's files name their tables without a schema, as Alembic's did.
     return fmt::format(
         "SET LOCAL lock_timeout = {}; SET LOCAL statement_timeout = {}; "
         "SET LOCAL idle_in_transaction_session_timeout = {}; SET LOCAL search_path = public",
@@ -111,24 +136,103 @@ void StepRunner::create_early_tables() {
     }
 }
 
-void StepRunner::statement(std::size_t index) {
-    const Statement& one = section_.statements[index];
-    stop_if_asked(options_, step_.id);
-    tell(index);
+void StepRunner::report(int line, std::string_view severity, std::string message) {
+    // The notices of our own revisions only say that IF EXISTS had nothing to do.
+    if ((lineage_.name != LineageName::app && severity != "WARNING") ||
+        !state_.notices.add({revision_.file, line, std::string(severity), std::move(message)})) {
+        return;
+    }
+    const Notice& notice = state_.notices.all().back();
+    say("  " + to_string(notice));
+    if (options_.on_notice) {
+        options_.on_notice(notice);
+    } else if (!options_.say && severity == "SKIPPED") {
+        // Even a quiet run must not hide that its result is incomplete.
+        fmt::print(stderr, "{}\n", to_string(notice));
+    }
+}
+
+void StepRunner::with_notices(int line, const std::function<void()>& work) {
+    std::exception_ptr failure;
+    session_.on_notice([&](const pg::Notice& notice) {
+        try {
+            report(line, notice.severity, notice_text(notice));
+        } catch (...) {
+            failure = std::current_exception();  // It can't pass through libpq.
+        }
+    });
     try {
-        session_.run(one.text);
+        work();
+    } catch (...) {
+        failure = std::current_exception();
+    }
+    session_.on_notice({});
+    if (failure) {
+        std::rethrow_exception(failure);
+    }
+}
+
+void StepRunner::as_user(std::size_t first, const std::function<void()>& work) {
+    session_.run(user_settings_sql(sql_settings_));
+    for (const std::size_t index : session_statements_) {
+        if (index < first) {
+            run_sql(section_.statements[index]);
+        }
+    }
+    // Older programs began each transaction with `public`, whatever an earlier one had set.
+    if (sql_settings_ == SqlSettings::fixed && !session_statements_.empty()) {
+        session_.run(user_settings_sql(sql_settings_));
+    }
+    work();
+    // Deferred triggers are the user's SQL too, so they can't wait for our COMMIT.
+    run_sql({"SET CONSTRAINTS ALL IMMEDIATE", section_.line});
+    session_.run(fmt::format("{}; {}", session_.reset_sql(), settings()));
+}
+
+void StepRunner::run_statements(const Piece& piece) {
+    const bool is_app = lineage_.name == LineageName::app;
+    NewObjects made(session_, lineage_.name, is_app ? state_.scratch->object_owner() : "");
+    as_user(piece.first, [&] {
+        for (std::size_t i = piece.first; i < piece.end; ++i) {
+            stop_if_asked(options_, step_.id);
+            tell(i);
+            run_sql(section_.statements[i]);
+            tell(i, true);
+        }
+    });
+    made.transfer_ownership();
+    if (sql_settings_ == SqlSettings::database && step_.direction == Direction::upgrade &&
+        !rules_table_sql(section_).empty()) {
+        session_.run(bar::mark_new_rules_sql());
+    }
+}
+
+void StepRunner::run_sql(const Statement& statement) {
+    try {
+        with_notices(statement.line, [&] {
+            if (lineage_.name != LineageName::app) {
+                session_.run(statement.text);
+            } else if (auto skipped = state_.scratch->run(statement.text); !skipped.empty()) {
+                report(statement.line, "SKIPPED", std::move(skipped));
+            }
+        });
     } catch (const Error& error) {
         const bool guard = raised_on_purpose(error.sqlstate());
         const Error cause(
             guard ? ErrorKind::refused : error.kind(),
             guard ? "refused_by_revision" : error.code(),
             error.what(),
-            hint_for(error),
+            hint_for(error, sql_settings_),
             error.sqlstate()
         );
-        throw StatementError(revision_.file, one.line, cause);
+        throw StatementError(revision_.file, statement.line, cause);
     }
-    tell(index, true);
+}
+
+void StepRunner::mark_settings() {
+    if (sql_settings_ == SqlSettings::database && step_.direction == Direction::upgrade) {
+        session_.run(mark_revision_sql(step_.id, who()));
+    }
 }
 
 void StepRunner::write_version_and_log() {
@@ -140,7 +244,9 @@ void StepRunner::write_version_and_log() {
     entry.heads_after = step_.heads_after;
     entry.duration = std::chrono::duration_cast<milliseconds>(steady_clock::now() - begun_);
     entry.downgrade_sql = revision_.downgrade.raw;
+    ledger_.write_notices(step_, state_.notices);
     ledger_.record(entry);
+    mark_settings();
 }
 
 void StepRunner::run_whole() {
@@ -156,6 +262,7 @@ void StepRunner::run_whole() {
 
 std::set<std::string> StepRunner::attempt_whole(const std::set<std::string>& may_drop) {
     begun_ = steady_clock::now();
+    state_.notices = {};
     // The version is locked first: another tool that moves it is met before the work, not after.
     const bool ready = state_.ready.contains(lineage_.name);
     const std::string begin =
@@ -180,11 +287,7 @@ std::set<std::string> StepRunner::attempt_whole(const std::set<std::string>& may
         options_.inside(session_, step_.id, false);
     }
     create_early_tables();
-    NewObjects made(session_, lineage_.name);
-    for (std::size_t i = 0; i < section_.statements.size(); ++i) {
-        statement(i);
-    }
-    made.transfer_ownership();
+    run_statements(pieces_.front());
     tell(section_.statements.size());
     if (options_.inside) {
         options_.inside(session_, step_.id, true);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -15,8 +16,10 @@
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/lock_retry.hpp"
 #include "central/schema/revision/run_options.hpp"
+#include "central/schema/revision/scratch_run.hpp"
 #include "common/revision/plan.hpp"
 
 namespace tapline::revision {
@@ -31,6 +34,8 @@ struct RunState {
     /// committed.
     std::set<LineageName> ready;
     BlockerWatch watch;
+    std::optional<ScratchRun> scratch;  ///< Set by the first step of the lineage app.
+    NoticeList notices;                 ///< Those of the latest step.
 };
 
 class StepRunner {
@@ -73,7 +78,15 @@ class StepRunner {
     void create_early_tables();
     void write_version_and_log();
     void advance(HalfDone& at);
-    void statement(std::size_t index);
+    /// Runs `work` in the open transaction, with the settings and the role that the section has
+    /// before the statement `first`. Ours are back afterwards.
+    void as_user(std::size_t first, const std::function<void()>& work);
+    /// Reports the server's notices during `work` as those of this line.
+    void with_notices(int line, const std::function<void()>& work);
+    void report(int line, std::string_view severity, std::string message);
+    void run_sql(const Statement& statement);
+    void run_statements(const Piece& piece);
+    void mark_settings();
     void tell(std::size_t index, bool executed = false) const;
     void say(const std::string& line) const;
 
@@ -87,6 +100,8 @@ class StepRunner {
     const Section& section_;
     std::vector<Piece> pieces_;
     std::optional<compat::Contract> contract_;  ///< it waits for the fleet
+    SqlSettings sql_settings_ = SqlSettings::fixed;
+    std::vector<std::size_t> session_statements_;
     Ledger ledger_;
     HalfDoneLedger half_done_;
     LockRetry retry_;

@@ -6,8 +6,8 @@
 
 #include "central/schema/revision/alone_run.hpp"
 #include "central/schema/revision/blockers.hpp"
-#include "central/schema/revision/new_objects.hpp"
 #include "central/schema/revision/step.hpp"
+#include "central/schema/revision/user_sql.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/revision/digest.hpp"
@@ -21,10 +21,6 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
-constexpr std::string_view session_path_sql = "SET search_path = public";
-constexpr std::string_view reset_sql =
-    "RESET search_path; RESET lock_timeout; RESET statement_timeout; RESET "
-    "max_parallel_maintenance_workers";
 /// In HalfDone::before: the batch step has failed after some pages. One that was only interrupted
 /// has to finish with the statement that it began with.
 constexpr const char* batch_failed = "batch failed";
@@ -38,9 +34,11 @@ constexpr std::string_view index_on_one_core_sql = "SET max_parallel_maintenance
 /// Settings for a statement that runs outside a transaction; back to the session's own at the end.
 class SessionSettings {
   public:
-    SessionSettings(pg::Session& session, milliseconds lock, milliseconds statement)
+    SessionSettings(
+        pg::Session& session, SqlSettings settings, milliseconds lock, milliseconds statement
+    )
         : session_(session) {
-        session_.run(session_path_sql);
+        session_.run(user_settings_sql(settings));
         session_.run(fmt::format(
             "SET lock_timeout = {}; SET statement_timeout = {}", lock.count(), statement.count()
         ));
@@ -48,7 +46,7 @@ class SessionSettings {
 
     ~SessionSettings() {
         try {
-            session_.run(reset_sql);
+            session_.reset_settings();
         } catch (const Error&) {  // NOLINT(bugprone-empty-catch): a session that broke is not used
         }
     }
@@ -130,6 +128,7 @@ std::string_view whole(std::string_view digest) {
 }  // namespace
 
 void StepRunner::run_pieces() {
+    session_statements_ = session_statements(section_);
     // A refusal here leaves nothing half done.
     if (options_.company != nullptr && !pieces_.empty() &&
         !half_done_.find(lineage_.name, step_.id)) {
@@ -180,6 +179,7 @@ void StepRunner::forget_if_untouched(HalfDone& at) {
     try {
         const Piece& failed = pieces_[static_cast<std::size_t>(at.pieces)];
         if (failed.kind == Piece::Kind::alone && at.started) {
+            const SessionSettings path(session_, sql_settings_, options_.lock_timeout, {});
             AloneProbe probe(session_, failed.alone);
             if (probe.happened(at.before) || probe.is_half_detached()) {
                 return;
@@ -245,6 +245,7 @@ HalfDone StepRunner::begin_or_resume() {
         compat::fix_minimum(session_, *contract_, who());
     }
     half_done_.write(at);
+    mark_settings();
     transaction.commit();
     return at;
 }
@@ -258,17 +259,14 @@ void StepRunner::advance(HalfDone& at) {
     next.last_key.clear();
     next.rows = 0;
     half_done_.write(next);
+    ledger_.write_notices(step_, state_.notices);
     at = std::move(next);
 }
 
 void StepRunner::run_together(const Piece& piece, HalfDone& at) {
     HalfDone next = at;
     pg::Transaction transaction(session_, settings());
-    NewObjects made(session_, lineage_.name);
-    for (std::size_t i = piece.first; i < piece.end; ++i) {
-        statement(i);
-    }
-    made.transfer_ownership();
+    run_statements(piece);
     advance(next);
     transaction.commit();
     at = std::move(next);
@@ -279,6 +277,7 @@ void StepRunner::run_alone(const Piece& piece, HalfDone& at) {
     const milliseconds lock = section_.lock_timeout.value_or(options_.lock_timeout);
     const SessionSettings settings(
         session_,
+        sql_settings_,
         probe.builds_index() ? milliseconds(0) : lock,
         section_.statement_timeout.value_or(milliseconds(0))
     );
@@ -332,7 +331,7 @@ void StepRunner::execute_alone(const Piece& piece, const std::string& sql, bool 
     AloneProbe probe(session_, piece.alone);
     try {
         const BuildWatch watch(options_.connect, session_.backend_pid(), options_.say);
-        session_.run(sql);
+        with_notices(one.line, [&] { session_.run(sql); });
     } catch (const Error& error) {
         if (error.code() == "lock_timeout") {
             throw;
@@ -373,13 +372,17 @@ std::int64_t StepRunner::run_page(
 ) {
     HalfDone next = at;
     pg::Transaction transaction(session_, settings() + (may_end ? "" : one_core_sql));
-    const BatchPages::Page page = pages.run(at.last_key);
+    BatchPages::Page page;
+    as_user(index, [&] {
+        with_notices(section_.statements[index].line, [&] { page = pages.run(at.last_key); });
+    });
     next.rows += page.rows;
     next.last_key = page.last_key;
     if (may_end && page.rows == 0 && at.last_key.empty()) {
         advance(next);
     } else {
         half_done_.write(next);
+        ledger_.write_notices(step_, state_.notices);
     }
     if (page.rows > 0) {
         tell(index, true);
@@ -396,8 +399,10 @@ void StepRunner::run_batch(const Piece& piece, HalfDone& at, bool beside_writers
     std::int64_t to_do = 0;
     {
         pg::Transaction transaction(session_, settings() + (beside_writers ? one_core_sql : ""));
-        pages.emplace(session_, *piece.batch, one);
-        to_do = pages->remaining();
+        as_user(piece.first, [&] {
+            pages.emplace(session_, *piece.batch, one);
+            to_do = pages->remaining();
+        });
     }
     Rate rate(at.rows, to_do);
     say(fmt::format("  {}: {} to do", piece.batch->table, counted(to_do, "row")));

@@ -215,8 +215,10 @@ TEST_CASE("KillUpgrade.EveryStatementTakesEffectOnceHoweverOftenTheRunnerDies") 
         CHECK(counted[0].integer(1) == filled_rows);
     }
     CHECK(
-        session.run("SELECT count(*) FROM tapline.revision_log WHERE outcome = 'done'")[0].integer(0
-        ) == revisions
+        session
+            .run("SELECT count(*) FROM tapline.revision_log WHERE outcome = 'done' AND lineage IN "
+                 "('app', 'tapline')")[0]
+            .integer(0) == revisions
     );
 }
 

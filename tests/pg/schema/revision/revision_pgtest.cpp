@@ -273,7 +273,10 @@ TEST_CASE("Revision.AFailedStatementNamesFileAndLineAndLeavesNothing") {
     CHECK(heads_of(database, set).front().empty());
     pg::Session session = database.connect();
     CHECK(session.run("SELECT to_regclass('a') IS NULL")[0].boolean(0));
-    CHECK(session.run("SELECT outcome FROM tapline.revision_log")[0].text(0) == "failed");
+    CHECK(
+        session.run("SELECT outcome FROM tapline.revision_log WHERE lineage = 'app'")[0].text(0) ==
+        "failed"
+    );
 }
 
 TEST_CASE("Revision.ABlockedRevisionTriesAgainAndNamesWhoBlocks") {
@@ -364,7 +367,7 @@ TEST_CASE("Revision.TheLogTellsWhoDidWhatAndHowToGoBack") {
     const pg::Result rows = session.run(
         "SELECT lineage, revision_id, action, outcome, length(digest), system_user_name, "
         "downgrade_sql "
-        "FROM tapline.revision_log ORDER BY log_id"
+        "FROM tapline.revision_log WHERE lineage IN ('app', 'tapline') ORDER BY log_id"
     );
     const revision::LineageSet set = revision::load_lineages({});
     const std::size_t all = set[0].lineage.revisions().size() + set[1].lineage.revisions().size();

@@ -101,7 +101,7 @@ TEST_CASE("Script.UpAndDownLeaveTheirLinesInTheLog") {
     CHECK(
         session
             .run("SELECT string_agg(action || ' ' || revision_id || ' ' || outcome, ',' ORDER BY "
-                 "log_id) FROM tapline.revision_log")[0]
+                 "log_id) FROM tapline.revision_log WHERE lineage = 'app'")[0]
             .text(0) == "upgrade aaaa done,upgrade bbbb done,downgrade bbbb done"
     );
 }

@@ -1,0 +1,42 @@
+// Runs the user's statements in a scratch database. It shares its server with the live database, so
+// roles, other databases and tablespaces must stay as they are.
+#pragma once
+
+#include <string>
+
+#include "central/db/pg/session.hpp"
+#include "central/schema/revision/cluster_wide.hpp"
+#include "common/revision/lineage.hpp"
+
+namespace tapline::revision {
+
+/// Tells a runner on `scratch` who owns the database `source`, if that is another role.
+void inherit_database_owner(pg::Session& source, pg::ConnectOptions& scratch);
+
+class ScratchRun {
+  public:
+    /// Call it outside a transaction. The session must outlive this object.
+    ScratchRun(pg::Session& session, const Lineage& lineage);
+
+    /// Runs a statement in the caller's transaction, unchanged if the database is live. Returns
+    /// what was left out, or "". Throws Error{refused, "cluster_wide"} if the statement needs a
+    /// role that is missing, or if a rehearsal would have to leave something out.
+    [[nodiscard]] std::string run(const std::string& sql);
+
+    /// The role that has to get all new objects, as in the live database; may be empty.
+    [[nodiscard]] const std::string& object_owner() const noexcept { return object_owner_; }
+
+  private:
+    enum class Database { live, schema, rehearsal };
+
+    void adopt_owner();
+    /// Returns false, and undoes the statement, if it changed anything outside this database.
+    [[nodiscard]] bool run_confined(const std::string& sql);
+
+    pg::Session& session_;
+    Database database_ = Database::live;
+    RoleHistory roles_;
+    std::string object_owner_;
+};
+
+}  // namespace tapline::revision
