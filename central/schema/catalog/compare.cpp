@@ -9,12 +9,7 @@
 
 namespace tapline::catalog {
 
-namespace {
-
-using Findings = std::map<std::string, Finding>;
-
-/// Attributes whose value is SQL; all others are compared as they are.
-bool is_sql(std::string_view attribute) noexcept {
+bool is_sql_attribute(std::string_view attribute) noexcept {
     constexpr std::string_view names[] = {
         "definition",
         "default",
@@ -37,8 +32,12 @@ bool is_sql(std::string_view attribute) noexcept {
            (attribute.starts_with("column ") && attribute.ends_with(" default"));
 }
 
+namespace {
+
+using Findings = std::map<std::string, Finding>;
+
 bool same_value(const std::string& attribute, const std::string& a, const std::string& b) {
-    return a == b || (is_sql(attribute) && same_definition(a, b));
+    return a == b || (is_sql_attribute(attribute) && same_definition(a, b));
 }
 
 /// What `one` says and `other` doesn't say the same way.

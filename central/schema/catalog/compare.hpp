@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -33,6 +34,10 @@ struct Finding {
 /// SHA-256, hex, over kind, attribute values and parts: an accepted difference that goes on
 /// changing is a new one.
 [[nodiscard]] std::string digest(const Finding& finding);
+
+/// Whether the attribute's value is SQL that the server has printed. All others are compared as
+/// they are.
+[[nodiscard]] bool is_sql_attribute(std::string_view attribute) noexcept;
 
 /// Nothing but comments: told, and no drift.
 [[nodiscard]] bool is_comment_only(const Finding& finding);

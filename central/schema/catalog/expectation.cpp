@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/catalog/maintenance.hpp"
+#include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/recognise.hpp"
 #include "central/schema/catalog/scratch.hpp"
@@ -47,6 +48,25 @@ std::vector<Expected> read_snapshots(
         }
     }
     return expected;
+}
+
+constexpr std::string_view can_replay_sql = R"sql(
+SELECT (rolsuper OR rolcreatedb) AND current_setting('transaction_read_only') = 'off'
+FROM pg_roles WHERE rolname = current_user
+)sql";
+
+/// A snapshot may have been made under other settings than the database has. If that could explain
+/// a difference, the revisions decide, provided that this role can run them.
+bool snapshot_applies(const Snapshot& snapshot, const Catalog& live, const CheckOptions& options) {
+    if (!snapshot.is_for(live.server_major)) {
+        return false;
+    }
+    if (snapshot.lineage == to_string(LineageName::tapline) ||
+        !may_depend_on_settings(compare(snapshot.catalog, live, options.accepted))) {
+        return true;
+    }
+    pg::Session session(options.connect);
+    return session.is_pooled() || !session.run(can_replay_sql)[0].boolean(0);
 }
 
 }  // namespace
@@ -143,7 +163,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
     std::optional<Parts> built;
     std::vector<Finding> findings;
     for (auto& [name, snapshot] : reading.get()) {
-        if (!snapshot || !snapshot->is_for(live.app.server_major)) {
+        if (!snapshot || !snapshot_applies(*snapshot, live.of(name), options)) {
             if (!built) {
                 built = split(build_expected(set, heads, options.connect));
             }

@@ -41,12 +41,12 @@ struct CheckOptions {
 };
 
 /// The live database against the snapshots of the revisions that it stands at; where there is none,
-/// or it was made on another server major, against a scratch database on the same server. A lineage
-/// that isn't applied at all isn't compared, and version tables never are. Changes nothing.
-/// set: all lineages, also with `only`: revisions of one may depend on the other's.
-/// Throws Error{refused, "no_revision"} when none that is compared is at any revision,
-/// Error{refused, "unknown_revision"} when one that is compared is at an id that no file has; else
-/// as build_expected.
+/// or it was made on another server major or perhaps under other settings, against a scratch
+/// database on the same server. A lineage that isn't applied at all isn't compared, and version
+/// tables never are. Changes nothing. set: all lineages, also with `only`: revisions of one may
+/// depend on the other's. Throws Error{refused, "no_revision"} when none that is compared is at any
+/// revision, Error{refused, "unknown_revision"} when one that is compared is at an id that no file
+/// has; else as build_expected.
 [[nodiscard]] std::vector<Finding> check_database(
     const revision::LineageSet& set, const CheckOptions& options
 );
