@@ -1,4 +1,5 @@
 // verify-migrations: every revision up, down and up again in a scratch database, for a CI.
+#include <algorithm>
 #include <iostream>
 #include <memory>
 
@@ -8,10 +9,15 @@
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/private_server.hpp"
+#include "central/schema/alembic_import/convert.hpp"
 #include "central/schema/catalog/finding_json.hpp"
+#include "central/schema/catalog/portability.hpp"
 #include "central/schema/migration/verify.hpp"
 #include "central/schema/revision/journal_lineage.hpp"
 #include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -46,30 +52,125 @@ std::string verdict_text(const migration::RoundTrip& verdict) {
     return text;
 }
 
+bool all_snapshots_compared(const migration::Verification& result) {
+    return !result.snapshots.empty() &&
+           std::ranges::all_of(result.snapshots, &migration::SnapshotComparison::is_complete);
+}
+
+std::string not_compared_text(const migration::SnapshotComparison& snapshot, int server_major) {
+    if (snapshot.server_major == 0) {
+        return fmt::format(
+            "not compared ({}): there is no snapshot of the heads; `tapline-central snapshot` "
+            "writes one\n",
+            snapshot.lineage
+        );
+    }
+    if (snapshot.not_compared.empty()) {
+        return {};
+    }
+    return fmt::format(
+        "not compared ({}): {}\n  The snapshot differs there, but {}. `tapline-central snapshot` "
+        "writes it again.\n",
+        snapshot.lineage,
+        joined(snapshot.not_compared),
+        snapshot.server_major == server_major
+            ? "only as it would after routine maintenance"
+            : fmt::format(
+                  "it was made on PostgreSQL {}, and this server is {}",
+                  snapshot.server_major,
+                  server_major
+              )
+    );
+}
+
 std::string verification_summary(const migration::Verification& result) {
+    std::string text;
+    for (const std::string& statement : result.skipped) {
+        text += statement + "\n";
+    }
+    if (!result.only_applied.empty()) {
+        text += fmt::format(
+            "{} applied but not tested\n",
+            counted(result.only_applied.size(), "earlier revision was", "earlier revisions were")
+        );
+    }
+    if (!result.not_run.empty()) {
+        text += fmt::format(
+            "the later revisions weren't tested; `--from {}` starts with the next one\n",
+            result.not_run.front()
+        );
+    }
     if (!result.passed) {
-        return result.complete ? "" : "the later revisions weren't tested\n";
+        return text + "the snapshots weren't compared\n";
     }
-    if (!result.drift.empty()) {
-        return "the result doesn't match the snapshots:\n" + catalog::findings_text(result.drift);
+    for (const migration::SnapshotComparison& snapshot : result.snapshots) {
+        text += not_compared_text(snapshot, result.server_major);
     }
-    return result.has_snapshots
-               ? "the result matches the snapshots\n"
-               : "the revisions passed, but there is no snapshot of the heads to compare with\n";
+    if (result.drift.empty()) {
+        return text + (all_snapshots_compared(result) ? "the result matches the snapshots\n" : "");
+    }
+    text += "the result doesn't match the snapshots:\n" + catalog::findings_text(result.drift);
+    if (catalog::may_depend_on_settings(result.drift)) {
+        text +=
+            "if the snapshot is up to date, it was made under other settings, such as the time "
+            "zone or the search path\n";
+    }
+    return text;
+}
+
+nlohmann::ordered_json verification_json(
+    const migration::Verification& result, const nlohmann::ordered_json& revisions
+) {
+    nlohmann::ordered_json snapshots = nlohmann::ordered_json::array();
+    for (const migration::SnapshotComparison& snapshot : result.snapshots) {
+        snapshots.push_back(
+            {{"lineage", snapshot.lineage},
+             {"exists", snapshot.server_major != 0},
+             {"not_compared", snapshot.not_compared}}
+        );
+    }
+    return {
+        {"revisions", revisions},
+        {"findings", catalog::findings_json(result.drift)},
+        {"only_applied", result.only_applied},
+        {"not_run", result.not_run},
+        {"skipped_statements", result.skipped},
+        {"snapshots", snapshots},
+        {"snapshots_compared", all_snapshots_compared(result)}};
+}
+
+/// The guard that `import-alembic` leaves in a file fails everywhere except in a scratch database.
+void refuse_import_guard(const revision::LineageSet& set, const std::string& id) {
+    for (const revision::DatabaseLineage& part : set) {
+        const revision::Revision* file = part.lineage.find(id);
+        if (file != nullptr && alembic::is_guard(file->upgrade)) {
+            throw Error(
+                ErrorKind::refused,
+                "refused_by_revision",
+                fmt::format(
+                    "{} couldn't be imported from Alembic, so it would fail on a real database", id
+                ),
+                "write its SQL and delete the guard, or start at a later revision with --from"
+            );
+        }
+    }
 }
 
 struct VerifyMigrationsOptions : RevisionOptions {
     std::string writer_sql;
+    std::string from;
+    bool require_snapshots = false;
 };
 
 /// Prints each result as it arrives, and returns all of them for --json.
-nlohmann::ordered_json verify_postgres(Context& context, const RevisionOptions& options) {
+nlohmann::ordered_json verify_postgres(Context& context, const VerifyMigrationsOptions& options) {
     const revision::LineageSet set = options.load();
     revision::check_required_journals(set);
     std::optional<pg::PrivateServer> server;
     const migration::Scope scope{options, server_or_private(context, server)};
     nlohmann::ordered_json list = nlohmann::ordered_json::array();
-    const auto result = migration::verify(scope, set, [&](const migration::RoundTrip& verdict) {
+    const auto report = [&](const migration::RoundTrip& verdict) {
+        refuse_import_guard(set, verdict.id);
         list.push_back(
             {{"id", verdict.id},
              {"lineage", verdict.lineage},
@@ -80,15 +181,26 @@ nlohmann::ordered_json verify_postgres(Context& context, const RevisionOptions& 
         if (!context.json) {
             std::cout << verdict_text(verdict) << std::flush;
         }
-    });
+    };
+    const auto result = migration::verify(scope, set, options.from, report);
     if (!context.json) {
         std::cout << verification_summary(result);
     }
-    context.exit_code = result.passed && result.drift.empty() ? 0 : 1;
-    return {{"revisions", list}, {"findings", catalog::findings_json(result.drift)}};
+    const bool incomplete = options.require_snapshots && !all_snapshots_compared(result);
+    context.exit_code = result.passed && result.drift.empty() && !incomplete ? 0 : 1;
+    return verification_json(result, list);
 }
 
 void verify_migrations(Context& context, const VerifyMigrationsOptions& options) {
+    if (revision::selects_only_journal(options) &&
+        (!options.from.empty() || options.require_snapshots)) {
+        throw Error(
+            ErrorKind::usage,
+            "usage",
+            "--from and --require-snapshots don't apply to journal revisions",
+            "leave them out, or choose another lineage"
+        );
+    }
     std::optional<JournalCheck> journal;
     if (revision::selects_journal(options)) {
         tell_passed_over(options.directory);
@@ -96,8 +208,7 @@ void verify_migrations(Context& context, const VerifyMigrationsOptions& options)
     }
     nlohmann::ordered_json body;
     if (revision::selects_only_journal(options)) {
-        body["revisions"] = nlohmann::ordered_json::array();
-        body["findings"] = nlohmann::ordered_json::array();
+        body = verification_json({}, nlohmann::ordered_json::array());
     } else {
         body = verify_postgres(context, options);
     }
@@ -121,10 +232,20 @@ void add_verify_verb(Command& app, Context& context) {
     );
     add_database_options(*verb, context);
     add_writer_sql_option(*verb, options->writer_sql);
+    verb->add_option(
+            "--from", options->from, "first revision to test; earlier ones are only applied"
+    )
+        ->type_name("REVISION");
+    verb->add_flag(
+        "--require-snapshots",
+        options->require_snapshots,
+        "exit 1 if a snapshot is missing or can't be compared in full"
+    );
     verb->footer(
         "Examples:\n"
         "  tapline-central verify-migrations\n"
         "  tapline-central verify-migrations --dir migrations/postgres --json\n"
+        "  tapline-central verify-migrations --dir migrations --from 0017 --require-snapshots\n"
         "The scratch database is created on the server of DATABASE_URL, or else on a private one, "
         "and then dropped.\nJournal revisions are tested by tapline-agent, if it is installed."
     );

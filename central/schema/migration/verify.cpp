@@ -2,11 +2,16 @@
 
 #include <algorithm>
 
+#include "central/schema/catalog/maintenance.hpp"
+#include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
+#include "central/schema/catalog/recognise.hpp"
 #include "central/schema/catalog/scratch.hpp"
+#include "central/schema/revision/notices.hpp"
 #include "central/schema/revision/plan_set.hpp"
 #include "central/schema/revision/rules_table.hpp"
 #include "central/schema/revision/step.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::migration {
 
@@ -23,6 +28,11 @@ class RoundTripRunner {
           state_(scratch_.connect(), session_) {
         options_.connect = scratch_.connect();
         options_.discard_rows = true;
+        options_.on_notice = [this](const revision::Notice& notice) {
+            if (notice.severity == "SKIPPED" && !has_item(skipped_, to_string(notice))) {
+                skipped_.push_back(to_string(notice));
+            }
+        };
         revision::Ledger ledger(session_);
         revision::HalfDoneLedger half_done(session_);
         pg::Transaction transaction(session_);
@@ -56,7 +66,14 @@ class RoundTripRunner {
         return result;
     }
 
-    [[nodiscard]] pg::ConnectOptions connect() const { return scratch_.connect(); }
+    void apply(const revision::PartStep& step) {
+        prepare_early_tables(step);
+        run(step.part, step.step);
+    }
+
+    [[nodiscard]] catalog::Catalog schema() { return catalog::read_catalog(session_); }
+
+    [[nodiscard]] const std::vector<std::string>& skipped() const noexcept { return skipped_; }
 
   private:
     /// A table that the runner makes ahead of its revision is no leftover of either lineage.
@@ -83,38 +100,107 @@ class RoundTripRunner {
     revision::RunOptions options_;
     revision::AppliedHeads heads_;
     revision::RunState state_;
+    std::vector<std::string> skipped_;
 };
+
+std::vector<revision::PartStep> steps_from_base(
+    const revision::LineageSet& set, const std::string& target
+) {
+    return revision::plan_set(
+        set, revision::AppliedHeads(set.size()), revision::Direction::upgrade, target
+    );
+}
+
+revision::IdSet revisions_before(const revision::LineageSet& set, const std::string& from) {
+    revision::IdSet ids;
+    if (from.empty()) {
+        return ids;
+    }
+    revision::AppliedHeads reached(set.size());
+    for (const revision::PartStep& step : steps_from_base(set, from)) {
+        ids.insert(step.step.id);
+        reached[step.part] = step.step.heads_after;
+    }
+    for (const std::size_t part : revision::owners_of(set, from)) {
+        for (const std::string& id : reached[part]) {
+            ids.erase(id);
+        }
+    }
+    return ids;
+}
+
+/// Appends the certain differences to `drift`. catalog::check_database won't do here, because it
+/// replaces a doubtful snapshot with the result of the very revisions that are being tested.
+SnapshotComparison compare_with_snapshot(
+    const Scope& scope,
+    const revision::DatabaseLineage& part,
+    catalog::Catalog schema,
+    std::vector<catalog::Finding>& drift
+) {
+    SnapshotComparison result{std::string(revision::to_string(part.name))};
+    auto snapshot = catalog::find_snapshot(scope.root(), part.name, part.lineage.heads());
+    if (!snapshot) {
+        return result;
+    }
+    result.server_major = snapshot->catalog.server_major;
+    const auto differences = [&] {
+        auto findings = catalog::compare(snapshot->catalog, schema);
+        std::erase_if(findings, catalog::is_version_table);
+        return findings;
+    };
+    for (const catalog::Finding& finding : differences()) {
+        result.not_compared.push_back(finding.object);
+    }
+    catalog::ignore_maintenance(snapshot->catalog, schema);
+    for (catalog::Finding& finding : differences()) {
+        if (snapshot->is_for(schema.server_major) || !catalog::may_depend_on_version(finding)) {
+            std::erase(result.not_compared, finding.object);
+            drift.push_back(std::move(finding));
+        }
+    }
+    return result;
+}
 
 }  // namespace
 
 Verification verify(
     const Scope& scope,
     const revision::LineageSet& set,
+    const std::string& from,
     const std::function<void(const RoundTrip&)>& on_revision
 ) {
-    const auto steps = revision::plan_set(
-        set, revision::AppliedHeads(set.size()), revision::Direction::upgrade, "heads"
-    );
+    const auto steps = steps_from_base(set, "heads");
+    const revision::IdSet earlier = revisions_before(set, from);
     RoundTripRunner runner(set, scope.connect);
     Verification result;
+    bool stopped = false;
     for (const revision::PartStep& step : steps) {
-        const RoundTrip trip = runner.verify(step);
-        on_revision(trip);
-        result.passed = result.passed && trip.after_down.empty() && trip.after_again.empty();
-        if (!trip.after_down.empty()) {
-            result.complete = &step == &steps.back();
-            break;
+        if (stopped) {
+            result.not_run.push_back(step.step.id);
+        } else if (earlier.contains(step.step.id)) {
+            runner.apply(step);
+            result.only_applied.push_back(step.step.id);
+        } else {
+            const RoundTrip trip = runner.verify(step);
+            on_revision(trip);
+            stopped = !trip.after_down.empty();
+            result.passed = result.passed && !stopped && trip.after_again.empty();
         }
     }
-    if (result.passed) {
-        catalog::CheckOptions check = scope.check_options();
-        check.connect = runner.connect();
-        result.drift = catalog::check_database(set, check);
-        result.has_snapshots = std::ranges::all_of(set, [&](const revision::DatabaseLineage& part) {
-            return catalog::find_snapshot(scope.root(), part.name, part.lineage.heads())
-                .has_value();
-        });
+    result.skipped = runner.skipped();
+    if (!result.passed) {
+        return result;
     }
+    catalog::Parts schema = catalog::split(runner.schema());
+    result.server_major = schema.app.server_major;
+    for (const revision::DatabaseLineage& part : set) {
+        if (!part.lineage.empty()) {
+            result.snapshots.push_back(
+                compare_with_snapshot(scope, part, std::move(schema.of(part.name)), result.drift)
+            );
+        }
+    }
+    std::ranges::sort(result.drift, {}, &catalog::Finding::object);
     return result;
 }
 

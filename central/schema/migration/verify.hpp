@@ -2,6 +2,8 @@
 #pragma once
 
 #include <functional>
+#include <string>
+#include <vector>
 
 #include "central/schema/migration/scope.hpp"
 
@@ -15,17 +17,34 @@ struct RoundTrip {
     std::vector<catalog::Finding> after_again;  ///< Compared with the first upgrade's result.
 };
 
-struct Verification {
-    bool passed = true;    ///< No round trip left a difference.
-    bool complete = true;  ///< False if a faulty downgrade left later revisions untested.
-    std::vector<catalog::Finding> drift;  ///< Compared with the snapshots, if all passed.
-    bool has_snapshots = false;
+/// The final schema of one lineage, compared with the snapshot of its heads.
+struct SnapshotComparison {
+    std::string lineage;
+    int server_major = 0;  ///< The version that made the snapshot; 0 if there is no snapshot.
+    /// Objects that differ only in ways that another server or another day could explain.
+    std::vector<std::string> not_compared{};
+
+    [[nodiscard]] bool is_complete() const noexcept {
+        return server_major != 0 && not_compared.empty();
+    }
 };
 
-/// Creates the scratch database on the scope's server.
+struct Verification {
+    bool passed = true;  ///< No round trip left a difference.
+    int server_major = 0;
+    std::vector<std::string> only_applied;      ///< Revisions before `from`.
+    std::vector<std::string> not_run;           ///< Revisions after a faulty downgrade.
+    std::vector<std::string> skipped;           ///< Statements that would affect the whole server.
+    std::vector<SnapshotComparison> snapshots;  ///< Empty unless `passed`.
+    std::vector<catalog::Finding> drift;        ///< Differences from those snapshots.
+};
+
+/// Creates the scratch database on the scope's server. `from` is empty or names the first revision
+/// to test; the revisions that it needs are only applied. Throws as revision::plan_set.
 [[nodiscard]] Verification verify(
     const Scope& scope,
     const revision::LineageSet& set,
+    const std::string& from,
     const std::function<void(const RoundTrip&)>& on_revision
 );
 
