@@ -8,6 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "central/db/sql/newer_syntax.hpp"
 #include "common/json_text.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
@@ -134,6 +135,20 @@ std::size_t original_offset(const QuotedKeywords& quoted, std::size_t offset) {
     return offset - added;
 }
 
+/// Returns the last constraint that starts at or before the offset.
+Node constraint_at(Node root, std::size_t offset) {
+    Node last;
+    walk(root, [&](std::string_view key, Node node) {
+        const std::int64_t start = node["location"].number();
+        if (key == "Constraint" && !node["contype"].text().starts_with("CONSTR_ATTR_") &&
+            std::cmp_less_equal(start, offset) && start > last["location"].number()) {
+            last = node;
+        }
+        return true;
+    });
+    return last;
+}
+
 }  // namespace
 
 Node Node::operator[](const char* field) const {
@@ -234,17 +249,47 @@ Tree Tree::parse_any_version(const std::string& sql, int mode) {
     }
     const std::string code = blank_comments(sql);
     const QuotedKeywords quoted = quote_new_keywords(code);
-    older = run_parser(quoted.sql, mode);
+    older = parse_with_rewrites(quoted.sql, mode);
     if (!older.problem_ || quoted.offsets.empty()) {
         return older;
     }
     older.problem_->offset = original_offset(quoted, older.problem_->offset);
-    Tree newer = run_parser(code, mode);
+    Tree newer = parse_with_rewrites(code, mode);
     // If both readings fail, the one that got further has found the real mistake.
     if (newer.problem_ && newer.problem_->offset < older.problem_->offset) {
         return older;
     }
     return newer;
+}
+
+Tree Tree::parse_with_rewrites(std::string sql, int mode) {
+    const std::size_t original_size = sql.size();
+    std::vector<SyntaxRewrite> rewrites;
+    Tree tree = run_parser(sql, mode);
+    while (tree.problem_) {
+        std::size_t& offset = tree.problem_->offset;
+        auto rewrite = rewrite_newer_syntax(sql, offset);
+        if (!rewrite || rewrites.size() == max_syntax_rewrites) {
+            // Rewrites go from left to right, so the distance to the end hasn't changed.
+            offset = original_size - std::min(original_size, sql.size() - offset);
+            return tree;
+        }
+        sql.replace(rewrite->offset, rewrite->length, rewrite->replacement);
+        rewrites.push_back(std::move(*rewrite));
+        tree = run_parser(sql, mode);
+    }
+    for (const SyntaxRewrite& rewrite : rewrites) {
+        if (rewrite.flag.empty()) {
+            continue;
+        }
+        if (const Node constraint = constraint_at(Node(tree.json_.get()), rewrite.offset)) {
+            const_cast<json&>(*constraint.value_)[std::string(rewrite.flag)] = true;
+        } else {
+            tree.problem_ = SyntaxProblem{"a constraint's clause is out of place", 0};
+            *tree.json_ = json();
+        }
+    }
+    return tree;
 }
 
 Tree Tree::run_parser(const std::string& sql, int mode) {

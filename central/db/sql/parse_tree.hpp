@@ -64,6 +64,8 @@ class Tree {
     /// Accepts the SQL of PostgreSQL 15 to 17. A word that became a keyword after 15 is read as a
     /// name where possible, which shifts the `location` of later nodes. A statement nested deeper
     /// than max_nesting is a problem too, because it could overflow the parser's stack.
+    /// The common DDL of 18 is read too (newer_syntax.hpp). It sets these flags on a Constraint:
+    /// is_virtual, is_not_null (on a CHECK), not_enforced and is_temporal.
     static Tree parse(const std::string& sql);
     /// The body of a DO block, from DECLARE or BEGIN to END. Its nodes are PL/pgSQL's own.
     static Tree parse_plpgsql(const std::string& body);
@@ -89,6 +91,7 @@ class Tree {
   private:
     Tree();
     static Tree parse_any_version(const std::string& sql, int mode);
+    static Tree parse_with_rewrites(std::string sql, int mode);
     static Tree run_parser(const std::string& sql, int mode);
 
     std::unique_ptr<nlohmann::json> json_;
@@ -99,5 +102,7 @@ class Tree {
 inline constexpr std::size_t max_nesting = 1'000;
 /// Operators in a row without a comma between them.
 inline constexpr std::size_t max_chain = 20'000;
+/// Clauses of PostgreSQL 18 in one statement. Each costs another run of the parser.
+inline constexpr std::size_t max_syntax_rewrites = 200;
 
 }  // namespace tapline::sql
