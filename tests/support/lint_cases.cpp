@@ -89,9 +89,12 @@ std::string lint_schema_text() {
 }
 
 lint::Catalog lint_schema() {
-    lint::Catalog catalog;
-    lint::apply_file(catalog, {"schema.sql", lint_schema_text()}, "schema.sql");
-    return catalog;
+    static const lint::Catalog schema = [] {
+        lint::Catalog catalog;
+        lint::apply_file(catalog, {"schema.sql", lint_schema_text()}, "schema.sql");
+        return catalog;
+    }();
+    return schema;
 }
 
 std::vector<std::set<std::string>> hazards_of(

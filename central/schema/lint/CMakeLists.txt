@@ -1,6 +1,6 @@
 tapline_library(tapline_lint
-    SOURCES alter_table.cpp bounds.cpp catalog.cpp column_type.cpp columns.cpp constraints.cpp data.cpp
-        do_block.cpp drops.cpp expression.cpp files.cpp hazard.cpp indexes.cpp lint.cpp
+    SOURCES alter_table.cpp bounds.cpp catalog.cpp column_type.cpp columns.cpp condition.cpp constraints.cpp
+        data.cpp decisions.cpp do_block.cpp drops.cpp expression.cpp files.cpp hazard.cpp indexes.cpp lint.cpp
         partitions.cpp remake.cpp renames.cpp rules.cpp settings.cpp settling_rules.cpp statement.cpp tables.cpp
         transaction.cpp type.cpp types.cpp
     LINK tapline_bar tapline_revision)

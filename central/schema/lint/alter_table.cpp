@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -24,18 +25,13 @@ void validate_constraint(Statement& s, const std::string& table, Node command) {
 }
 
 void drop_constraint(Statement& s, const std::string& table, Node command) {
-    const std::string name = command["name"].text();
-    if (s.made_again(fmt::format("constraint {} on {}", name, table))) {
-        if (Relation* const relation = s.catalog.relation(table)) {
-            relation->drop_constraint(name);
-        }
-        return;
-    }
-    judge_drop_constraint(s, table, name);
+    judge_drop_constraint(s, table, command["name"].text());
 }
 
 void rewrite(Statement& s, const std::string& table, Node command) {
-    if (!s.catalog.existing(table)) {
+    // On a partitioned table these subcommands only affect later partitions.
+    const Relation* const relation = s.catalog.relation(table);
+    if (!s.catalog.existing(table) || (relation != nullptr && !relation->partition_key.empty())) {
         return;
     }
     s.find(
@@ -57,6 +53,29 @@ void set_logged(Statement& s, const std::string& table, Node command) {
     }
     if (relation != nullptr) {
         relation->unlogged = unlogged;
+    }
+}
+
+void set_access_method(Statement& s, const std::string& table, Node command) {
+    Relation* const relation = s.catalog.relation(table);
+    const std::string method = command["name"] ? command["name"].text() : "heap";
+    if (relation == nullptr || relation->access_method != method) {
+        rewrite(s, table, command);
+    }
+    if (relation != nullptr) {
+        relation->access_method = method;
+    }
+}
+
+void change_inheritance(Statement& s, const std::string& table, Node command) {
+    const std::string parent = relation_name(command["def"]);
+    Relation& child =
+        s.catalog.relations.try_emplace(table, Relation{.complete = false}).first->second;
+    if (command["subtype"].text() == "AT_AddInherit") {
+        s.lock(parent, Lock::share_update_exclusive, true);
+        child.inherits.insert(parent);
+    } else {
+        child.inherits.erase(parent);
     }
 }
 
@@ -124,8 +143,10 @@ constexpr std::array subcommands = {
     Subcommand{"AT_DropCluster", share_update_exclusive, nothing},
     Subcommand{"AT_SetLogged", access_exclusive, set_logged},
     Subcommand{"AT_SetUnLogged", access_exclusive, set_logged},
-    Subcommand{"AT_SetExpression", access_exclusive, rewrite},
-    Subcommand{"AT_SetAccessMethod", access_exclusive, rewrite},
+    Subcommand{"AT_SetExpression", access_exclusive, judge_set_expression},
+    Subcommand{"AT_AddInherit", access_exclusive, change_inheritance},
+    Subcommand{"AT_DropInherit", access_exclusive, change_inheritance},
+    Subcommand{"AT_SetAccessMethod", access_exclusive, set_access_method},
     Subcommand{"AT_SetTableSpace", access_exclusive, rewrite},
     Subcommand{"AT_EnableTrig", share_row_exclusive, nothing},
     Subcommand{"AT_EnableTrigAll", share_row_exclusive, nothing},
@@ -191,13 +212,95 @@ void alter_index(Statement& s, const std::string& index, Node command) {
     }
 }
 
+Lock lock_of(Node command) {
+    constexpr std::array<std::string_view, 4> exclusive_options{
+        "user_catalog_table", "security_barrier", "security_invoker", "check_option"};
+    for (const Node option : command["def"]["items"].items()) {
+        if (has_item(exclusive_options, option["defname"].text())) {
+            return access_exclusive;
+        }
+    }
+    return subcommand(command["subtype"].text()).lock;
+}
+
+/// PostgreSQL runs the subcommands of a statement in passes, whatever their order in the text.
+int pass_of(Node command) {
+    const std::string kind = command["subtype"].text();
+    return kind.starts_with("AT_Drop") ? 0 : kind == "AT_ValidateConstraint" ? 2 : 1;
+}
+
+/// The parser gives ALTER CONSTRAINT … NOT ENFORCED as a DROP and an ALTER of one constraint.
+bool stops_enforcing(const std::vector<Node>& commands, Node command) {
+    return command["subtype"].text() == "AT_DropConstraint" &&
+           std::ranges::any_of(commands, [command](Node other) {
+               return other["subtype"].text() == "AT_AlterConstraint" &&
+                      other["def"]["conname"].text() == command["name"].text();
+           });
+}
+
+void stop_enforcing(Statement& s, const std::string& table, const std::string& name) {
+    Relation* const relation = s.catalog.relation(table);
+    const Constraint* const known = relation == nullptr ? nullptr : relation->constraint(name);
+    auto key = known == nullptr ? std::nullopt : std::optional(*known);
+    judge_drop_constraint(s, table, name);
+    if (relation != nullptr && key) {
+        key->valid = key->enforced = false;
+        relation->constraints.push_back(*key);
+    }
+}
+
+bool reaches_children(const Relation* parent, Node command) {
+    const CommandRule rule = subcommand(command["subtype"].text()).rule;
+    if (rule == add_constraint) {
+        return command["def"]["contype"].text() == "CONSTR_CHECK" &&
+               !command["def"]["is_no_inherit"].flag();
+    }
+    if (rule == validate_constraint || rule == drop_constraint) {
+        const Constraint* const known =
+            parent == nullptr ? nullptr : parent->constraint(command["name"].text());
+        return known == nullptr || (known->kind == ConstraintKind::check && !known->no_inherit);
+    }
+    return rule == judge_add_column || rule == judge_column_change ||
+           rule == judge_alter_column_type || rule == judge_set_expression;
+}
+
+/// Children have indexes and constraints of their own. Only additional hazards are reported.
+void judge_child(Statement& s, const std::string& child, Node command) {
+    const Subcommand& row = subcommand(command["subtype"].text());
+    const Relation& relation = *s.catalog.relation(child);
+    if (row.rule == validate_constraint && relation.constraint(command["name"].text()) == nullptr) {
+        return;
+    }
+    Statement inner(s.catalog, s.transaction);
+    inner.made_later = s.made_later;
+    row.rule(inner, child, command);
+    for (const Draft& draft : inner.drafts) {
+        if (!s.has(draft.hazard) && draft.hazard != Hazard::relaxes_integrity) {
+            s.drafts.push_back(draft);
+            s.lock(child, row.lock, true);
+        }
+    }
+    for (const TableLock& lock : inner.locks) {
+        if (lock.linked) {
+            s.locks.push_back(lock);
+        }
+    }
+    if (s.slow.empty()) {
+        s.slow = inner.slow;
+    }
+}
+
 }  // namespace
 
 void judge_alter_table(Statement& s, Node node) {
     const std::string name = relation_name(node["relation"]);
     const std::string type = node["objtype"].text();
     const bool is_index = type == "OBJECT_INDEX" || s.catalog.indexes.contains(name);
-    for (const Node command : node["cmds"].items()) {
+    const auto children =
+        node["relation"]["inh"].flag() ? s.catalog.descendants(name) : std::set<std::string>{};
+    auto commands = node["cmds"].items();
+    std::ranges::stable_sort(commands, {}, pass_of);
+    for (const Node command : commands) {
         if (type == "OBJECT_TYPE") {
             alter_type(s, name, command);
             continue;
@@ -208,13 +311,32 @@ void judge_alter_table(Statement& s, Node node) {
         }
         const std::string kind = command["subtype"].text();
         if (type != "OBJECT_TABLE" && kind != "AT_ChangeOwner" && type != "OBJECT_MATVIEW") {
+            s.lock_view(name, lock_of(command));
             continue;  // views and foreign tables have no rows of their own here
         }
-        const Subcommand& row = subcommand(kind);
-        if (row.lock != none) {
-            s.lock(name, row.lock);
+        if (const Lock lock = lock_of(command); lock != none) {
+            s.lock(name, lock);
         }
-        row.rule(s, name, command);
+        if (stops_enforcing(commands, command)) {
+            stop_enforcing(s, name, command["name"].text());
+            continue;
+        }
+        const bool recurses = reaches_children(s.catalog.relation(name), command);
+        subcommand(kind).rule(s, name, command);
+        for (const std::string& child : children) {
+            if (recurses) {
+                judge_child(s, child, command);
+            }
+        }
+    }
+    if (const Relation* const relation = s.catalog.relation(name);
+        relation != nullptr && !relation->has_storage() && children.empty()) {
+        s.slow.clear();
+        std::erase_if(s.drafts, [](const Draft& draft) {
+            return draft.hazard == Hazard::table_rewrite ||
+                   draft.hazard == Hazard::full_scan_under_lock ||
+                   draft.hazard == Hazard::fails_on_existing_rows;
+        });
     }
 }
 

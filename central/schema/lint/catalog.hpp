@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "central/db/sql/parse_tree.hpp"
+#include "central/schema/lint/condition.hpp"
 #include "central/schema/lint/type.hpp"
 
 namespace tapline::lint {
@@ -20,7 +21,8 @@ struct Column {
     bool has_default = false;  ///< also identity, serial and generated ones
     bool fresh = false;        ///< added by the file at hand
     bool blank = false;        ///< fresh, and NULL in every row so far
-    bool collated = false;     ///< has a COLLATE clause, which a change of type without one resets
+    std::string collation{};   ///< its COLLATE clause, which a change of type without one resets
+    bool is_virtual = false;   ///< generated when it is read
 };
 
 enum class ConstraintKind { check, primary_key, unique, foreign_key, exclusion };
@@ -30,11 +32,19 @@ struct Constraint {
     ConstraintKind kind = ConstraintKind::check;
     std::vector<std::string> columns;  ///< its own; a CHECK's: those it mentions
     std::string references;            ///< the table of a foreign key
-    std::set<std::string> constants;   ///< literals of a CHECK, to prove a partition's bounds by
+    std::set<std::string> constants;   ///< literals of a CHECK
     std::set<std::string> never_null;  ///< columns that a CHECK proves not null
     bool valid = true;
     bool fresh = false;
-    std::set<std::string> computed_from{};  ///< columns in the expressions of an EXCLUDE
+    std::set<std::string> computed_from{};          ///< columns in the expressions of an EXCLUDE
+    Condition condition{};                          ///< of a CHECK
+    std::vector<std::string> referenced_columns{};  ///< empty: the primary key
+    std::string key_options{};  ///< the actions, match type and deferral of a foreign key
+    bool is_not_null = false;   ///< a NOT NULL constraint, which lint keeps as a CHECK
+    bool no_inherit = false;
+    bool enforced = true;
+    std::vector<std::string> included{};  ///< the INCLUDE columns of its index
+    std::string method = "btree";         ///< of its index
 };
 
 enum class RelationKind { table, view, materialized_view, foreign_table, sequence };
@@ -52,6 +62,15 @@ struct Relation {
     std::vector<std::string> partition_key{};  ///< empty: not partitioned
     std::string parent{};                      ///< of a partition
     std::string default_partition{};           ///< of a partitioned table; empty: none
+    Condition bound{};                         ///< of a partition
+    std::set<std::string> inherits{};
+    std::string access_method{};         ///< empty: unknown
+    bool has_existing_children = false;  ///< a new parent of a table that is in use
+    bool from_query = false;  ///< created AS SELECT, so its columns start without NOT NULL
+
+    [[nodiscard]] bool has_storage() const noexcept {
+        return kind != RelationKind::view && kind != RelationKind::foreign_table;
+    }
 
     [[nodiscard]] const Column* column(std::string_view name) const noexcept;
     [[nodiscard]] Column* column(std::string_view name) noexcept;
@@ -69,12 +88,21 @@ struct Index {
     /// An expression or a WHERE is in it: PostgreSQL builds it again whatever the change of type.
     bool computed = false;
     std::set<std::string> also_reads{};  ///< in INCLUDE, or in the expressions of an EXCLUDE
+    std::string method = "btree";
+    std::string details{};  ///< fingerprint of its expressions, operator classes and collations
+    bool of_constraint = false;
 };
 
 struct Domain {
     Type base;
-    bool constrained = false;  ///< NOT NULL or CHECK
     bool fresh = false;
+    bool not_null = false;
+    std::set<std::string> checks{};
+    bool has_default = false;
+    bool volatile_default = false;
+    std::string collation{};
+
+    [[nodiscard]] bool constrained() const noexcept { return not_null || !checks.empty(); }
 };
 
 /// Objects are named as people write them: "pours", "tapline.receipt"; `public.` is left out.
@@ -84,6 +112,7 @@ struct Catalog {
     std::map<std::string, Domain, std::less<>> domains;
     std::map<std::string, std::set<std::string>, std::less<>> enums;  ///< values, as far as known
     std::map<std::string, bool, std::less<>> immutable_functions;     ///< false: VOLATILE
+    std::set<std::string, std::less<>> composite_types;
     /// Everything else that the file at hand has made: "function f", "trigger t on pours" …; also
     /// "no index i" for one that it has dropped.
     std::set<std::string, std::less<>> fresh_objects;
@@ -105,10 +134,22 @@ struct Catalog {
     /// Tables whose foreign keys refer to it, and those that its own refer to; without itself.
     [[nodiscard]] std::set<std::string> linked_tables(std::string_view table) const;
 
+    /// Partitions and inheritance children at all levels.
+    [[nodiscard]] std::set<std::string> descendants(const std::string& table) const;
+    /// The other tables of the foreign keys that the column is part of, at either end.
+    [[nodiscard]] std::set<std::string> tables_linked_by(
+        const std::string& table, const std::string& column
+    ) const;
+
+    /// Adds a number to a generated name that is taken, as PostgreSQL does.
+    [[nodiscard]] std::string unused_name(const std::string& table, const std::string& name) const;
+    void rename_type(const std::string& from, const std::string& to);
     void drop_relation(const std::string& name);
     void rename_relation(const std::string& from, const std::string& to);
-    /// A domain stands for its base type; everything else for itself.
-    [[nodiscard]] Type base_type(const Type& type) const;
+    /// The type's domain, the domain below that, and so on. Empty for any other type.
+    [[nodiscard]] std::vector<std::string> domain_chain(const Type& type) const;
+    /// Merges the chain into one domain. Any other type gives a domain without rules.
+    [[nodiscard]] Domain resolve_domain(const Type& type) const;
 
     /// What was made is in use from now on: the next file finds rows and clients there.
     void mark_in_use();

@@ -1,4 +1,4 @@
-// ALTER TABLE … ALTER COLUMN … TYPE.
+// ALTER TABLE … ALTER COLUMN … TYPE and SET EXPRESSION.
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -11,15 +11,6 @@ namespace tapline::lint {
 
 namespace {
 
-/// `USING c` and `USING c::new_type` say no more than TYPE does.
-bool is_plain_cast(Node expression, const std::string& column, const Type& to) {
-    if (!expression || column_of(expression) == column) {
-        return true;
-    }
-    return expression.is("TypeCast") && column_of(expression["arg"]) == column &&
-           type_of(expression["typeName"]) == to;
-}
-
 bool casts(Node expression) {
     bool found = false;
     walk(expression, [&](std::string_view key, Node) {
@@ -29,71 +20,123 @@ bool casts(Node expression) {
     return found;
 }
 
-Conversion conversion_of(
-    const Catalog& catalog, const Column* column, const Type& to, Node using_
-) {
-    Conversion result{.rewrites = true};
-    const Type target = catalog.base_type(to);
-    if (column == nullptr || !column->type.known()) {
-        result.may_fail = casts(using_) && target.name != "text";
-        return result;
+Conversion convert_with_domains(const Catalog& catalog, const Type& from, const Type& to) {
+    if (from == to) {
+        return {};
     }
-    result = convert(catalog.base_type(column->type), target);
-    const auto domain = catalog.domains.find(to.name);
-    if (domain != catalog.domains.end() && domain->second.constrained && column->type != to) {
-        result.rewrites = true;
-        result.may_fail = true;
+    Type source = catalog.resolve_domain(from).base;
+    const Domain target = catalog.resolve_domain(to);
+    Conversion result = convert(source, target.base);
+    if (source != from) {
+        // PostgreSQL doesn't see the length or precision of a domain's values.
+        source.modifiers.clear();
+        result.rewrites = convert(source, target.base).rewrites;
     }
-    if (!is_plain_cast(using_, column->name, to)) {
-        result.rewrites = true;
+    if (target.constrained()) {
+        result.rewrites = result.may_fail = true;
     }
     return result;
 }
 
-bool in_check(const Relation* relation, const std::string& column) {
-    return relation != nullptr && std::any_of(
-                                      relation->constraints.begin(),
-                                      relation->constraints.end(),
-                                      [&](const Constraint& each) {
-                                          return each.kind == ConstraintKind::check && each.valid &&
-                                                 has_item(each.columns, column);
-                                      }
-                                  );
+Conversion conversion_of(const Catalog& catalog, const Column* column, Type to, Node expression) {
+    if (column == nullptr || !column->type.known()) {
+        return {
+            .rewrites = true,
+            .may_fail = casts(expression) && catalog.resolve_domain(to).base.name != "text"};
+    }
+    Conversion result = convert_with_domains(catalog, column->type, to);
+    // USING leaves the rows alone only if it casts the column, and each cast does.
+    bool rewrites = false;
+    for (; expression.is("TypeCast"); expression = expression["arg"]) {
+        Type step = type_of(expression["typeName"]);
+        rewrites = rewrites || convert_with_domains(catalog, step, to).rewrites;
+        to = std::move(step);
+    }
+    result.rewrites =
+        !column->is_virtual && (rewrites || (expression && column_of(expression) != column->name) ||
+                                convert_with_domains(catalog, column->type, to).rewrites);
+    return result;
 }
 
-/// rebuilds: also those on the column as it is.
-bool builds_again(
-    const Catalog& catalog, const std::string& table, const std::string& column, bool rebuilds
+bool is_rechecked(const Relation& relation, const Column& column) {
+    return (column.is_virtual && column.not_null) ||
+           std::ranges::any_of(relation.constraints, [&](const Constraint& check) {
+               return check.kind == ConstraintKind::check && check.valid && !check.is_not_null &&
+                      has_item(check.columns, column.name);
+           });
+}
+
+/// Follows CheckIndexCompatible, for a change that leaves the rows alone.
+bool rebuilds_an_index(
+    const Catalog& catalog, const std::string& table, const Column& column, Node definition
 ) {
-    const auto indexes = catalog.indexes_of(table);
-    return std::any_of(indexes.begin(), indexes.end(), [&](const Index* each) {
-        return (rebuilds || each->computed) &&
-               (has_item(each->columns, column) || each->also_reads.contains(column));
+    const Type to = type_of(definition["typeName"]);
+    const Domain before = catalog.resolve_domain(column.type);
+    const Domain after = catalog.resolve_domain(to);
+    const std::string collation =
+        definition["collClause"] ? collation_of(definition) : after.collation;
+    const bool changes_order =
+        convert(before.base, after.base).rebuilds_indexes ||
+        collation != (column.collation.empty() ? before.collation : column.collation);
+    // These types share their operator classes, so the index must store exactly the new type.
+    const bool is_polymorphic = before.base.array || before.base.name.ends_with("range") ||
+                                catalog.enums.contains(before.base.name) ||
+                                catalog.composite_types.contains(before.base.name);
+    const bool is_partitioned = !catalog.relation(table)->partition_key.empty();
+    return std::ranges::any_of(catalog.indexes_of(table), [&](const Index* index) {
+        const bool is_key = has_item(index->columns, column.name);
+        if (index->computed || is_partitioned) {
+            return is_key || index->also_reads.contains(column.name);
+        }
+        return is_key && (changes_order || (is_polymorphic && (column.type.name != to.name ||
+                                                               index->method != "btree")));
     });
+}
+
+void judge_recheck(Statement& s, const std::string& table, const Column& column) {
+    if (is_rechecked(*s.catalog.relation(table), column)) {
+        s.find(
+            Hazard::full_scan_under_lock,
+            fmt::format("table {} column {}", table, column.name),
+            "a constraint on the column is checked again for every row",
+            "drop the constraint, change the column, add the constraint back NOT VALID and "
+            "VALIDATE it in a later revision"
+        );
+        s.grows_with("table " + table);
+    }
 }
 
 /// The rows stay as they are; what depends on the column may not.
 void judge_dependents(
-    Statement& s, const std::string& table, const std::string& name, bool rebuilds
+    Statement& s, const std::string& table, const Column& column, Node definition
 ) {
-    const std::string object = fmt::format("table {} column {}", table, name);
-    if (builds_again(s.catalog, table, name, rebuilds)) {
+    if (rebuilds_an_index(s.catalog, table, column, definition)) {
         s.find(
             Hazard::index_build_under_lock,
-            object,
+            fmt::format("table {} column {}", table, column.name),
             "the column's indexes are rebuilt while nobody can read or write the table"
         );
         s.grows_with("table " + table);
     }
-    if (in_check(s.catalog.relation(table), name)) {
-        s.find(
-            Hazard::full_scan_under_lock,
-            object,
-            "a CHECK on the column is checked again for every row",
-            "drop the CHECK, change the type, add it back NOT VALID and VALIDATE it in a later "
-            "revision"
-        );
-        s.grows_with("table " + table);
+    judge_recheck(s, table, column);
+}
+
+/// PostgreSQL drops the column's foreign keys and adds them again.
+void judge_recreated_keys(
+    Statement& s, const std::string& table, const std::string& name, bool validates
+) {
+    for (const std::string& other : s.catalog.tables_linked_by(table, name)) {
+        s.lock(other, Lock::access_exclusive, true);
+        if (validates && s.catalog.existing(table)) {
+            s.find(
+                Hazard::full_scan_under_lock,
+                fmt::format("table {} column {}", table, name),
+                fmt::format("the foreign key with {} is checked again for every row", other),
+                "drop the foreign key, change the type, add the key back NOT VALID and VALIDATE it "
+                "in a later revision"
+            );
+            s.grows_with("table " + table);
+        }
     }
 }
 
@@ -103,12 +146,9 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
     const std::string name = command["name"].text();
     const Node definition = command["def"];
     const Type to = type_of(definition["typeName"]);
-    Relation* const relation = s.catalog.relation(table);
-    Column* const column = relation == nullptr ? nullptr : relation->column(name);
+    Column* const column = s.known_column(table, name);
     const Conversion change = conversion_of(s.catalog, column, to, definition["raw_default"]);
-    const bool collates = definition["collClause"] || (column != nullptr && column->collated);
-    const bool partitioned = relation != nullptr && !relation->partition_key.empty();
-    const bool same = column != nullptr && column->type == to && !collates;
+    judge_recreated_keys(s, table, name, !change.rewrites && change.rebuilds_indexes);
     const std::string from = column == nullptr ? "" : to_string(column->type);
     if (s.catalog.existing(table)) {
         const std::string object = fmt::format("table {} column {}", table, name);
@@ -125,8 +165,8 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
                 )
             );
             s.grows_with("table " + table);
-        } else if (!same) {
-            judge_dependents(s, table, name, change.rebuilds_indexes || collates || partitioned);
+        } else if (column != nullptr) {
+            judge_dependents(s, table, *column, definition);
         }
         if (change.may_fail) {
             s.find(Hazard::fails_on_existing_rows, object, "a value may not fit " + to_string(to));
@@ -148,8 +188,27 @@ void judge_alter_column_type(Statement& s, const std::string& table, Node comman
     }
     if (column != nullptr) {
         column->type = to;
-        column->collated = static_cast<bool>(definition["collClause"]);
+        column->collation = collation_of(definition);
     }
+}
+
+void judge_set_expression(Statement& s, const std::string& table, Node command) {
+    const std::string name = command["name"].text();
+    const Column* const column = s.catalog.column(table, name);
+    judge_recreated_keys(s, table, name, false);
+    if (!s.catalog.existing(table)) {
+        return;
+    }
+    if (column != nullptr && column->is_virtual) {
+        judge_recheck(s, table, *column);
+        return;
+    }
+    s.find(
+        Hazard::table_rewrite,
+        "table " + table,
+        "every row is written again with the column's new value"
+    );
+    s.grows_with("table " + table);
 }
 
 }  // namespace tapline::lint

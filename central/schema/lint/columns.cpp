@@ -5,6 +5,7 @@
 
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -18,17 +19,19 @@ std::string column_object(const std::string& table, const std::string& column) {
 struct NewColumn {
     Column column;
     Node default_value;
-    bool generated = false;  ///< serial, identity or GENERATED … STORED: a value of its own per row
+    bool generated = false;  ///< serial, identity or GENERATED: a value of its own per row
     std::vector<Node> constraints;
+    Domain domain;
 
     [[nodiscard]] bool filled() const {
-        return generated || (default_value && !is_null_constant(default_value));
+        return generated || (default_value ? !is_null_constant(default_value) : domain.has_default);
     }
 };
 
-NewColumn read_new(Node definition) {
+NewColumn read_new(const Catalog& catalog, Node definition) {
     NewColumn result;
     result.column = read_column(definition);
+    result.domain = catalog.resolve_domain(result.column.type);
     result.generated = is_serial(type_of(definition["typeName"]));
     result.default_value = definition["raw_default"];
     for (const Node each : definition["constraints"].items()) {
@@ -46,15 +49,15 @@ NewColumn read_new(Node definition) {
 
 /// Why every row has to be written; "": only the catalog changes.
 std::string rewrite_reason(const NewColumn& added, const Catalog& catalog) {
-    if (added.generated) {
+    if (added.generated && !added.column.is_virtual) {
         return "each row gets a value of its own";
     }
-    if (added.default_value && is_volatile(added.default_value, catalog)) {
+    if (added.default_value ? is_volatile(added.default_value, catalog)
+                            : added.domain.volatile_default) {
         return "its default is volatile, so each row gets a value of its own";
     }
-    const auto domain = catalog.domains.find(added.column.type.name);
-    if (domain != catalog.domains.end() && domain->second.constrained) {
-        return fmt::format("domain {} has constraints", domain->first);
+    if (added.domain.constrained()) {
+        return fmt::format("domain {} has constraints", added.column.type.name);
     }
     return {};
 }
@@ -89,6 +92,9 @@ void judge_new_constraint(
 ) {
     const std::string object = column_object(table, added.column.name);
     const std::string kind = constraint["contype"].text();
+    if (constraint["not_enforced"].flag()) {
+        return;
+    }
     if (kind == "CONSTR_UNIQUE" || kind == "CONSTR_PRIMARY") {
         s.find(
             Hazard::index_build_under_lock,
@@ -108,9 +114,8 @@ void judge_new_constraint(
         judge_new_check(s, object, added, constraint, rewrites);
         s.grows_with("table " + table);
     } else if (kind == "CONSTR_FOREIGN") {
-        s.lock(relation_name(constraint["pktable"]), Lock::share_row_exclusive, true);
         // Any DEFAULT, even NULL, makes PostgreSQL validate the key.
-        if (!added.filled() && !added.default_value) {
+        if (!added.generated && !added.default_value) {
             return;
         }
         s.find(
@@ -136,7 +141,10 @@ void judge_new_on_rows(Statement& s, const std::string& table, const NewColumn& 
         s.find(Hazard::table_rewrite, object, "every row is written again: " + rewrite);
         s.grows_with("table " + table);
     }
-    if (added.column.not_null && !added.filled()) {
+    if (added.column.is_virtual && added.column.not_null) {
+        judge_set_not_null(s, table, added.column.name);
+    }
+    if ((added.column.not_null || added.domain.not_null) && !added.filled()) {
         s.find(
             Hazard::fails_on_existing_rows,
             object,
@@ -154,35 +162,6 @@ void judge_new_on_rows(Statement& s, const std::string& table, const NewColumn& 
     for (const Node constraint : added.constraints) {
         judge_new_constraint(s, table, added, constraint, !rewrite.empty());
     }
-}
-
-void set_not_null(Statement& s, const std::string& table, const std::string& name) {
-    Column* const column = s.known_column(table, name);
-    const bool proven =
-        (column != nullptr && column->not_null) || is_checked_not_null(s.catalog, table, name);
-    if (column != nullptr) {
-        column->not_null = true;
-    }
-    if (proven || !s.catalog.existing(table)) {
-        return;
-    }
-    const std::string object = column_object(table, name);
-    s.find(
-        Hazard::full_scan_under_lock,
-        object,
-        "every row is read for NULLs while nobody can read or write the table",
-        fmt::format(
-            "ADD CONSTRAINT … CHECK ({} IS NOT NULL) NOT VALID, and VALIDATE it in a later "
-            "revision; SET NOT NULL then needs no table scan",
-            name
-        )
-    );
-    s.find(
-        Hazard::fails_on_existing_rows,
-        object,
-        "the statement fails if the column already holds a NULL"
-    );
-    s.grows_with("table " + table);
 }
 
 void drop_default(Statement& s, const std::string& table, const std::string& name) {
@@ -210,6 +189,14 @@ void drop_default(Statement& s, const std::string& table, const std::string& nam
 
 void drop_column(Statement& s, const std::string& table, const std::string& name) {
     const bool seen = s.catalog.existing_column(table, name);
+    for (const std::string& other : s.catalog.tables_linked_by(table, name)) {
+        s.lock(other, Lock::access_exclusive, true);
+    }
+    std::erase_if(s.catalog.indexes, [&](const auto& entry) {
+        const Index& index = entry.second;
+        return index.table == table &&
+               (has_item(index.columns, name) || index.also_reads.contains(name));
+    });
     if (Relation* const relation = s.catalog.relation(table)) {
         relation->drop_column(name);
     }
@@ -240,8 +227,37 @@ bool generated_always(Node definition) {
 
 }  // namespace
 
+void judge_set_not_null(Statement& s, const std::string& table, const std::string& name) {
+    Column* const column = s.known_column(table, name);
+    const bool proven =
+        (column != nullptr && column->not_null) || is_checked_not_null(s.catalog, table, name);
+    if (column != nullptr) {
+        column->not_null = true;
+    }
+    if (proven || !s.catalog.existing(table)) {
+        return;
+    }
+    const std::string object = column_object(table, name);
+    s.find(
+        Hazard::full_scan_under_lock,
+        object,
+        "every row is read for NULLs while nobody can read or write the table",
+        fmt::format(
+            "ADD CONSTRAINT … CHECK ({} IS NOT NULL) NOT VALID, and VALIDATE it in a later "
+            "revision; SET NOT NULL then needs no table scan",
+            name
+        )
+    );
+    s.find(
+        Hazard::fails_on_existing_rows,
+        object,
+        "the statement fails if the column already holds a NULL"
+    );
+    s.grows_with("table " + table);
+}
+
 void judge_add_column(Statement& s, const std::string& table, Node command) {
-    NewColumn added = read_new(command["def"]);
+    NewColumn added = read_new(s.catalog, command["def"]);
     if (command["missing_ok"].flag() && s.catalog.column(table, added.column.name) != nullptr) {
         return;
     }
@@ -252,14 +268,12 @@ void judge_add_column(Statement& s, const std::string& table, Node command) {
         s.catalog.relations.try_emplace(table, Relation{.complete = false}).first->second;
     added.column.fresh = true;
     added.column.blank = !added.filled();
+    std::erase_if(relation.columns, [&](const Column& old) {
+        return old.name == added.column.name;
+    });
     relation.columns.push_back(added.column);
     for (const Node each : added.constraints) {
-        if (each["contype"].text() != "CONSTR_NOTNULL" && each["contype"].text() != "CONSTR_NULL") {
-            Constraint constraint = read_constraint(each, table, added.column.name);
-            constraint.fresh = true;
-            add_index_of(s.catalog, table, constraint);
-            relation.constraints.push_back(std::move(constraint));
-        }
+        add_inline_constraint(s, table, each, added.column.name);
     }
 }
 
@@ -270,7 +284,7 @@ void judge_column_change(Statement& s, const std::string& table, Node command) {
     const std::string object = column_object(table, name);
     const bool seen = s.catalog.existing_column(table, name);
     if (kind == "AT_SetNotNull") {
-        set_not_null(s, table, name);
+        judge_set_not_null(s, table, name);
     } else if (kind == "AT_DropColumn") {
         drop_column(s, table, name);
     } else if (kind == "AT_ColumnDefault" && !command["def"]) {
@@ -285,6 +299,9 @@ void judge_column_change(Statement& s, const std::string& table, Node command) {
         }
         if (column != nullptr) {
             column->not_null = false;
+            std::erase_if(s.catalog.relation(table)->constraints, [&](const Constraint& check) {
+                return check.is_not_null && has_item(check.columns, name);
+            });
         }
     } else if (kind == "AT_AddIdentity" || kind == "AT_SetIdentity") {
         if (seen && generated_always(command["def"])) {

@@ -15,12 +15,12 @@ std::string constraint_object(const std::string& table, const std::string& name)
     return name.empty() ? "table " + table : fmt::format("table {} constraint {}", table, name);
 }
 
-std::string default_name(
-    const std::string& table, ConstraintKind kind, const std::vector<std::string>& columns
-) {
+std::string default_name(const std::string& table, const Constraint& constraint) {
+    auto columns = constraint.columns;
+    columns.insert(columns.end(), constraint.included.begin(), constraint.included.end());
     const std::string bare = table.substr(table.rfind('.') + 1);
     const std::string list = joined(columns, "_");
-    switch (kind) {
+    switch (constraint.kind) {
         case ConstraintKind::primary_key:
             return bare + "_pkey";
         case ConstraintKind::unique:
@@ -31,6 +31,9 @@ std::string default_name(
             return fmt::format("{}_{}_excl", bare, list);
         case ConstraintKind::check:
             break;
+    }
+    if (constraint.is_not_null) {
+        return fmt::format("{}_{}_not_null", bare, list);
     }
     return columns.size() == 1 ? fmt::format("{}_{}_check", bare, list) : bare + "_check";
 }
@@ -51,7 +54,10 @@ ConstraintKind kind_of(const std::string& word) {
 bool may_be_null(const Catalog& catalog, const std::string& table, const Constraint& key) {
     return std::any_of(key.columns.begin(), key.columns.end(), [&](const std::string& each) {
         const Column* const column = catalog.column(table, each);
-        return column != nullptr && !column->not_null && !is_checked_not_null(catalog, table, each);
+        const Relation* const relation = catalog.relation(table);
+        const bool nullable =
+            column != nullptr ? !column->not_null : relation != nullptr && relation->from_query;
+        return nullable && !is_checked_not_null(catalog, table, each);
     });
 }
 
@@ -62,11 +68,16 @@ void judge_using_index(
     const auto found = s.catalog.indexes.find(in_schema_of(table, index));
     if (found != s.catalog.indexes.end()) {
         added.columns = found->second.columns;
+        added.included.assign(found->second.also_reads.begin(), found->second.also_reads.end());
     }
     if (added.kind != ConstraintKind::primary_key || !s.catalog.existing(table)) {
         return;
     }
-    if (may_be_null(s.catalog, table, added)) {
+    auto tables = s.catalog.descendants(table);
+    tables.insert(table);
+    if (std::ranges::any_of(tables, [&](const std::string& name) {
+            return may_be_null(s.catalog, name, added);
+        })) {
         const std::string object = constraint_object(table, added.name);
         s.find(
             Hazard::full_scan_under_lock,
@@ -118,26 +129,33 @@ void judge_check(Statement& s, const std::string& table, const Constraint& added
 
 /// CHECK (c IS NOT NULL) beside NOT NULL says nothing more.
 bool is_redundant(const Relation& relation, const Constraint& constraint) {
-    return constraint.kind == ConstraintKind::check && constraint.columns.size() == 1 &&
+    return constraint.kind == ConstraintKind::check && !constraint.is_not_null &&
+           constraint.columns.size() == 1 &&
            constraint.never_null.contains(constraint.columns.front()) &&
            constraint.constants.empty() && relation.column(constraint.columns.front()) != nullptr &&
            relation.column(constraint.columns.front())->not_null;
 }
 
-}  // namespace
-
-Constraint read_constraint(Node node, const std::string& table, const std::string& column) {
+Constraint read_constraint(
+    const Catalog& catalog, Node node, const std::string& table, const std::string& column
+) {
     Constraint result;
     result.kind = kind_of(node["contype"].text());
     result.columns = node["keys"].strings();
     if (result.kind == ConstraintKind::foreign_key) {
         result.columns = node["fk_attrs"].strings();
         result.references = relation_name(node["pktable"]);
+        result.referenced_columns = node["pk_attrs"].strings();
+        for (const char* field :
+             {"fk_matchtype", "fk_upd_action", "fk_del_action", "deferrable", "initdeferred"}) {
+            result.key_options += node[field].flag() ? field : node[field].text();
+        }
     } else if (result.kind == ConstraintKind::check) {
         const auto mentioned = columns_in(node["raw_expr"]);
         result.columns.assign(mentioned.begin(), mentioned.end());
         result.constants = constants_in(node["raw_expr"]);
         result.never_null = never_null_in(node["raw_expr"]);
+        result.condition = read_condition(node["raw_expr"]);
     } else if (result.kind == ConstraintKind::exclusion) {
         result.computed_from = columns_in(node["where_clause"]);
         for (const Node pair : node["exclusions"].items()) {
@@ -152,21 +170,73 @@ Constraint read_constraint(Node node, const std::string& table, const std::strin
     if (result.columns.empty() && !column.empty()) {
         result.columns = {column};
     }
-    result.valid = !node["skip_validation"].flag();
+    result.enforced = !node["not_enforced"].flag();
+    result.valid = result.enforced && !node["skip_validation"].flag();
+    result.fresh = true;
+    result.is_not_null = node["is_not_null"].flag() || node["contype"].text() == "CONSTR_NOTNULL";
+    result.no_inherit = node["is_no_inherit"].flag();
+    result.included = node["including"].strings();
+    if (node["access_method"] || node["is_temporal"]) {
+        result.method = node["is_temporal"] ? "gist" : node["access_method"].text();
+    }
     result.name = node["conname"].text();
     if (result.name.empty()) {
         result.name = node["indexname"].text();
     }
     if (result.name.empty()) {
-        result.name = default_name(table, result.kind, result.columns);
+        result.name = catalog.unused_name(table, default_name(table, result));
     }
     return result;
+}
+
+void mark_not_null(Statement& s, const std::string& table, const Constraint& constraint) {
+    if (constraint.kind == ConstraintKind::primary_key ||
+        (constraint.is_not_null && constraint.valid)) {
+        for (const std::string& name : constraint.columns) {
+            if (Column* const column = s.known_column(table, name)) {
+                column->not_null = true;
+            }
+        }
+    }
+}
+
+void store_constraint(Statement& s, const std::string& table, Constraint constraint) {
+    Relation& relation =
+        s.catalog.relations.try_emplace(table, Relation{.complete = false}).first->second;
+    mark_not_null(s, table, constraint);
+    add_index_of(s.catalog, table, constraint);
+    relation.drop_constraint(constraint.name);
+    relation.constraints.push_back(std::move(constraint));
+}
+
+}  // namespace
+
+void add_inline_constraint(
+    Statement& s, const std::string& table, Node node, const std::string& column
+) {
+    const std::string kind = node["contype"].text();
+    if (kind_of(kind) == ConstraintKind::check && kind != "CONSTR_CHECK" &&
+        (kind != "CONSTR_NOTNULL" || (!node["conname"] && !node["is_no_inherit"]))) {
+        return;
+    }
+    Constraint constraint = read_constraint(s.catalog, node, table, column);
+    constraint.valid = constraint.enforced;  // CREATE TABLE ignores NOT VALID
+    if (!constraint.references.empty()) {
+        s.lock(constraint.references, Lock::share_row_exclusive, true);
+    }
+    store_constraint(s, table, std::move(constraint));
 }
 
 bool is_checked_not_null(
     const Catalog& catalog, const std::string& table, const std::string& column
 ) {
     const Relation* const relation = catalog.relation(table);
+    if (const Column* const known = catalog.column(table, column)) {
+        const Type type = catalog.resolve_domain(known->type).base;
+        if (!type.array && catalog.composite_types.contains(type.name)) {
+            return false;  // IS NOT NULL tests the fields of a row, not the row itself
+        }
+    }
     const auto proves = [&](const Constraint& each) {
         return each.valid && each.never_null.contains(column);
     };
@@ -178,13 +248,18 @@ void add_index_of(Catalog& catalog, const std::string& table, const Constraint& 
     const bool unique =
         constraint.kind == ConstraintKind::primary_key || constraint.kind == ConstraintKind::unique;
     if (unique || constraint.kind == ConstraintKind::exclusion) {
+        auto also_reads = constraint.computed_from;
+        also_reads.insert(constraint.included.begin(), constraint.included.end());
         catalog.indexes[in_schema_of(table, constraint.name)] = {
             table,
             constraint.columns,
             unique,
             constraint.fresh,
             !constraint.computed_from.empty(),
-            constraint.computed_from};
+            also_reads,
+            constraint.method,
+            "",
+            true};
     }
 }
 
@@ -216,8 +291,7 @@ void judge_foreign_key(
 }
 
 void judge_add_constraint(Statement& s, const std::string& table, Node node) {
-    Constraint added = read_constraint(node, table, "");
-    added.fresh = true;
+    Constraint added = read_constraint(s.catalog, node, table, "");
     const std::string index = node["indexname"].text();
     const bool existing = s.catalog.existing(table);
     if (added.kind == ConstraintKind::foreign_key) {
@@ -226,6 +300,8 @@ void judge_add_constraint(Statement& s, const std::string& table, Node node) {
         s.lock(table, Lock::access_exclusive);
         if (!index.empty()) {
             judge_using_index(s, table, index, added);
+        } else if (added.is_not_null && added.valid) {
+            judge_set_not_null(s, table, joined(added.columns));
         } else if (existing && added.kind != ConstraintKind::check) {
             judge_built_constraint(s, table, added);
         } else if (existing && added.valid) {
@@ -235,34 +311,28 @@ void judge_add_constraint(Statement& s, const std::string& table, Node node) {
     if (!added.valid) {
         s.transaction.unvalidated.insert(table + " " + added.name);
     }
-    Relation& relation =
-        s.catalog.relations.try_emplace(table, Relation{.complete = false}).first->second;
-    if (added.kind == ConstraintKind::primary_key) {
-        for (const std::string& each : added.columns) {
-            if (Column* const column = relation.column(each)) {
-                column->not_null = true;
-            }
-        }
-    }
     if (!index.empty()) {
         s.catalog.indexes.erase(in_schema_of(table, index));
     }
-    add_index_of(s.catalog, table, added);
-    relation.drop_constraint(added.name);
-    relation.constraints.push_back(std::move(added));
+    store_constraint(s, table, std::move(added));
 }
 
 void judge_validate_constraint(Statement& s, const std::string& table, const std::string& name) {
     Relation* const relation = s.catalog.relation(table);
     Constraint* const constraint = relation == nullptr ? nullptr : relation->constraint(name);
     if (constraint != nullptr && !constraint->references.empty()) {
-        s.lock(constraint->references, Lock::row_share, true);
+        s.lock(
+            constraint->references,
+            constraint->enforced ? Lock::row_share : Lock::share_row_exclusive,
+            true
+        );
     }
     if (constraint != nullptr && constraint->valid) {
         return;
     }
     if (constraint != nullptr) {
-        constraint->valid = true;
+        constraint->valid = constraint->enforced = true;
+        mark_not_null(s, table, *constraint);
     }
     if (!s.catalog.existing(table)) {
         return;
@@ -274,6 +344,17 @@ void judge_validate_constraint(Statement& s, const std::string& table, const std
             "the lock of ADD CONSTRAINT is kept while every row is read"
         );
         return;
+    }
+    if (stops_writes(s.strongest())) {
+        s.find(
+            stops_everybody(s.strongest()) ? Hazard::full_scan_under_lock : Hazard::blocks_writes,
+            constraint_object(table, name),
+            fmt::format(
+                "every row is checked while the statement holds {}", to_string(s.strongest())
+            ),
+            "VALIDATE CONSTRAINT in a revision of its own; replace a NOT ENFORCED key with a NOT "
+            "VALID one first"
+        );
     }
     s.grows_with("table " + table);
 }
@@ -287,10 +368,19 @@ void judge_drop_constraint(Statement& s, const std::string& table, const std::st
         s.lock(constraint->references, Lock::access_exclusive, true);
     }
     if (relation != nullptr) {
+        for (Column& column : relation->columns) {
+            // From PostgreSQL 18 on, every NOT NULL is a constraint with a name.
+            if (constraint != nullptr
+                    ? constraint->is_not_null && has_item(constraint->columns, column.name)
+                    : name.ends_with("_" + column.name + "_not_null")) {
+                column.not_null = false;
+            }
+        }
         relation->drop_constraint(name);
         s.catalog.indexes.erase(in_schema_of(table, name));
     }
-    if (s.catalog.existing(table) && !fresh && !redundant) {
+    if (s.catalog.existing(table) && !fresh && !redundant &&
+        !s.made_again(fmt::format("constraint {} on {}", name, table))) {
         s.find(
             Hazard::relaxes_integrity,
             constraint_object(table, name),

@@ -118,6 +118,11 @@ void judge_merge(Statement& s, Node node) {
         whole_table(s, table, "MERGE");
     }
     for (const Node each : node["mergeWhenClauses"].items()) {
+        if (each["matchKind"].text() == "MERGE_WHEN_NOT_MATCHED_BY_SOURCE" &&
+            each["commandType"].text() != "CMD_NOTHING" &&
+            !is_bounded(s.catalog, table, each["condition"])) {
+            whole_table(s, table, "MERGE");
+        }
         if (each["commandType"].text() == "CMD_DELETE") {
             s.add_row_loss(table, "the deleted rows are lost");
         }
@@ -129,7 +134,7 @@ void judge_select(Statement& s, Node node) {
     judge_set_config(s, node);
     const std::string into = relation_name(node["intoClause"]["rel"]);
     if (!into.empty()) {
-        s.catalog.relations[into] = Relation{.fresh = true, .complete = false};
+        s.catalog.relations[into] = Relation{.fresh = true, .complete = false, .from_query = true};
     }
     std::string scanned;
     const bool bounded = is_bounded_query(s.catalog, node, scanned);

@@ -38,6 +38,12 @@ Target target_of(Node object, bool on_table) {
     return target;
 }
 
+bool refers_to(const Catalog& catalog, const std::string& from, const std::string& to) {
+    const Relation* const relation = catalog.relation(from);
+    return relation != nullptr &&
+           std::ranges::count(relation->constraints, to, &Constraint::references) > 0;
+}
+
 /// A foreign key between two tables is dropped under ACCESS EXCLUSIVE on both.
 void judge_links(Statement& s, const std::string& name, bool cascade) {
     for (const std::string& linked : s.catalog.linked_tables(name)) {
@@ -56,12 +62,7 @@ void judge_links(Statement& s, const std::string& name, bool cascade) {
             "drop the foreign key in a revision of its own first",
             Severity::warn
         );
-        const Relation& other = *s.catalog.relation(linked);
-        if (cascade && std::any_of(
-                           other.constraints.begin(),
-                           other.constraints.end(),
-                           [&](const Constraint& each) { return each.references == name; }
-                       )) {
+        if (cascade && refers_to(s.catalog, linked, name)) {
             s.find(Hazard::relaxes_integrity, "table " + linked, "CASCADE drops its foreign key");
         }
     }
@@ -226,7 +227,9 @@ void judge_truncate(Statement& s, Node node) {
     if (node["behavior"].text() == "DROP_CASCADE") {
         for (const Node each : node["relations"].items()) {
             for (const std::string& linked : s.catalog.linked_tables(relation_name(each))) {
-                s.lock(linked, Lock::access_exclusive, true);
+                if (refers_to(s.catalog, linked, relation_name(each))) {
+                    s.lock(linked, Lock::access_exclusive, true);
+                }
             }
         }
     }

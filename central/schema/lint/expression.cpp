@@ -87,20 +87,12 @@ constexpr std::array<std::string_view, 76> steady_functions = {
     "to_json",
     "to_jsonb",
     "transaction_timestamp"};
-constexpr std::array<std::string_view, 14> more_steady_functions = {
-    "to_date",
-    "to_number",
-    "to_timestamp",
-    "to_tsvector",
-    "trim",
-    "trunc",
-    "tsrange",
-    "tstzrange",
-    "txid_current",
-    "upper",
-    "user",
-    "pg_current_xact_id",
-    "rtrim",
+constexpr std::array<std::string_view, 21> more_steady_functions = {
+    "date_add",   "date_bin",     "date_subtract",      "json",
+    "json_array", "json_scalar",  "json_serialize",     "to_date",
+    "to_number",  "to_timestamp", "to_tsvector",        "trim",
+    "trunc",      "tsrange",      "tstzrange",          "txid_current",
+    "upper",      "user",         "pg_current_xact_id", "rtrim",
     "strpos"};
 
 std::optional<std::string> format_text(const std::vector<Node>& arguments) {

@@ -1,4 +1,6 @@
 // Indexes, and what else works through a whole table: REINDEX, CLUSTER, VACUUM, REFRESH.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/schema/lint/expression.hpp"
@@ -28,10 +30,37 @@ bool is_partitioned(const Catalog& catalog, const std::string& table) {
     return relation != nullptr && !relation->partition_key.empty();
 }
 
+/// Equal expressions have equal fingerprints, wherever they are in the text.
+std::string fingerprint(Node expression) {
+    std::string text;
+    walk(expression, [&](std::string_view key, Node node) {
+        text += fmt::format("{} {} ", key, node["ival"].number());
+        for (const char* field :
+             {"sval", "fval", "kind", "boolop", "nulltesttype", "booltesttype"}) {
+            text += node[field].text();
+        }
+        text += node["boolval"].flag() ? "true" : "";
+        return true;
+    });
+    return text;
+}
+
+/// Whether PostgreSQL can attach one of the table's indexes to its parent's index.
+bool has_matching_index(const Catalog& catalog, const std::string& table, const Index& wanted) {
+    return std::ranges::any_of(catalog.indexes_of(table), [&](const Index* index) {
+        return index->columns == wanted.columns && index->also_reads == wanted.also_reads &&
+               index->unique == wanted.unique && index->method == wanted.method &&
+               index->details == wanted.details && (index->of_constraint || !wanted.of_constraint);
+    });
+}
+
 Index read_index(Node node, const std::string& table) {
     Index index{.table = table, .unique = node["unique"].flag() && !node["whereClause"]};
     for (const Node each : node["indexParams"].items()) {
         const std::string column = each["name"].text();
+        for (const char* field : {"expr", "opclass", "collation"}) {
+            index.details += fingerprint(each[field]);
+        }
         if (!column.empty()) {
             index.columns.push_back(column);
             continue;
@@ -48,27 +77,36 @@ Index read_index(Node node, const std::string& table) {
             index.columns.push_back(mentioned);
         }
     }
-    if (index.computed) {
-        for (const Node each : node["indexIncludingParams"].items()) {
-            index.also_reads.insert(each["name"].text());
-        }
+    for (const Node each : node["indexIncludingParams"].items()) {
+        index.also_reads.insert(each["name"].text());
     }
+    index.method = node["accessMethod"].text();
+    index.details += fingerprint(node["whereClause"]);
+    index.details += index.computed && node["unique"].flag() ? "unique" : "";
+    index.details += node["nulls_not_distinct"].flag() ? "nulls not distinct" : "";
     return index;
 }
 
-std::string index_name(Node node, const std::string& table, const Index& index) {
-    const std::string given = node["idxname"].text();
-    const std::string bare = table.substr(table.rfind('.') + 1);
-    return in_schema_of(
-        table, given.empty() ? fmt::format("{}_{}_idx", bare, joined(index.columns, "_")) : given
-    );
+std::string index_name(const Catalog& catalog, Node node, const std::string& table) {
+    if (node["idxname"]) {
+        return in_schema_of(table, node["idxname"].text());
+    }
+    std::string name = table.substr(table.rfind('.') + 1);
+    for (const char* list : {"indexParams", "indexIncludingParams"}) {
+        for (const Node element : node[list].items()) {
+            const std::string part = element["name"].text() + function_of(element["expr"]);
+            name += "_" + (part.empty() ? "expr" : part);
+        }
+    }
+    return in_schema_of(table, catalog.unused_name(table, name + "_idx"));
 }
 
 void judge_build(Statement& s, Node node, const std::string& table, const std::string& object) {
     const Relation* const relation = s.catalog.relation(table);
     const bool only_parent =
         !node["relation"]["inh"].flag() &&
-        (relation == nullptr || !relation->complete || is_partitioned(s.catalog, table));
+        (relation == nullptr || (relation->access_method.empty() && !relation->from_query) ||
+         is_partitioned(s.catalog, table));
     const bool is_table = relation == nullptr || relation->kind == RelationKind::table;
     if (only_parent || !is_table) {
         return;  // ON ONLY builds nothing; a materialised view has no writers
@@ -95,10 +133,29 @@ void judge_build(Statement& s, Node node, const std::string& table, const std::s
 
 }  // namespace
 
+bool copy_indexes(Catalog& catalog, const std::string& from, const std::string& to) {
+    bool copied = false;
+    for (const Index* const index : catalog.indexes_of(from)) {
+        if (!has_matching_index(catalog, to, *index)) {
+            const std::string name = fmt::format(
+                "{}_{}_{}",
+                to.substr(to.rfind('.') + 1),
+                joined(index->columns, "_"),
+                index->of_constraint ? "key" : "idx"
+            );
+            Index& copy = catalog.indexes[in_schema_of(to, catalog.unused_name(to, name))];
+            copy = *index;
+            copy.table = to;
+            copy.fresh = copied = true;
+        }
+    }
+    return copied;
+}
+
 void judge_create_index(Statement& s, Node node) {
     const std::string table = relation_name(node["relation"]);
     Index index = read_index(node, table);
-    const std::string name = index_name(node, table, index);
+    const std::string name = index_name(s.catalog, node, table);
     const std::string object = "index " + name;
     const bool concurrent = node["concurrent"].flag();
     const bool existing = s.catalog.existing(table);

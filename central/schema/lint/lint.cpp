@@ -7,11 +7,11 @@
 #include <fmt/format.h>
 
 #include "central/db/sql/text.hpp"
+#include "central/schema/lint/decisions.hpp"
 #include "central/schema/lint/remake.hpp"
 #include "central/schema/lint/statement.hpp"
 #include "central/schema/lint/transaction.hpp"
 #include "common/error.hpp"
-#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::lint {
@@ -44,9 +44,10 @@ class SectionLint {
     };
 
     void read_allowances();
-    void check_syntax();
+    void collect_remakes();
     void judge_one(std::size_t index);
     void judge_rules();
+    void report_unreadable(std::size_t index, const sql::SyntaxProblem& problem);
     void report(std::size_t index, Statement& statement);
     void note_locks(std::size_t index, const Statement& statement);
     [[nodiscard]] bool silenced(std::size_t index, Hazard hazard);
@@ -98,20 +99,9 @@ void SectionLint::read_allowances() {
     }
 }
 
-void SectionLint::check_syntax() {
+void SectionLint::collect_remakes() {
     for (const revision::Statement& each : section_.statements) {
         const Tree tree = Tree::parse(sql::bind_keys(each.text));
-        const auto& problem = tree.problem();
-        if (problem) {
-            const Error cause(
-                ErrorKind::usage,
-                "sql_syntax",
-                problem->message,
-                "correct the statement; lint uses the grammar of PostgreSQL 17"
-            );
-            const int line = each.line + line_of(each.text, problem->offset);
-            throw revision::StatementError(context_.file, line, cause, "{}:{}: {}");
-        }
         auto& remakes = remakes_.emplace_back();
         for (const Node node : tree.statements()) {
             for (std::string& name : remade_by(node)) {
@@ -189,9 +179,47 @@ void SectionLint::note_locks(std::size_t index, const Statement& statement) {
     }
 }
 
+/// The server may accept the statement, so assume the worst about whatever it names.
+void SectionLint::report_unreadable(std::size_t index, const sql::SyntaxProblem& problem) {
+    const revision::Statement& source = section_.statements[index];
+    Statement statement(catalog_, state_);
+    const bool alters = sql::mentions(source.text, {"", "alter"});
+    for (auto& [table, relation] : catalog_.relations) {
+        if (!sql::mentions(source.text, {"", table.substr(table.rfind('.') + 1)})) {
+            continue;
+        }
+        statement.lock(table, Lock::access_exclusive);
+        relation.complete = relation.complete && !alters;
+        for (Column& column : relation.columns) {
+            column.blank = false;
+            if (alters && sql::mentions(source.text, {"", column.name})) {
+                column.type = {};
+                column.not_null = false;
+            }
+        }
+    }
+    statement.find(
+        Hazard::cannot_be_checked,
+        "statement",
+        fmt::format(
+            "line {} can't be parsed: {}",
+            source.line + line_of(sql::bind_keys(source.text), problem.offset),
+            problem.message
+        ),
+        "correct the statement; if your server accepts it, review it and put "
+        "'-- tapline: allow cannot_be_checked: <reason>' before it",
+        Severity::block
+    );
+    report(index, statement);
+    note_locks(index, statement);
+}
+
 /// A tree is many times as large as its text, so each is made again and only one is held.
 void SectionLint::judge_one(std::size_t index) {
     const Tree tree = Tree::parse(sql::bind_keys(section_.statements[index].text));
+    if (tree.problem()) {
+        report_unreadable(index, *tree.problem());
+    }
     for (const Node node : tree.statements()) {
         const bool alone = !state_.open;
         if (alone) {
@@ -217,7 +245,6 @@ void SectionLint::judge_one(std::size_t index) {
 
 /// Settling rules are judged by the tables as the whole section leaves them.
 void SectionLint::judge_rules() {
-    const auto judged = report_.findings.size();
     const auto& statements = section_.statements;
     if (context_.direction == Direction::downgrade && !statements.empty()) {
         Statement last(catalog_, state_);
@@ -235,25 +262,20 @@ void SectionLint::judge_rules() {
             report(i, statement);
         }
     }
-    if (report_.findings.size() > judged) {
-        std::stable_sort(
-            report_.findings.begin(),
-            report_.findings.end(),
-            [](const Finding& left, const Finding& right) { return left.line < right.line; }
-        );
-    }
 }
 
 Report SectionLint::run(bool check) {
     if (check) {
         read_allowances();
     }
-    check_syntax();
+    collect_remakes();
     for (std::size_t i = 0; i < section_.statements.size(); ++i) {
         judge_one(i);
     }
     if (check) {
         judge_rules();
+        report_.append({open_decisions(section_, context_), {}, {}});
+        std::ranges::stable_sort(report_.findings, {}, &Finding::line);
     }
     for (std::size_t i = 0; check && i < section_.allowances.size(); ++i) {
         if (!used_.contains(i)) {

@@ -7,8 +7,8 @@
 //     lint::Report report = lint::lint_revision(catalog, revision);
 //     if (report.blocks()) …
 //
-// Errors: Error{usage, "sql_syntax"} for what PostgreSQL 15 can't parse, naming file and line;
-// Error{usage, "unknown_hazard"} for an allowance of a word that isn't in the vocabulary.
+// Throws Error{usage, "unknown_hazard"} for an allowance of a word that isn't in the vocabulary.
+// A statement that the parser can't read is a blocking `cannot_be_checked` finding.
 #pragma once
 
 #include <cstddef>
@@ -35,6 +35,7 @@ struct Finding {
     std::string safe_way;    ///< what to write instead
     /// Tables that the statement drops or removes rows from; unquoted, without the schema public.
     std::vector<std::string> emptied_tables{};
+    bool open_decision = false;  ///< a draft's DECIDE comment, which no allowance suppresses
 };
 
 /// An allowance that silenced nothing: the statement has changed, or the word is another one's.
@@ -82,7 +83,7 @@ Report lint_section(
 Report lint_revision(Catalog& catalog, const revision::Revision& revision);
 
 /// Only brings the catalog up to date: a schema that exists, or revisions that were applied.
-/// Unknown hazards in allowances are let pass: what is applied is frozen.
+/// It accepts any content, because an applied file can no longer be corrected.
 void apply(Catalog& catalog, const revision::Section& section, const std::string& file);
 
 }  // namespace tapline::lint

@@ -5,54 +5,76 @@
 
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
 namespace {
 
-/// '2026-01-01' and '2026-01-01 00:00:00+00' are the same bound.
-bool same_constant(const std::string& a, const std::string& b) {
-    return a.starts_with(b) || b.starts_with(a);
+Condition bound_of(const Relation* parent, Node bound) {
+    if (parent == nullptr || parent->partition_key.empty()) {
+        return read_bound(bound, "");
+    }
+    const std::string& key = parent->partition_key.front();
+    return key.empty() ? Condition{} : read_bound(bound, key);
 }
 
-/// A cautious reading of PartConstraintImpliedByRelConstraint: validated CHECKs name every constant
-/// of the bound and the key, and the key can't be NULL.
-bool bound_is_proven(
-    const Catalog& catalog, const std::string& table, const Relation* parent, Node bound
+/// The table and the partitioned tables above it, as far as they are known.
+std::vector<std::string> with_ancestors(const Catalog& catalog, std::string table) {
+    std::vector<std::string> tables;
+    while (catalog.relation(table) != nullptr && !has_item(tables, table)) {
+        tables.push_back(table);
+        table = catalog.relation(table)->parent;
+    }
+    return tables;
+}
+
+/// What the table's CHECKs must prove: its own bounds and those of its ancestors.
+Condition required_of(
+    const Catalog& catalog, const std::string& table, const std::string& parent, Node bound
 ) {
-    const Relation* const relation = catalog.relation(table);
-    if (relation == nullptr || bound["is_default"].flag() || bound["strategy"].text() == "h") {
-        return false;
-    }
-    std::set<std::string> constants;
-    std::set<std::string> columns;
-    std::set<std::string> never_null;
-    for (const Constraint& each : relation->constraints) {
-        if (each.kind == ConstraintKind::check && each.valid) {
-            constants.insert(each.constants.begin(), each.constants.end());
-            columns.insert(each.columns.begin(), each.columns.end());
-            never_null.insert(each.never_null.begin(), each.never_null.end());
+    Condition required{Condition::Kind::all, {bound_of(catalog.relation(parent), bound)}};
+    for (const std::string& name : with_ancestors(catalog, parent)) {
+        const Relation& ancestor = *catalog.relation(name);
+        if (!ancestor.parent.empty()) {
+            required.parts.push_back(ancestor.bound);
+        }
+        for (const std::string& key : ancestor.partition_key) {
+            const Column* const column = catalog.column(table, key);
+            if ((column == nullptr || !column->not_null) &&
+                !is_checked_not_null(catalog, table, key)) {
+                return {};
+            }
         }
     }
-    for (const std::string& wanted : constants_in(bound)) {
-        if (std::none_of(constants.begin(), constants.end(), [&](const std::string& each) {
-                return same_constant(each, wanted);
-            })) {
-            return false;
-        }
-    }
-    for (const std::string& key :
-         parent == nullptr ? std::vector<std::string>{} : parent->partition_key) {
-        const Column* const column = relation->column(key);
-        const bool not_null = never_null.contains(key) || (column != nullptr && column->not_null);
-        if (!columns.contains(key) || !not_null) {
-            return false;
-        }
-    }
-    return !constants.empty();
+    return required;
 }
 
-void judge_scan(Statement& s, const std::string& table, const std::string& message) {
+void judge_scan(
+    Statement& s, const std::string& table, const Condition& required, const std::string& message
+) {
+    Condition checks{Condition::Kind::all};
+    if (const Relation* const relation = s.catalog.relation(table)) {
+        if (!relation->has_storage()) {
+            return;
+        }
+        for (const Constraint& check : relation->constraints) {
+            checks.parts.push_back(check.valid ? check.condition : Condition{});
+        }
+    }
+    if (!s.catalog.existing(table) || implies(checks, required, false)) {
+        return;
+    }
+    if (implies(checks, required, true)) {
+        s.find(
+            Hazard::full_scan_under_lock,
+            "table " + table,
+            "depending on the database's time zone, " + message,
+            "write the times with the same zone in the CHECK and in the bounds",
+            Severity::warn
+        );
+        return;
+    }
     s.find(
         Hazard::full_scan_under_lock,
         "table " + table,
@@ -75,42 +97,119 @@ void judge_default_partition(Statement& s, const Relation* parent, Node bound) {
     }
     const std::string& other = parent->default_partition;
     s.lock(other, Lock::access_exclusive, true);
-    if (s.catalog.existing(other) && !bound_is_proven(s.catalog, other, parent, bound)) {
-        judge_scan(s, other, "every row of the default partition is read, under ACCESS EXCLUSIVE");
-    }
+    judge_scan(
+        s,
+        other,
+        negated(bound_of(parent, bound)),
+        "every row of the default partition is read, under ACCESS EXCLUSIVE"
+    );
 }
 
 void note_partition(
-    Catalog& catalog, const std::string& parent, const std::string& partition, Node bound
+    Statement& s, const std::string& parent, const std::string& partition, Node bound
 ) {
-    if (Relation* const child = catalog.relation(partition)) {
+    Relation* const whole = s.catalog.relation(parent);
+    if (Relation* const child = s.catalog.relation(partition)) {
         child->parent = parent;
+        child->bound = bound_of(whole, bound);
     }
-    Relation* const whole = catalog.relation(parent);
     if (whole != nullptr && bound["is_default"].flag()) {
         whole->default_partition = partition;
     }
+    for (const std::string& ancestor : with_ancestors(s.catalog, parent)) {
+        s.catalog.relation(ancestor)->has_existing_children |= s.catalog.existing(partition);
+        for (const std::string& linked : s.catalog.linked_tables(ancestor)) {
+            s.lock(linked, Lock::share_row_exclusive, true);
+        }
+    }
 }
 
-void attach(Statement& s, const std::string& parent_name, Node def) {
-    const std::string partition = relation_name(def["name"]);
-    const Relation* const parent = s.catalog.relation(parent_name);
-    const Node bound = def["bound"];
-    s.lock(parent_name, Lock::share_update_exclusive);
-    s.lock(partition, Lock::access_exclusive);
-    if (s.catalog.existing(partition) && !bound_is_proven(s.catalog, partition, parent, bound)) {
-        judge_scan(s, partition, "every row is checked against the bounds, under ACCESS EXCLUSIVE");
+/// A partition gets the indexes and foreign keys of its ancestors.
+void judge_inherited(Statement& s, const std::string& ancestor, const std::string& partition) {
+    const std::string object = "table " + partition;
+    const Relation* const child = s.catalog.relation(partition);
+    const bool has_rows =
+        s.catalog.existing(partition) && (child == nullptr || child->has_storage());
+    if (copy_indexes(s.catalog, ancestor, partition) && has_rows) {
+        s.find(
+            Hazard::index_build_under_lock,
+            object,
+            fmt::format("it lacks an index of {}, which is built under ACCESS EXCLUSIVE", ancestor),
+            "first create the same indexes CONCURRENTLY, and add the same keys USING INDEX"
+        );
+        s.grows_with(object);
     }
-    judge_default_partition(s, parent, bound);
-    note_partition(s.catalog, parent_name, partition, bound);
+    for (const Constraint& key : s.catalog.relation(ancestor)->constraints) {
+        const auto matches = [&key](const Constraint& own) {
+            return own.valid && own.references == key.references && own.columns == key.columns &&
+                   own.key_options == key.key_options;
+        };
+        if (key.kind != ConstraintKind::foreign_key) {
+            continue;
+        }
+        if (child != nullptr && std::ranges::any_of(child->constraints, matches)) {
+            // The triggers of the partition's own key are dropped from the referenced table.
+            s.lock(key.references, Lock::access_exclusive, true);
+        } else if (has_rows && key.enforced) {
+            s.find(
+                Hazard::full_scan_under_lock,
+                object,
+                fmt::format("every row is looked up in {}, under ACCESS EXCLUSIVE", key.references),
+                "first add the same foreign key NOT VALID, and VALIDATE it in a later revision"
+            );
+            s.grows_with(object);
+        }
+    }
+}
+
+void attach(Statement& s, const std::string& parent, Node def) {
+    const std::string partition = relation_name(def["name"]);
+    const Node bound = def["bound"];
+    s.lock(parent, Lock::share_update_exclusive);
+    s.lock(partition, Lock::access_exclusive);
+    judge_scan(
+        s,
+        partition,
+        required_of(s.catalog, partition, parent, bound),
+        "every row is checked against the bounds, under ACCESS EXCLUSIVE"
+    );
+    for (const std::string& ancestor : with_ancestors(s.catalog, parent)) {
+        judge_inherited(s, ancestor, partition);
+    }
+    judge_default_partition(s, s.catalog.relation(parent), bound);
+    note_partition(s, parent, partition, bound);
 }
 
 void detach(Statement& s, const std::string& parent, Node def) {
     const std::string partition = relation_name(def["name"]);
+    for (const std::string& ancestor : with_ancestors(s.catalog, parent)) {
+        copy_indexes(s.catalog, ancestor, partition);
+        const auto& keys = s.catalog.relation(ancestor)->constraints;
+        for (const std::string& linked : s.catalog.linked_tables(ancestor)) {
+            const bool is_referenced =
+                std::ranges::count(keys, linked, &Constraint::references) > 0;
+            s.lock(
+                linked, is_referenced ? Lock::share_row_exclusive : Lock::access_exclusive, true
+            );
+            if (!is_referenced && !def["concurrent"].flag() && s.catalog.existing(linked)) {
+                s.find(
+                    Hazard::full_scan_under_lock,
+                    "table " + linked,
+                    "it is searched for rows that refer to the partition",
+                    "DETACH PARTITION … CONCURRENTLY in a revision with transaction=off"
+                );
+                s.grows_with("table " + linked);
+            }
+        }
+    }
     if (Relation* const child = s.catalog.relation(partition)) {
         child->parent.clear();
     }
     if (Relation* const whole = s.catalog.relation(parent)) {
+        whole->has_existing_children =
+            std::ranges::any_of(s.catalog.descendants(parent), [&s](const std::string& name) {
+                return s.catalog.existing(name);
+            });
         if (whole->default_partition == partition) {
             whole->default_partition.clear();
         }
@@ -160,7 +259,7 @@ void judge_new_partition(
         );
     }
     judge_default_partition(s, parent, bound);
-    note_partition(s.catalog, parent_name, partition, bound);
+    note_partition(s, parent_name, partition, bound);
 }
 
 }  // namespace tapline::lint

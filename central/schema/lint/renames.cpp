@@ -53,21 +53,10 @@ void rename_relation(Statement& s, Node node, const std::string& word) {
     s.lock(to, Lock::access_exclusive);
 }
 
-void rename_column(Statement& s, Node node) {
-    const std::string table = relation_name(node["relation"]);
-    const std::string from = node["subname"].text();
-    const std::string to = node["newname"].text();
-    s.lock(table, Lock::access_exclusive);
-    if (s.catalog.existing_column(table, from)) {
-        s.find(
-            Hazard::breaks_clients,
-            fmt::format("{} {} column {}", object_word(node["relationType"].text()), table, from),
-            "SQL that uses the old name fails from now on",
-            "add a new column, keep both filled, switch the clients to the new column, then drop "
-            "the old one"
-        );
-    }
-    Relation* const relation = s.catalog.relation(table);
+void rename_in_catalog(
+    Catalog& catalog, const std::string& table, const std::string& from, const std::string& to
+) {
+    Relation* const relation = catalog.relation(table);
     if (relation == nullptr) {
         return;
     }
@@ -83,12 +72,42 @@ void rename_column(Statement& s, Node node) {
         std::replace(each.columns.begin(), each.columns.end(), from, to);
         rename_in(each.never_null);
         rename_in(each.computed_from);
+        each.condition.rename_column(from, to);
     }
-    for (auto& each : s.catalog.indexes) {
+    for (auto& each : catalog.indexes) {
         if (each.second.table == table) {
             std::replace(each.second.columns.begin(), each.second.columns.end(), from, to);
             rename_in(each.second.also_reads);
         }
+    }
+    std::ranges::replace(relation->partition_key, from, to);
+    relation->bound.rename_column(from, to);
+    for (auto& entry : catalog.relations) {
+        for (Constraint& key : entry.second.constraints) {
+            if (key.references == table) {
+                std::ranges::replace(key.referenced_columns, from, to);
+            }
+        }
+    }
+}
+
+void rename_column(Statement& s, Node node) {
+    const std::string table = relation_name(node["relation"]);
+    const std::string from = node["subname"].text();
+    const std::string to = node["newname"].text();
+    s.lock(table, Lock::access_exclusive);
+    if (s.catalog.existing_column(table, from)) {
+        s.find(
+            Hazard::breaks_clients,
+            fmt::format("{} {} column {}", object_word(node["relationType"].text()), table, from),
+            "SQL that uses the old name fails from now on",
+            "add a new column, keep both filled, switch the clients to the new column, then drop "
+            "the old one"
+        );
+    }
+    rename_in_catalog(s.catalog, table, from, to);
+    for (const std::string& child : s.catalog.descendants(table)) {
+        rename_in_catalog(s.catalog, child, from, to);
     }
 }
 
@@ -148,6 +167,11 @@ void judge_rename(Statement& s, Node node) {
         if (!fresh && !s.catalog.fresh_objects.contains(object)) {
             s.find(Hazard::breaks_clients, object, "SQL that uses the old name fails from now on");
         }
+        if (word == "type" || word == "domain") {
+            s.catalog.rename_type(
+                name_of(node), in_schema_of(name_of(node), node["newname"].text())
+            );
+        }
     }
 }
 
@@ -155,6 +179,10 @@ void judge_set_schema(Statement& s, Node node) {
     const std::string type = node["objectType"].text();
     const std::string word = object_word(type);
     const std::string name = name_of(node);
+    const std::string moved = dotted({node["newschema"].text(), name.substr(name.rfind('.') + 1)});
+    if (word == "type" || word == "domain") {
+        s.catalog.rename_type(name, moved);
+    }
     if (is_relation(type)) {
         s.lock(name, Lock::access_exclusive);
     }
@@ -168,8 +196,7 @@ void judge_set_schema(Statement& s, Node node) {
         "existing SQL still looks for it in the old schema"
     );
     if (is_relation(type)) {
-        const std::string bare = name.substr(name.rfind('.') + 1);
-        s.catalog.rename_relation(name, dotted({node["newschema"].text(), bare}));
+        s.catalog.rename_relation(name, moved);
     }
 }
 

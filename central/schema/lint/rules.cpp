@@ -54,6 +54,13 @@ void change_owner(Statement& s, Node node) {
 
 void alter_function(Statement& s, Node node) {
     for (const Node each : node["actions"].items()) {
+        if (each["defname"].text() == "volatility") {
+            set_volatility(
+                s.catalog,
+                dotted(node["func"]["objname"].strings()),
+                each["arg"]["sval"].text() != "volatile"
+            );
+        }
         if (each["defname"].text() == "security") {
             s.find(
                 Hazard::access_change,
@@ -115,6 +122,7 @@ void create_enum(Statement& s, Node node) {
 }
 
 void create_composite(Statement& s, Node node) {
+    s.catalog.composite_types.insert(relation_name(node["typevar"]));
     s.catalog.fresh_objects.insert("type " + relation_name(node["typevar"]));
 }
 
@@ -171,6 +179,27 @@ void quick_table_lock(Statement& s, Node node) {
     }
 }
 
+void create_foreign_table(Statement& s, Node node) {
+    judge_create_table(s, node["base"]);
+    Relation* const relation = s.catalog.relation(relation_name(node["base"]["relation"]));
+    if (relation != nullptr && relation->fresh) {
+        relation->kind = RelationKind::foreign_table;
+    }
+}
+
+void move_tablespace(Statement& s, Node node) {
+    const std::string object = "tablespace " + node["orig_tablespacename"].text();
+    s.lock(object, Lock::access_exclusive);
+    s.grows_with(object);
+    s.find(
+        node["objtype"].text() == "OBJECT_INDEX" ? Hazard::blocks_reads_and_writes
+                                                 : Hazard::table_rewrite,
+        object,
+        "its contents are copied to the other tablespace while nobody can use them",
+        "move them while the bar is closed"
+    );
+}
+
 struct Row {
     std::string_view type;
     Rule rule;
@@ -179,6 +208,8 @@ struct Row {
 constexpr std::array rows = {
     Row{"AlterTableStmt", judge_alter_table},
     Row{"CreateStmt", judge_create_table},
+    Row{"CreateForeignTableStmt", create_foreign_table},
+    Row{"AlterTableMoveAllStmt", move_tablespace},
     Row{"CreateTableAsStmt", judge_create_table_as},
     Row{"ViewStmt", judge_create_view},
     Row{"IndexStmt", judge_create_index},

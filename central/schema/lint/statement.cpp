@@ -34,6 +34,9 @@ void Statement::refuse_in_transaction(const std::string& object, std::string_vie
 
 Column* Statement::known_column(const std::string& table, const std::string& name) {
     Relation* const relation = catalog.relation(table);
+    if (relation != nullptr && relation->from_query && relation->column(name) == nullptr) {
+        relation->columns.push_back({.name = name, .type = {}});
+    }
     return relation == nullptr ? nullptr : relation->column(name);
 }
 
@@ -55,6 +58,10 @@ bool Statement::made_again(const std::string& object) const {
 
 bool Statement::goes_away(const std::string& object) const {
     return !catalog.fresh_objects.contains(object) && !made_again(object);
+}
+
+bool Statement::has(Hazard hazard) const {
+    return std::ranges::find(drafts, hazard, &Draft::hazard) != drafts.end();
 }
 
 Lock Statement::strongest() const noexcept {

@@ -81,6 +81,8 @@ class Statement {
     /// Not made by the file at hand, and not made again by it.
     [[nodiscard]] bool goes_away(const std::string& object) const;
 
+    [[nodiscard]] bool has(Hazard hazard) const;
+
     /// The strongest lock on an existing table or index.
     [[nodiscard]] Lock strongest() const noexcept;
 
@@ -102,6 +104,8 @@ void judge(Statement& statement, Node node);
 
 // The rules, a family a file; each takes the unwrapped node type named in rules.cpp.
 void judge_alter_table(Statement&, Node);
+void judge_set_expression(Statement&, const std::string& table, Node command);
+void judge_set_not_null(Statement&, const std::string& table, const std::string& name);
 void judge_alter_column_type(Statement&, const std::string& table, Node command);
 void judge_add_column(Statement&, const std::string& table, Node command);
 void judge_column_change(Statement&, const std::string& table, Node command);
@@ -151,10 +155,15 @@ void take_back_settling_rules(Statement&, Node);
 void judge_left_settling_rules(Statement&);
 
 // Shared by the families.
-/// Adds the column's and table's constraints of CREATE TABLE and ADD COLUMN to the catalog.
-[[nodiscard]] Constraint read_constraint(
-    Node constraint, const std::string& table, const std::string& column
+/// Adds a constraint of CREATE TABLE or ADD COLUMN to the catalog. Ignores DEFAULT and the like.
+void add_inline_constraint(
+    Statement&, const std::string& table, Node node, const std::string& column
 );
+/// Gives `to` the indexes of `from` that it lacks, and returns whether there were any.
+bool copy_indexes(Catalog& catalog, const std::string& from, const std::string& to);
+void set_volatility(Catalog& catalog, const std::string& function, bool steady);
+/// Takes a node with a COLLATE clause; "" without one.
+[[nodiscard]] std::string collation_of(Node definition);
 [[nodiscard]] Column read_column(Node definition);
 /// A validated CHECK says that the column is never NULL.
 [[nodiscard]] bool is_checked_not_null(

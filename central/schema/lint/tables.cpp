@@ -1,49 +1,53 @@
 // CREATE TABLE, AS and VIEW: what is new is nobody's problem, what it refers to may be.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "central/schema/lint/bounds.hpp"
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
 namespace {
 
-bool is_table_constraint(const std::string& kind) {
-    return kind == "CONSTR_CHECK" || kind == "CONSTR_PRIMARY" || kind == "CONSTR_UNIQUE" ||
-           kind == "CONSTR_FOREIGN" || kind == "CONSTR_EXCLUSION";
-}
+/// Bits of TableLikeClause.options.
+constexpr std::int64_t like_constraints = 1 << 2;
+constexpr std::int64_t like_generated = 1 << 4;
+constexpr std::int64_t like_indexes = 1 << 6;
 
-void add_table_constraint(
-    Statement& s, const std::string& table, Relation& relation, Node node, const std::string& column
-) {
-    if (!is_table_constraint(node["contype"].text())) {
+/// `like` is the LIKE clause, or nothing for a parent table.
+void copy_definition(Catalog& catalog, const std::string& from, const std::string& to, Node like) {
+    const std::int64_t options =
+        like ? like["options"].number() : like_constraints | like_generated;
+    Relation& relation = *catalog.relation(to);
+    relation.complete = false;
+    const Relation* const source = catalog.relation(from);
+    if (source == nullptr || from == to) {
         return;
     }
-    Constraint constraint = read_constraint(node, table, column);
-    constraint.valid = true;  // NOT VALID in CREATE TABLE is ignored: there are no rows
-    constraint.fresh = true;
-    if (constraint.kind == ConstraintKind::primary_key) {
-        for (const std::string& each : constraint.columns) {
-            if (Column* const found = relation.column(each)) {
-                found->not_null = true;
+    relation.from_query = relation.from_query || source->from_query;
+    for (Column column : source->columns) {
+        column.fresh = true;
+        column.is_virtual = column.is_virtual && (options & like_generated) != 0;
+        relation.columns.push_back(std::move(column));
+    }
+    for (Constraint check : source->constraints) {
+        if (check.no_inherit && !like) {
+            Column* const column =
+                check.is_not_null ? relation.column(joined(check.columns)) : nullptr;
+            if (column != nullptr) {
+                column->not_null = false;
             }
+        } else if (check.kind == ConstraintKind::check && (options & like_constraints) != 0) {
+            check.fresh = true;
+            check.valid = check.enforced;
+            relation.constraints.push_back(std::move(check));
         }
     }
-    if (!constraint.references.empty() && constraint.references != table) {
-        s.lock(constraint.references, Lock::share_row_exclusive, true);
-    }
-    add_index_of(s.catalog, table, constraint);
-    relation.constraints.push_back(std::move(constraint));
-}
-
-void copy_columns(const Catalog& catalog, const std::string& from, Relation& to) {
-    to.complete = false;
-    if (const Relation* const source = catalog.relation(from)) {
-        for (Column column : source->columns) {
-            column.fresh = true;
-            to.columns.push_back(std::move(column));
-        }
+    if ((options & like_indexes) != 0) {
+        copy_indexes(catalog, from, to);
     }
 }
 
@@ -55,27 +59,40 @@ void add_elements(Statement& s, const std::string& table, Relation& relation, No
             column.fresh = true;
             relation.columns.push_back(std::move(column));
         } else if (each.is("TableLikeClause")) {
-            copy_columns(s.catalog, relation_name(each["relation"]), relation);
+            copy_definition(s.catalog, relation_name(each["relation"]), table, each);
         }
     }
     for (const Node each : elements) {
-        if (each.is("ColumnDef")) {
-            for (const Node constraint : each["constraints"].items()) {
-                add_table_constraint(s, table, relation, constraint, each["colname"].text());
-            }
-        } else if (each.is("Constraint")) {
-            add_table_constraint(s, table, relation, each, "");
+        for (const Node constraint : each["constraints"].items()) {
+            add_inline_constraint(s, table, constraint, each["colname"].text());
+        }
+        if (each.is("Constraint")) {
+            add_inline_constraint(s, table, each, "");
         }
     }
 }
 
+/// Whether the name may mean a known table, under some search path.
+bool may_exist(const Catalog& catalog, Node table) {
+    const std::string name = relation_name(table);
+    return std::ranges::any_of(catalog.relations, [&](const auto& entry) {
+        return entry.first == name || (!table["schemaname"] && entry.first.ends_with("." + name) &&
+                                       !entry.first.starts_with("tapline."));
+    });
+}
+
 }  // namespace
+
+std::string collation_of(Node definition) {
+    const auto names = definition["collClause"]["collname"].strings();
+    return names.empty() ? "" : names.back();
+}
 
 Column read_column(Node definition) {
     Column column;
     column.name = definition["colname"].text();
     column.type = type_of(definition["typeName"]);
-    column.collated = static_cast<bool>(definition["collClause"]);
+    column.collation = collation_of(definition);
     if (is_serial(column.type)) {
         const std::string& name = column.type.name;
         const bool big = name == "bigserial" || name == "serial8";
@@ -86,6 +103,7 @@ Column read_column(Node definition) {
     column.has_default = column.has_default || definition["raw_default"];
     for (const Node each : definition["constraints"].items()) {
         const std::string kind = each["contype"].text();
+        column.is_virtual = column.is_virtual || each["is_virtual"].flag();
         if (kind == "CONSTR_NOTNULL" || kind == "CONSTR_PRIMARY" || kind == "CONSTR_IDENTITY") {
             column.not_null = true;
         }
@@ -98,24 +116,35 @@ Column read_column(Node definition) {
 
 void judge_create_table(Statement& s, Node node) {
     const std::string name = relation_name(node["relation"]);
-    if (node["if_not_exists"].flag() && s.catalog.relation(name) != nullptr) {
+    if (node["if_not_exists"].flag() && may_exist(s.catalog, node["relation"])) {
         return;
     }
-    Relation relation;
+    if (const Relation* const known = s.catalog.relation(name);
+        known != nullptr && !known->fresh && known->complete && !node["relation"]["schemaname"]) {
+        s.find(
+            Hazard::cannot_be_checked,
+            "table " + name,
+            "a table of this name exists; if the search path puts the new one into another schema, "
+            "lint can't tell them apart",
+            "name the new table's schema"
+        );
+    }
+    s.catalog.drop_relation(name);
+    Relation& relation = s.catalog.relations[name];
+    relation.access_method = node["accessMethod"] ? node["accessMethod"].text() : "heap";
     relation.fresh = true;
     relation.unlogged = node["relation"]["relpersistence"].text() == "u";
     for (const Node part : node["partspec"]["partParams"].items()) {
         relation.partition_key.push_back(part["name"].text());
     }
     for (const Node parent : node["inhRelations"].items()) {
-        copy_columns(s.catalog, relation_name(parent), relation);
+        copy_definition(s.catalog, relation_name(parent), name, {});
         if (!node["partbound"]) {
+            relation.inherits.insert(relation_name(parent));
             s.lock(relation_name(parent), Lock::share_update_exclusive);
         }
     }
-    s.catalog.drop_relation(name);
     add_elements(s, name, relation, node);
-    s.catalog.relations[name] = std::move(relation);
     const auto parents = node["inhRelations"].items();
     if (node["partbound"] && !parents.empty()) {
         judge_new_partition(s, relation_name(parents.front()), name, node["partbound"]);
@@ -129,7 +158,9 @@ void judge_create_table_as(Statement& s, Node node) {
         return;
     }
     std::string scanned;
-    Relation relation{.fresh = true, .complete = false};
+    Relation relation{.fresh = true, .complete = false, .from_query = true};
+    relation.access_method =
+        node["into"]["accessMethod"] ? node["into"]["accessMethod"].text() : "heap";
     relation.large = !is_bounded_query(s.catalog, node["query"], scanned);
     if (node["objtype"].text() == "OBJECT_MATVIEW") {
         relation.kind = RelationKind::materialized_view;

@@ -21,15 +21,9 @@ bool is_table(const Catalog& catalog, const std::string& name) {
     return relation == nullptr || relation->kind == RelationKind::table;
 }
 
-bool has(const Statement& s, Hazard hazard) {
-    return std::any_of(s.drafts.begin(), s.drafts.end(), [&](const Draft& each) {
-        return each.hazard == hazard;
-    });
-}
-
 void judge_slow(Statement& s) {
     const std::string& stopped = s.transaction.stopped;
-    if (stopped.empty() || s.slow.empty() || has(s, Hazard::validate_in_same_transaction)) {
+    if (stopped.empty() || s.slow.empty() || s.has(Hazard::validate_in_same_transaction)) {
         return;
     }
     s.find(

@@ -96,7 +96,7 @@ std::int64_t interval_resolution(const Type& type) {
 
 /// The same type with another length, precision or scale.
 Conversion convert_modifiers(const Type& from, const Type& to) {
-    if (from.modifiers == to.modifiers) {
+    if (from.modifiers == to.modifiers || to.modifiers.empty()) {
         return {};
     }
     if (from.array || to.array) {
@@ -104,6 +104,9 @@ Conversion convert_modifiers(const Type& from, const Type& to) {
     }
     if (from.name == "numeric") {
         return convert_numeric(from, to);
+    }
+    if (from.name.starts_with("time") && limit(to) >= 6) {
+        return {};  // the default precision
     }
     const bool cuts = from.name == "interval" ? interval_resolution(to) < interval_resolution(from)
                                               : narrower(limit(from), limit(to));
@@ -113,8 +116,10 @@ Conversion convert_modifiers(const Type& from, const Type& to) {
     if (from.name == "bpchar" || from.name == "bit") {
         return {.rewrites = true, .may_fail = cuts};
     }
-    // timestamp(3), time(0), interval …: values are rounded
-    return {.rewrites = cuts, .lossy = cuts};
+    // Times and intervals are rounded. An extension's type is checked again whatever the change.
+    return {
+        .rewrites = cuts || (!from.name.starts_with("time") && from.name != "interval"),
+        .lossy = cuts};
 }
 
 Conversion convert_text(const Type& from, const Type& to) {
@@ -133,7 +138,16 @@ Conversion convert_text(const Type& from, const Type& to) {
 
 /// Types whose values are the same bytes (pg_cast with castmethod 'b').
 bool binary_compatible(const Type& from, const Type& to) {
-    constexpr std::array<std::array<std::string_view, 2>, 5> pairs = {{
+    constexpr std::array<std::array<std::string_view, 2>, 14> pairs = {{
+        {"text", "bpchar"},
+        {"varchar", "bpchar"},
+        {"xml", "bpchar"},
+        {"xml", "varchar"},
+        {"text", "citext"},
+        {"varchar", "citext"},
+        {"citext", "text"},
+        {"citext", "varchar"},
+        {"citext", "bpchar"},
         {"int4", "oid"},
         {"oid", "int4"},
         {"cidr", "inet"},

@@ -1,8 +1,11 @@
 // Enums, domains, functions, triggers and rules.
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "central/schema/lint/expression.hpp"
 #include "central/schema/lint/statement.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::lint {
 
@@ -19,7 +22,9 @@ DomainUse use_of(const Catalog& catalog, const std::string& domain) {
     use.known = catalog.domains.contains(domain);
     for (const auto& each : catalog.relations) {
         for (const Column& column : each.second.columns) {
-            if (column.type.name == domain && catalog.existing(each.first)) {
+            if ((column.type.name == domain || has_item(catalog.domain_chain(column.type), domain)
+                ) &&
+                catalog.existing(each.first) && each.second.has_storage()) {
                 use.tables.insert(each.first);
             }
         }
@@ -55,6 +60,29 @@ void judge_domain_scan(Statement& s, const std::string& name, bool new_rule) {
     }
 }
 
+void set_domain_default(const Catalog& catalog, Domain& domain, Node expression) {
+    domain.has_default = expression && !is_null_constant(expression);
+    domain.volatile_default = is_volatile(expression, catalog);
+}
+
+void add_domain_constraint(
+    const Catalog& catalog, const std::string& name, Domain& domain, Node node
+) {
+    const std::string kind = node["contype"].text();
+    if (kind == "CONSTR_DEFAULT") {
+        set_domain_default(catalog, domain, node["raw_expr"]);
+    } else if (kind == "CONSTR_NOTNULL") {
+        domain.not_null = true;
+    } else if (kind == "CONSTR_CHECK") {
+        const std::string stem =
+            node["conname"] ? node["conname"].text() : name.substr(name.rfind('.') + 1) + "_check";
+        std::string check = stem;
+        for (int number = 1; !domain.checks.insert(check).second; ++number) {
+            check = stem + std::to_string(number);
+        }
+    }
+}
+
 }  // namespace
 
 void judge_enum(Statement& s, Node node) {
@@ -80,13 +108,17 @@ void judge_enum(Statement& s, Node node) {
 }
 
 void judge_create_domain(Statement& s, Node node) {
+    const std::string name = dotted(node["domainname"].strings());
     Domain domain{.base = type_of(node["typeName"]), .fresh = true};
-    for (const Node each : node["constraints"].items()) {
-        const std::string kind = each["contype"].text();
-        domain.constrained =
-            domain.constrained || kind == "CONSTR_CHECK" || kind == "CONSTR_NOTNULL";
+    // The default and the collation are copied now, whereas constraints are looked up at each use.
+    const Domain base = s.catalog.resolve_domain(domain.base);
+    domain.has_default = base.has_default;
+    domain.volatile_default = base.volatile_default;
+    domain.collation = node["collClause"] ? collation_of(node) : base.collation;
+    for (const Node constraint : node["constraints"].items()) {
+        add_domain_constraint(s.catalog, name, domain, constraint);
     }
-    s.catalog.domains[dotted(node["domainname"].strings())] = domain;
+    s.catalog.domains[name] = domain;
 }
 
 void judge_domain(Statement& s, Node node) {
@@ -95,22 +127,40 @@ void judge_domain(Statement& s, Node node) {
     const auto found = s.catalog.domains.find(name);
     const bool fresh = found != s.catalog.domains.end() && found->second.fresh;
     const bool adds = kind == "C" || kind == "O";
-    if (found != s.catalog.domains.end() && adds) {
-        found->second.constrained = true;
-    }
-    if (fresh) {
-        return;
+    if (found != s.catalog.domains.end()) {
+        Domain& domain = found->second;
+        if (domain.not_null && (kind == "O" || node["def"]["contype"].text() == "CONSTR_NOTNULL")) {
+            return;
+        }
+        if (kind == "C") {
+            add_domain_constraint(s.catalog, name, domain, node["def"]);
+        } else if (kind == "T") {
+            set_domain_default(s.catalog, domain, node["def"]);
+        } else if (kind == "X") {
+            domain.checks.erase(node["name"].text());
+        } else if (kind == "O" || kind == "N") {
+            domain.not_null = kind == "O";
+        }
     }
     if (adds && !node["def"]["skip_validation"].flag()) {
         judge_domain_scan(s, name, true);
     } else if (kind == "V") {
         judge_domain_scan(s, name, false);
-    } else if (kind == "X" || kind == "N") {
+    } else if (!fresh && (kind == "X" || kind == "N")) {
         s.find(
             Hazard::relaxes_integrity,
             "domain " + name,
             "values that violate the domain are accepted from now on"
         );
+    }
+}
+
+void set_volatility(Catalog& catalog, const std::string& function, bool steady) {
+    if (std::exchange(catalog.immutable_functions[function], steady) && !steady) {
+        // Any domain's default may call the function.
+        for (auto& entry : catalog.domains) {
+            entry.second.volatile_default = entry.second.has_default;
+        }
     }
 }
 
@@ -123,7 +173,7 @@ void judge_create_function(Statement& s, Node node) {
             steady = each["arg"]["sval"].text() != "volatile";
         }
     }
-    s.catalog.immutable_functions[name] = steady;
+    set_volatility(s.catalog, name, steady);
     if (!node["replace"].flag() || !known) {
         s.catalog.fresh_objects.insert("function " + name);
     }

@@ -205,3 +205,18 @@ TEST_CASE("Lint.OurOwnRevisionsDoNotBlock") {
         }
     }
 }
+
+TEST_CASE("Lint.TheSearchPathMayHoldOtherSchemas") {
+    const LintRun run{
+        .schema =
+            "CREATE TABLE bar.t (a int); CREATE TABLE public.u (a int);"
+            "CREATE DOMAIN bar.d AS int CHECK (VALUE > 0);"};
+    CHECK(
+        summary("CREATE TABLE IF NOT EXISTS t (a int); CREATE INDEX ON t (a);", run) ==
+        "1 blocks_writes block"
+    );
+    CHECK(summary("ALTER TABLE u ADD b d;", run) == "1 table_rewrite block");
+    CHECK(
+        summary("CREATE TABLE u (a int); DROP TABLE public.u;", run) == "1 cannot_be_checked warn"
+    );
+}

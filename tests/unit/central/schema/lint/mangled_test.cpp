@@ -60,11 +60,12 @@ TEST_CASE("Lint.MangledSqlGivesAReportOrAnError") {
         );
         lint::Catalog catalog = schema;
         const std::string error = error_of([&] {
-            (void)lint::lint_file(catalog, {"x.sql", sql}, "x.sql", random() % 2 == 0);
+            const auto report =
+                lint::lint_file(catalog, {"x.sql", sql}, "x.sql", random() % 2 == 0);
+            read += summary(report).find("cannot_be_checked block") == std::string::npos ? 1 : 0;
         });
         INFO(sql);
         CHECK((error == "no error" || error.find("x.sql:") != std::string::npos));
-        read += error == "no error" ? 1 : 0;
     }
     CHECK(read > rounds / 50);
 }
