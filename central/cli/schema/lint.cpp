@@ -1,29 +1,130 @@
 // lint: what revisions and SQL files would do to a bar that is open.
 #include "central/schema/lint/lint.hpp"
 
+#include <algorithm>
+#include <filesystem>
+#include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/schema/lint_text.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/journal_check.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/lint_targets.hpp"
 #include "common/command_line.hpp"
+#include "common/config.hpp"
 #include "common/counted.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
+std::string finding_counts(const lint::Report& report) {
+    const auto blocking =
+        std::ranges::count(report.findings, lint::Severity::block, &lint::Finding::severity);
+    return fmt::format(
+        "{}, {}\n",
+        counted(report.findings.size(), "finding"),
+        counted(blocking, "of them blocks", "of them block")
+    );
+}
+
+/// Percent-encodes the characters that would end a part of a GitHub workflow command.
+std::string github_escaped(const std::string& text, std::string_view special) {
+    std::string result;
+    for (const char c : text) {
+        result += special.find(c) == std::string_view::npos
+                      ? std::string(1, c)
+                      : fmt::format("%{:02X}", static_cast<int>(c));
+    }
+    return result;
+}
+
+std::string github_annotation(
+    lint::Severity severity,
+    const std::string& file,
+    int line,
+    std::string_view title,
+    const std::string& message
+) {
+    // GitHub wants the path from the top of the checkout, whatever the working directory is.
+    const auto path = std::filesystem::proximate(
+        std::filesystem::absolute(file), process_environment()("GITHUB_WORKSPACE").value_or(".")
+    );
+    return fmt::format(
+        "::{} file={},line={},title={}::{}\n",
+        severity == lint::Severity::block ? "error" : "warning",
+        github_escaped(path.string(), "%\r\n:,"),
+        line,
+        title,
+        github_escaped(message, "%\r\n")
+    );
+}
+
+std::string lint_annotations(const lint::Report& report) {
+    std::string text;
+    for (const lint::Finding& finding : report.findings) {
+        text += github_annotation(
+            finding.severity,
+            finding.file,
+            finding.line,
+            lint::to_string(finding.hazard),
+            fmt::format("{}: {}\ninstead: {}", finding.object, finding.message, finding.safe_way)
+        );
+    }
+    for (const lint::UnusedAllowance& allowance : report.unused) {
+        text += github_annotation(
+            lint::Severity::warn,
+            allowance.file,
+            allowance.line,
+            allowance.hazard,
+            "this 'allow' matches no finding; remove it"
+        );
+    }
+    return text + finding_counts(report);
+}
+
+struct LintArguments : preflight::LintOptions {
+    std::string writer_sql;
+    std::string format = "text";
+};
+
+void run_lint(Context& context, const LintArguments& options) {
+    const preflight::LintResult result = preflight::lint_targets(options);
+    for (const std::string& note : result.notes) {
+        std::cerr << "note: " << note << '\n';
+    }
+    const lint::Report& report = result.report;
+    nlohmann::ordered_json body = preflight::lint_json(report);
+    std::string text = options.format == "github" ? lint_annotations(report) : lint_text(report);
+    if (result.expanded) {
+        body["files"] = result.files;
+        text += fmt::format("{} checked\n", counted(result.files.size(), "PostgreSQL file"));
+    } else if (result.files.empty() && result.journal_directory) {
+        text.clear();
+    }
+    bool blocks = report.blocks();
+    if (result.journal_directory) {
+        const JournalCheck check =
+            verify_journal_revisions(*result.journal_directory, options.writer_sql);
+        body["journal"] = journal_check_json(check);
+        text += check.summary;
+        blocks = blocks || check.failure.has_value();
+    }
+    print(context, body, text);
+    context.exit_code = blocks ? 1 : 0;
+}
+
+}  // namespace
+
 std::string lint_text(const lint::Report& report) {
     std::string text;
-    std::size_t blocking = 0;
     for (const lint::Finding& each : report.findings) {
         const bool back = each.direction == revision::Direction::downgrade;
-        blocking += each.severity == lint::Severity::block ? 1 : 0;
         text += fmt::format(
             "{}:{}: {} {}: {}{}{}\n    {}\n    instead: {}\n",
             each.file,
@@ -42,34 +143,8 @@ std::string lint_text(const lint::Report& report) {
             "{}:{}: 'allow {}' matches no finding; remove it\n", each.file, each.line, each.hazard
         );
     }
-    return text + fmt::format(
-                      "{}, {}\n",
-                      counted(report.findings.size(), "finding"),
-                      counted(blocking, "of them blocks", "of them block")
-                  );
+    return text + finding_counts(report);
 }
-
-struct LintArguments : preflight::LintOptions {
-    std::string writer_sql;
-};
-
-void run_lint(Context& context, LintArguments& options) {
-    const auto journal_directory = preflight::take_journal_targets(options);
-    const lint::Report report = preflight::lint_targets(options);
-    nlohmann::ordered_json body = preflight::lint_json(report);
-    std::string text = options.targets.empty() ? "" : lint_text(report);
-    bool blocks = report.blocks();
-    if (journal_directory) {
-        const JournalCheck check = verify_journal_revisions(*journal_directory, options.writer_sql);
-        body["journal"] = journal_check_json(check);
-        text += check.summary;
-        blocks = blocks || check.failure.has_value();
-    }
-    print(context, body, text);
-    context.exit_code = blocks ? 1 : 0;
-}
-
-}  // namespace
 
 void add_lint_verb(Command& app, Context& context) {
     const auto options = std::make_shared<LintArguments>();
@@ -94,16 +169,34 @@ void add_lint_verb(Command& app, Context& context) {
         "--lineage", options->files.lineage, "only this lineage: app, tapline or journal"
     );
     add_writer_sql_option(*verb, options->writer_sql);
-    verb->add_option("target", options->targets, "SQL files, revision files, ids of revisions")
-        ->required()
+    Option* since = verb->add_option_function(
+        "--since",
+        [options](const std::string& ref) { options->since = ref; },
+        "check the revisions that are new or changed since the branch left this git ref"
+    );
+    since->type_name("REF");
+    verb->add_flag(
+            "--allow-edits", options->allow_edits, "only warn about edited and deleted revisions"
+    )
+        ->needs(since);
+    verb->add_option("--format", options->format, "github prints annotations for GitHub Actions")
+        ->one_of({"text", "github"})
+        ->excludes("--json");
+    verb->add_option(
+            "target",
+            options->targets,
+            "SQL files, revisions, ranges FROM:TO or directories; default: all of --dir"
+    )
         ->type_name("FILE.sql|REVISION");
     verb->footer(
         "Examples:\n"
         "  tapline-central lint migrations/postgres/app/0002_tail.sql\n"
         "  tapline-central lint --schema schema.sql --json change.sql\n"
         "  tapline-central lint head --lineage journal --dir migrations\n"
+        "  tapline-central lint 0001:head --dir migrations\n"
+        "  tapline-central lint --since origin/main --dir migrations --format github\n"
         "A finding is silenced by '-- tapline: allow <hazard>: <reason>' before its statement.\n"
-        "Exit codes: 0 nothing blocks, 1 a finding blocks, 2 usage or broken SQL."
+        "Exit codes: 0 nothing blocks, 1 a finding blocks, 2 usage or an invalid file."
     );
     verb->callback([&context, options] { run_lint(context, *options); });
 }

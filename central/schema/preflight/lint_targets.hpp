@@ -17,14 +17,21 @@ struct LintOptions {
     std::string before;
     revision::LineageSelection files;
     bool no_transaction = false;
+    std::optional<std::string> since;  ///< a git ref; the targets must then be directories
+    bool allow_edits = false;          ///< an edited or deleted revision only warns
     /// Called before revisions are loaded from a directory.
     std::function<void(const std::string&)> on_directory;
 };
 
-/// Removes the targets that name only journal revisions, whose SQL isn't PostgreSQL's. Returns
-/// their migrations directory, or nothing if no target names a journal revision.
-[[nodiscard]] std::optional<std::string> take_journal_targets(LintOptions& options);
+struct LintResult {
+    lint::Report report;
+    std::vector<std::string> files;  ///< the PostgreSQL files that were checked
+    bool expanded = false;           ///< a range, a directory or `since` chose them
+    std::vector<std::string> notes;
+    /// Set if a target is a journal revision, whose SQL only the agent can check.
+    std::optional<std::string> journal_directory;
+};
 
-[[nodiscard]] lint::Report lint_targets(const LintOptions& options);
+[[nodiscard]] LintResult lint_targets(const LintOptions& options);
 
 }  // namespace tapline::preflight

@@ -13,10 +13,7 @@
 
 namespace tapline::preflight {
 
-namespace {
-
-/// As the directory's owner: a repository's own settings can name programs, which root mustn't run.
-ChildEnd git_status(const std::string& directory) {
+ChildEnd run_git(const std::string& directory, const std::vector<std::string>& arguments) {
     Child git{{}, {{"PATH", "/usr/bin:/bin"}, {"GIT_OPTIONAL_LOCKS", "0"}, {"LC_ALL", "C"}}, "/"};
 
     struct stat owner {};
@@ -30,25 +27,15 @@ ChildEnd git_status(const std::string& directory) {
     } else {
         git.environment["HOME"] = process_environment()("HOME").value_or("/");
     }
-    for (const char* argument :
-         {"/usr/bin/git",
-          "-C",
-          directory.c_str(),
-          "status",
-          "--porcelain",
-          "--untracked-files=all",
-          "--ignored",
-          "--",
-          "."}) {
-        git.arguments.emplace_back(argument);
-    }
+    git.arguments.insert(git.arguments.end(), {"/usr/bin/git", "-C", directory});
+    git.arguments.insert(git.arguments.end(), arguments.begin(), arguments.end());
     return run_child(git, {std::chrono::seconds(60)});
 }
 
-}  // namespace
-
 Uncommitted uncommitted_files(const std::string& directory) {
-    const ChildEnd end = git_status(directory);
+    const ChildEnd end = run_git(
+        directory, {"status", "--porcelain", "--untracked-files=all", "--ignored", "--", "."}
+    );
     if (end.exit_code != 0) {
         return {
             {},

@@ -4,7 +4,15 @@
 #include <string>
 #include <vector>
 
+#include "common/system/child.hpp"
+
 namespace tapline::preflight {
+
+/// Runs git for at most 60 s as the directory's owner: a repository's own settings can name
+/// programs, which root mustn't run. A relative directory starts at "/".
+[[nodiscard]] ChildEnd run_git(
+    const std::string& directory, const std::vector<std::string>& arguments
+);
 
 struct Uncommitted {
     std::vector<std::string> files;  ///< as `git status --porcelain` has them

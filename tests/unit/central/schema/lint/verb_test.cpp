@@ -108,11 +108,11 @@ TEST_CASE("LintVerb.WarningsAndNothingExitWithZero") {
     CHECK(clean.output == json{{"findings", json::array()}});
 }
 
-TEST_CASE("LintVerb.BrokenSqlAndMissingFilesAreUsage") {
+TEST_CASE("LintVerb.BrokenSqlBlocksAndMissingFilesAreUsage") {
     const Folder folder;
     const Run broken = run_lint({folder.write("x.sql", "ALTER TABL pours;")});
-    CHECK(broken.exit_code == 2);
-    CHECK(broken.output["error"]["kind"] == "sql_syntax");
+    CHECK(broken.exit_code == 1);
+    CHECK(broken.output["findings"][0]["hazard"] == "cannot_be_checked");
     const Run missing = run_lint({folder.path() + "/none.sql"});
     CHECK(missing.exit_code == 2);
     CHECK(missing.output["error"]["kind"] == "no_such_file");
@@ -145,7 +145,7 @@ TEST_CASE("LintVerb.ARevisionComesUponWhatItNeeds") {
     CHECK(run_lint({"--dir", folder.path(), "bbbb"}).output["findings"].empty());
     const Run head = run_lint({"--dir", folder.path(), "head"});
     REQUIRE(head.output["findings"].size() == 2);
-    CHECK(head.output["findings"][0]["file"] == "cccc_three.sql");
+    CHECK(head.output["findings"][0]["file"] == folder.path() + "/cccc_three.sql");
     CHECK(head.exit_code == 1);
     const Run unknown = run_lint({"--dir", folder.path(), "zzzz"});
     CHECK(unknown.exit_code == 2);
