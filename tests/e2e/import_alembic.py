@@ -12,7 +12,7 @@ from lab.alembic_server import INSTALLED, quick_alembic
 from lab.long_run import LONG, only_long
 from lab.programs import clean_environment
 
-INI = "[alembic]\nscript_location = %(here)s/alembic\nsqlalchemy.url = postgresql://nobody@nowhere.invalid/nothing\n"
+INI = "[alembic]\nscript_location = %(here)s/alembic\nsqlalchemy.url = postgresql://nobody@/nothing?host=%(here)s\n"
 ENV_PY = """\
 import os, sqlalchemy
 from alembic import context
@@ -194,7 +194,7 @@ class Project:
             raise AssertionError(f"alembic {arguments}: {done.stdout}")
 
 
-class ImportAlembic(unittest.TestCase):
+class ImportCase(unittest.TestCase):
     def setUp(self):
         self.directory = work_directory()
         self.addCleanup(shutil.rmtree, self.directory, ignore_errors=True)
@@ -208,7 +208,7 @@ class ImportAlembic(unittest.TestCase):
         if "--check" not in arguments:
             command += ["--to", to or self.files]
         # A database that must never be touched: its `%40` would even end env.py.
-        hostile = {"DATABASE_URL": "postgresql://bar:p%40ss@bar.invalid/bar", "PGHOST": "bar.invalid"}
+        hostile = {"DATABASE_URL": f"postgresql://bar:p%40ss@/bar?host={self.directory}", "PGHOST": self.directory}
         done = run_command("tapline-central", command, env={**hostile, **(env or {})}, timeout_s=540)
         self.assertEqual(done.returncode, code, f"{command}: {done.stdout}\n{done.stderr}")
         return json.loads(done.stdout)
@@ -224,6 +224,8 @@ class ImportAlembic(unittest.TestCase):
     def leftovers(self):
         return [name for name in os.listdir(self.directory) if name.endswith(".tmp")]
 
+
+class ImportAlembic(ImportCase):
     def test_a_project_becomes_files_that_do_the_same_step_by_step(self):
         Project(self.project, STEPS)
         result = self.run_import()
@@ -246,8 +248,8 @@ class ImportAlembic(unittest.TestCase):
             with open(path, encoding="utf-8") as file:
                 self.assertNotIn("UPDATE alembic_version", file.read())
         self.assertEqual(self.leftovers(), [])
-        # A target that is there is never written to.
-        self.assertEqual(self.run_import(code=2)["error"]["kind"], "file_exists")
+        # A directory with other contents is never written to.
+        self.assertEqual(self.run_import(code=2, to=self.project)["error"]["kind"], "file_exists")
         self.both_tools_share_databases()
 
     def rewrite(self, revision, old, new):
@@ -322,7 +324,7 @@ class ImportAlembic(unittest.TestCase):
             ("0004_after", "0003_asks", "after it", None, None, """
     op.add_column("cards", sa.Column("note", sa.Text))
 """, """
-    print("goodbye, notes")
+    {}["goodbye, notes"]
     op.drop_column("cards", "note")
 """),
             ("0005_writes_version", "0004_after", "odd", None, None, """
@@ -356,23 +358,22 @@ class ImportAlembic(unittest.TestCase):
             self.assertEqual(error["kind"], "refused_by_revision")
             self.assertIn("0003_asks was not imported from Alembic", error["message"])
             self.assertEqual(cluster.one("SELECT version_num FROM alembic_version"), "0002_cards")
-        # Written by hand, it is proven like the others.
+        # Without its guard, it is proven like the others.
         _, text = self.read("0003_asks")
         (guard,) = [line for line in text.splitlines() if line.startswith("DO LANGUAGE")]
-        self.rewrite("0003_asks", guard, "ALTER TABLE cards ADD COLUMN n0 int;")
+        self.rewrite("0003_asks", guard, "")
         result = self.run_import("--check", self.files, code=1)
         self.assertEqual(self.outcomes(result, "upgrade")["0003_asks"], "equal")
         self.assertEqual(self.outcomes(result, "downgrade")["0003_asks"], "equal")
 
-    def test_an_env_py_with_a_database_of_its_own_is_never_run_online(self):
+    def test_an_env_py_with_a_database_of_its_own_never_reaches_it(self):
         with Cluster() as cluster:
             cluster.create_database("bar")
             own = f"postgresql://{cluster.USER}@/bar?host={cluster.directory}&port={cluster.PORT}"
             fixed = ENV_PY.replace('os.environ["DATABASE_URL"]', repr(own))
             Project(self.project, STEPS[:2], env_py=fixed)
-            self.assertEqual(self.run_import(code=3)["error"]["kind"], "alembic_elsewhere")
+            self.assertTrue(self.run_import(to=f"{self.directory}/verified")["equal"])
             self.assertIsNone(cluster.one("SELECT to_regclass('guests')"))
-            self.assertFalse(os.path.exists(self.files))
             # One import of the default run has to succeed with the installed program.
             result = self.run_import("--alembic", INSTALLED, "--no-verify")
             self.assertFalse(result["verified"])

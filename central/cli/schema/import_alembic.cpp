@@ -7,12 +7,15 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/schema/import_report.hpp"
+#include "central/cli/schema/lint_text.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/schema/preflight/hazards.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::cli {
 
@@ -63,8 +66,7 @@ void refuse(
 }
 
 void check_files(Context& context, alembic::Project& project, const ImportOptions& options) {
-    const auto proofs =
-        alembic::verify_files(project, project.revisions(), options.check, step_printer(context));
+    const auto proofs = alembic::verify_files(project, options.check, step_printer(context));
     print(
         context,
         {{"directory", options.check}, {"steps", proofs_json(proofs)}, {"equal", all_good(proofs)}},
@@ -73,32 +75,54 @@ void check_files(Context& context, alembic::Project& project, const ImportOption
     context.exit_code = all_good(proofs) ? 0 : 1;
 }
 
+std::string import_text(const alembic::ImportResult& result, const ImportOptions& options) {
+    const std::string old = counted(result.already_imported.size(), "revision");
+    if (result.revisions.empty()) {
+        return fmt::format("nothing to import: {} has the project's {}\n", options.to, old);
+    }
+    std::string text = revisions_text(result.revisions) + missing_text(result.missing);
+    if (!result.already_imported.empty()) {
+        text += lint_text(result.lint);
+        text += fmt::format("imported earlier and left unchanged: {}\n", old);
+        if (result.heads.size() > 1) {
+            text += fmt::format("the files have several heads: {}\n", joined(result.heads));
+        }
+    }
+    text += options.no_verify ? "nothing was verified\n" : summary_text(result.proofs);
+    if (const auto ids = needing_a_person(result); !ids.empty()) {
+        text += fmt::format("to be finished by hand: {} (docs/import-alembic.md)\n", joined(ids));
+    }
+    if (!result.written) {
+        return text + "nothing was written; --incomplete writes the files as they are\n";
+    }
+    return text + fmt::format("{} in {}\n", counted(result.file_count, "file"), options.to);
+}
+
 void import_project(Context& context, alembic::Project& project, const ImportOptions& options) {
     const auto result = alembic::import_project(
         project, {options.to, options.incomplete, !options.no_verify}, step_printer(context)
     );
-    const auto& [all, missing, proofs, file_count, refused, written] = result;
-    if (refused) {
-        refuse(context, all, missing);
+    if (result.refused) {
+        refuse(context, result.revisions, result.missing);
         return;
     }
-    std::string text = revisions_text(all);
-    text += missing_text(missing);
-    text += options.no_verify ? "nothing was verified\n" : summary_text(proofs);
-    text += written ? fmt::format("{} in {}\n", counted(file_count, "file"), options.to)
-                    : "nothing was written; --incomplete writes the files as they are\n";
+    const bool equal = all_good(result.proofs);
     print(
         context,
         {{"directory", options.to},
-         {"written", written},
-         {"missing", missing_json(missing)},
+         {"written", result.written},
+         {"missing", missing_json(result.missing)},
          {"verified", !options.no_verify},
-         {"equal", !options.no_verify && all_good(proofs)},
-         {"revisions", revisions_json(all)},
-         {"steps", proofs_json(proofs)}},
-        text
+         {"equal", !options.no_verify && equal},
+         {"revisions", revisions_json(result.revisions)},
+         {"steps", proofs_json(result.proofs)},
+         {"by_hand", needing_a_person(result)},
+         {"already_imported", result.already_imported},
+         {"heads", result.heads},
+         {"lint", preflight::lint_json(result.lint)}},
+        import_text(result, options)
     );
-    context.exit_code = missing.empty() && all_good(proofs) ? 0 : 1;
+    context.exit_code = result.missing.empty() && equal && !result.lint.blocks() ? 0 : 1;
 }
 
 }  // namespace
@@ -109,18 +133,21 @@ void add_import_verb(Command& app, Context& context) {
         "import-alembic", "convert an Alembic project to revision files and verify them"
     );
     verb->add_option(
-            "project", options->project.directory, "the directory in which you run `alembic`"
+            "project",
+            options->project.directory,
+            "the directory in which you run `alembic` or `flask db`"
     )
         ->required()
         ->type_name("DIR");
-    Option* to = verb->add_option("--to", options->to, "new directory for the files");
+    Option* to =
+        verb->add_option("--to", options->to, "a new directory, or that of an earlier import");
     Option* checked =
         verb->add_option("--check", options->check, "only verify the files in this directory");
     to->type_name("DIR")->excludes(checked);
     checked->type_name("DIR");
     verb->add_option("--alembic", options->project.program, "the project's Alembic executable")
         ->type_name("PROGRAM");
-    verb->add_option("--config", options->project.config, "the ini file; default: DIR/alembic.ini")
+    verb->add_option("--config", options->project.config, "the ini file; default: found in DIR")
         ->type_name("FILE");
     verb->add_option(
             "--url-variable",
@@ -141,7 +168,8 @@ void add_import_verb(Command& app, Context& context) {
         "Examples:\n  tapline-central import-alembic ~/bar/backend --to migrations/bar\n"
         "  tapline-central import-alembic ~/bar/backend --check migrations/bar\n"
         "Alembic runs against a private PostgreSQL only, never against the bar's. Exit codes: 1 "
-        "a step differs or is missing, 3 refused because a step can't be rendered."
+        "a step differs, needs a person or is blocked by lint, 3 refused because an upgrade has no "
+        "SQL."
     );
     verb->callback([&context, options] {
         if (options->to.empty() == options->check.empty()) {

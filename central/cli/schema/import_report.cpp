@@ -79,7 +79,8 @@ nlohmann::ordered_json missing_json(const std::vector<MissingStep>& missing) {
         list.push_back(
             {{"id", each.id},
              {"direction", revision::to_string(each.direction)},
-             {"reason", each.reason}}
+             {"reason", each.reason},
+             {"recorded", each.recorded}}
         );
     }
     return list;
@@ -92,6 +93,25 @@ std::string missing_text(const std::vector<MissingStep>& missing) {
             fmt::format("{} {}: {}\n", revision::to_string(each.direction), each.id, each.reason);
     }
     return text;
+}
+
+std::vector<std::string> needing_a_person(const alembic::ImportResult& result) {
+    revision::IdSet open;
+    for (const MissingStep& step : result.missing) {
+        open.insert(step.id);
+    }
+    for (const StepProof& step : result.proofs) {
+        if (step.outcome != Outcome::not_tried && !alembic::all_good({step})) {
+            open.insert(step.id);
+        }
+    }
+    std::vector<std::string> ids;
+    for (const ImportedFiles& imported : result.revisions) {
+        if (open.contains(imported.revision.facts.id)) {
+            ids.push_back(imported.revision.facts.id);
+        }
+    }
+    return ids;
 }
 
 nlohmann::ordered_json revisions_json(const std::vector<ImportedFiles>& all) {

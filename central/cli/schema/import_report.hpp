@@ -17,6 +17,9 @@ using alembic::MissingStep;
 /// "upgrade 0005_x: why", a line each.
 [[nodiscard]] std::string missing_text(const std::vector<MissingStep>& missing);
 
+/// The revisions with a step that is missing, fails or differs, in their order.
+[[nodiscard]] std::vector<std::string> needing_a_person(const alembic::ImportResult& result);
+
 [[nodiscard]] nlohmann::ordered_json revisions_json(const std::vector<ImportedFiles>& all);
 [[nodiscard]] std::string revisions_text(const std::vector<ImportedFiles>& all);
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/schema/alembic_import/traceback.hpp"
+#include "central/schema/catalog/scratch.hpp"
 #include "central/schema/lint/lint.hpp"
 #include "common/error.hpp"
 #include "common/revision/compose.hpp"
@@ -20,25 +21,45 @@ namespace {
 using revision::NewRevision;
 
 constexpr std::size_t max_id_bytes = 32;
-constexpr std::string_view guard_start = "DO LANGUAGE plpgsql $by_hand$ BEGIN RAISE";
+constexpr std::string_view guard_start = "DO LANGUAGE plpgsql $by_hand$ BEGIN";
 constexpr std::string_view allow_reason = "imported; Alembic would run it";
 
 /// A guard instead of SQL that nobody has. The reason is one line, and can't end the dollar string.
-RenderedPiece guard(const AlembicRevision& facts, const Half& half) {
+std::string guard(const AlembicRevision& facts, const Half& half, revision::Direction direction) {
     std::string reason = half.problem;
     std::replace(reason.begin(), reason.end(), '$', ' ');
-    return {
-        true,
-        {fmt::format(
-            "{} EXCEPTION USING MESSAGE = {}, HINT = {}; END $by_hand$",
-            guard_start,
-            quote_sql(fmt::format("{} was not imported from Alembic: {}", facts.id, reason), '\''),
-            quote_sql(fmt::format("write the SQL of {} into this section by hand", facts.id), '\'')
-        )}};
+    const std::string hint = fmt::format(
+        "write the SQL of {} into this section by hand{}",
+        facts.id,
+        half.recorded
+            ? ", and delete the guard; after it stands what Alembic ran on an empty database"
+            : ""
+    );
+    const std::string unless_scratch = fmt::format(
+        " IF starts_with(current_database(), '{}_') THEN RETURN; END IF;",
+        catalog::scratch_schema.prefix
+    );
+    return fmt::format(
+        "{}{} RAISE EXCEPTION USING MESSAGE = {}, HINT = {}; END $by_hand$",
+        guard_start,
+        direction == revision::Direction::upgrade ? unless_scratch : "",
+        quote_sql(fmt::format("{} was not imported from Alembic: {}", facts.id, reason), '\''),
+        quote_sql(hint, '\'')
+    );
 }
 
-std::vector<RenderedPiece> pieces_of(const AlembicRevision& facts, const Half& half) {
-    return half.problem.empty() ? half.pieces : std::vector<RenderedPiece>{guard(facts, half)};
+std::vector<RenderedPiece> pieces_of(
+    const AlembicRevision& facts, const Half& half, revision::Direction direction
+) {
+    std::vector<RenderedPiece> pieces = half.pieces;
+    if (!half.problem.empty()) {
+        if (pieces.empty() || !pieces.front().transaction) {
+            pieces.emplace(pieces.begin());
+        }
+        std::vector<std::string>& first = pieces.front().statements;
+        first.insert(first.begin(), guard(facts, half, direction));
+    }
+    return pieces;
 }
 
 std::string section_text(std::string_view direction, const RenderedPiece* piece) {
@@ -163,8 +184,10 @@ revision::SourceFile compose_file(NewRevision fresh) {
 
 std::vector<revision::SourceFile> files_of(const Imported& revision, const revision::IdSet& taken) {
     const AlembicRevision& facts = revision.facts;
-    const std::vector<RenderedPiece> up = pieces_of(facts, revision.upgrade);
-    const std::vector<RenderedPiece> down = pieces_of(facts, revision.downgrade);
+    const std::vector<RenderedPiece> up =
+        pieces_of(facts, revision.upgrade, revision::Direction::upgrade);
+    const std::vector<RenderedPiece> down =
+        pieces_of(facts, revision.downgrade, revision::Direction::downgrade);
     const std::size_t count = std::max({up.size(), down.size(), std::size_t{1}});
     const std::vector<RenderedPiece> back = ways_back(up, down, count);
     std::vector<revision::SourceFile> files;

@@ -3,8 +3,8 @@
 // One revision becomes one file, with Alembic's own id. Where it commits in between
 // (autocommit_block) it becomes several, because a section is one transaction or none: all but the
 // last get ids of their own below it, so that a database which Alembic brought to the id is at the
-// end of them, and one at the parent runs them all. Each part's way back undoes that part, as far as
-// the names in its statements tell.
+// end of them, and one at the parent runs them all. Each part's way back undoes that part, as far
+// as the names in its statements tell.
 #pragma once
 
 #include <optional>
@@ -20,8 +20,9 @@ namespace tapline::alembic {
 /// One direction of a revision.
 struct Half {
     std::vector<RenderedPiece> pieces;
-    std::string problem;       ///< not empty: there is no SQL, and this is why
+    std::string problem;       ///< not empty: why a person has to write the SQL
     std::string irreversible;  ///< downgrade: the author's own words for there being no way back
+    bool recorded = false;     ///< With a problem: the pieces are what ran on an empty database.
 };
 
 struct Imported {
@@ -31,7 +32,8 @@ struct Imported {
 };
 
 /// The files of a revision in the order in which they run; the last has its id. A half with a
-/// problem gets a statement that fails with it.
+/// problem begins with a guard, a statement that fails with it. An upgrade's guard passes in a
+/// scratch database, so that the schema of later revisions can still be built and compared.
 /// taken: ids that the new ones must not have.
 /// Throws what compose and parse throw for what can't be a file.
 [[nodiscard]] std::vector<revision::SourceFile> files_of(

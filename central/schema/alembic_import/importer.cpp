@@ -1,103 +1,21 @@
 #include "central/schema/alembic_import/importer.hpp"
 
 #include <algorithm>
+#include <optional>
 
-#include <fcntl.h>
-#include <stdio.h>
-#include <unistd.h>
-
-#include <fmt/format.h>
-
-#include "central/db/pg/private_server.hpp"
-#include "central/schema/revision/revision_file.hpp"
-#include "common/error.hpp"
+#include "central/schema/alembic_import/databases.hpp"
+#include "central/schema/alembic_import/destination.hpp"
+#include "central/schema/alembic_import/steps.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::alembic {
 
 namespace {
 
-namespace fs = std::filesystem;
-
-/// A directory that is filled under a hidden name and renamed when it is complete.
-class StagedDirectory {
-  public:
-    explicit StagedDirectory(const fs::path& target)
-        : target_(fs::absolute(target).lexically_normal()) {
-        if (!target_.has_filename()) {
-            target_ = target_.parent_path();
-        }
-        refuse_existing();
-        hidden_ = target_.parent_path() /
-                  fmt::format(".{}.{}.tmp", target_.filename().string(), ::getpid());
-    }
-
-    ~StagedDirectory() {
-        std::error_code ignored;
-        fs::remove_all(hidden_, ignored);
-        for (const fs::path& parent : parents_) {
-            fs::remove(parent, ignored);  // This fails unless it is empty.
-        }
-    }
-
-    StagedDirectory(const StagedDirectory&) = delete;
-    StagedDirectory& operator=(const StagedDirectory&) = delete;
-
-    [[nodiscard]] const fs::path& hidden() const noexcept { return hidden_; }
-
-    void create() {
-        std::error_code error;
-        for (fs::path parent = target_.parent_path(); !fs::exists(parent);
-             parent = parent.parent_path()) {
-            parents_.push_back(parent);
-        }
-        fs::create_directories(target_.parent_path(), error);
-        if (!error) {
-            fs::create_directory(hidden_, error);
-        }
-        if (error) {
-            fail(error);
-        }
-    }
-
-    /// Never replaces anything that was created meanwhile.
-    void commit() {
-        if (renameat2(AT_FDCWD, hidden_.c_str(), AT_FDCWD, target_.c_str(), RENAME_NOREPLACE) !=
-            0) {
-            const std::error_code error(errno, std::generic_category());
-            refuse_existing();
-            fail(error);
-        }
-    }
-
-  private:
-    void refuse_existing() const {
-        if (fs::exists(fs::symlink_status(target_))) {
-            throw Error(
-                ErrorKind::usage,
-                "file_exists",
-                fmt::format("{} already exists and wasn't changed", target_.string()),
-                "give --to a directory that doesn't exist yet"
-            );
-        }
-    }
-
-    [[noreturn]] void fail(const std::error_code& error) const {
-        throw Error(
-            ErrorKind::storage,
-            "file_write",
-            fmt::format("{} can't be created: {}", target_.string(), error.message()),
-            "check the directory, its permissions and the space left; nothing was left behind"
-        );
-    }
-
-    fs::path target_;
-    fs::path hidden_;
-    std::vector<fs::path> parents_;  ///< Those that create() made, deepest first.
-};
-
 /// Returns the files of all revisions, and records in each revision which are its own.
-std::vector<revision::SourceFile> convert(std::vector<ImportedFiles>& revisions) {
-    revision::IdSet taken;
+std::vector<revision::SourceFile> convert(
+    std::vector<ImportedFiles>& revisions, revision::IdSet taken
+) {
     for (const ImportedFiles& imported : revisions) {
         taken.insert(imported.revision.facts.id);
     }
@@ -109,6 +27,13 @@ std::vector<revision::SourceFile> convert(std::vector<ImportedFiles>& revisions)
             files.push_back(std::move(file));
         }
     }
+    return files;
+}
+
+/// The first import brings a history that has run already, so lint must not block it.
+std::vector<revision::SourceFile> allow_history(
+    std::vector<ImportedFiles>& revisions, std::vector<revision::SourceFile> files
+) {
     Allowed allowed = allow_hazards(std::move(files));
     for (ImportedFiles& imported : revisions) {
         for (const std::string& file : imported.files) {
@@ -124,7 +49,11 @@ std::vector<MissingStep> missing_steps(const std::vector<ImportedFiles>& revisio
     for (const ImportedFiles& imported : revisions) {
         const std::string& id = imported.revision.facts.id;
         if (!imported.revision.upgrade.problem.empty()) {
-            missing.push_back({id, revision::Direction::upgrade, imported.revision.upgrade.problem}
+            missing.push_back(
+                {id,
+                 revision::Direction::upgrade,
+                 imported.revision.upgrade.problem,
+                 imported.revision.upgrade.recorded}
             );
         }
         if (!imported.revision.downgrade.problem.empty()) {
@@ -134,6 +63,36 @@ std::vector<MissingStep> missing_steps(const std::vector<ImportedFiles>& revisio
         }
     }
     return missing;
+}
+
+lint::Report lint_new(const revision::Lineage& lineage, const std::vector<ImportedFiles>& added) {
+    lint::Catalog catalog;
+    lint::Report report;
+    for (const revision::Revision& file : lineage.revisions()) {
+        const bool is_new = std::ranges::any_of(added, [&](const ImportedFiles& imported) {
+            return has_item(imported.files, file.file);
+        });
+        if (is_new) {
+            report.append(lint::lint_revision(catalog, file));
+        } else {
+            lint::apply(catalog, file.upgrade, file.file);
+            catalog.mark_in_use();
+        }
+    }
+    return report;
+}
+
+/// Whether the file may do something other than Alembic without refusing to run.
+bool is_doubtful(const StepProof& step) {
+    return step.outcome == StepProof::Outcome::differs ||
+           step.outcome == StepProof::Outcome::ours_fails ||
+           (step.outcome == StepProof::Outcome::alembic_fails &&
+            step.direction == revision::Direction::upgrade);
+}
+
+/// Whether the schema of the later revisions is unknown.
+bool leaves_gap(const MissingStep& step) {
+    return step.direction == revision::Direction::upgrade && !step.recorded;
 }
 
 }  // namespace
@@ -146,43 +105,63 @@ bool all_good(const std::vector<StepProof>& proofs) {
 }
 
 std::vector<StepProof> verify_files(
-    Project& project,
-    const std::vector<AlembicRevision>& revisions,
-    const std::filesystem::path& directory,
-    const OnStep& on_step
+    Project& project, const std::filesystem::path& directory, const OnStep& on_step
 ) {
     const auto set = revision::load_lineages({directory, revision::LineageName::app});
-    const pg::PrivateServer server;
-    pg::ConnectOptions connect;
-    connect.url = server.url();
-    return Proof(project, set, connect).run(revisions, on_step);
+    const Databases databases(project);
+    return Proof(project, set, databases).run(project.revisions(), on_step);
 }
 
 ImportResult import_project(Project& project, const ImportRequest& request, const OnStep& on_step) {
-    StagedDirectory directory(request.directory);
+    Destination destination(request.directory);
+    std::optional<Databases> databases;
+    if (request.verify) {
+        databases.emplace(project);
+    } else {
+        project.connect({}, {});
+    }
     ImportResult result;
-    const std::vector<AlembicRevision> revisions = project.revisions();
-    for (Imported& imported : project.render(revisions)) {
-        result.revisions.push_back({std::move(imported), {}, {}});
+    const std::vector<AlembicRevision> all = project.revisions();
+    const revision::IdSet& old = result.already_imported = destination.imported(all);
+    std::vector<AlembicRevision> added = all;
+    std::erase_if(added, [&](const AlembicRevision& facts) { return old.contains(facts.id); });
+    if (added.empty()) {
+        result.heads = destination.existing().front().lineage.heads();
+        return result;
+    }
+    const Rendered offline = project.render(all);
+    Rendered recorded;
+    if (databases) {
+        if (!old.empty()) {
+            databases->set_base(destination.existing(), {old.begin(), old.end()});
+        }
+        recorded = project.record(all);
+        databases->undo_alembic();
+    }
+    for (const AlembicRevision& facts : added) {
+        result.revisions.push_back({choose_sql(facts, offline, recorded), {}, {}});
     }
     result.missing = missing_steps(result.revisions);
-    // A missing step would otherwise be noticed in the middle of an upgrade.
-    result.refused = !result.missing.empty() && !request.incomplete;
+    result.refused = !request.incomplete && std::ranges::any_of(result.missing, leaves_gap);
     if (result.refused) {
         return result;
     }
-    const std::vector<revision::SourceFile> files = convert(result.revisions);
+    std::vector<revision::SourceFile> files = convert(result.revisions, old);
     result.file_count = files.size();
-    directory.create();
-    for (const revision::SourceFile& file : files) {
-        revision::write_new_file(directory.hidden(), file.name, file.bytes);
+    if (old.empty()) {
+        files = allow_history(result.revisions, std::move(files));
     }
-    if (request.verify) {
-        result.proofs = verify_files(project, revisions, directory.hidden(), on_step);
+    const revision::LineageSet set = destination.stage(std::move(files));
+    result.heads = set.front().lineage.heads();
+    if (!old.empty()) {
+        result.lint = lint_new(set.front().lineage, result.revisions);
     }
-    result.written = request.incomplete || all_good(result.proofs);
+    if (databases) {
+        result.proofs = Proof(project, set, *databases).run(added, on_step);
+    }
+    result.written = request.incomplete || std::ranges::none_of(result.proofs, is_doubtful);
     if (result.written) {
-        directory.commit();
+        destination.commit();
     }
     return result;
 }

@@ -1,8 +1,9 @@
-// Converts an Alembic project into a new directory of revision files and verifies them.
+// Converts an Alembic project into revision files and verifies them.
 #pragma once
 
 #include "central/schema/alembic_import/convert.hpp"
 #include "central/schema/alembic_import/proof.hpp"
+#include "central/schema/lint/lint.hpp"
 
 namespace tapline::alembic {
 
@@ -13,11 +14,12 @@ struct ImportedFiles {
     std::vector<std::string> allowed;  ///< hazards that lint would stop
 };
 
-/// A step that has no SQL.
+/// A step whose SQL a person has to write.
 struct MissingStep {
     std::string id;
     revision::Direction direction = revision::Direction::upgrade;
     std::string reason;
+    bool recorded = false;  ///< See Half::recorded.
 };
 
 struct ImportRequest {
@@ -27,28 +29,28 @@ struct ImportRequest {
 };
 
 struct ImportResult {
-    std::vector<ImportedFiles> revisions;
+    std::vector<ImportedFiles> revisions;  ///< Only the new ones.
     std::vector<MissingStep> missing;
     std::vector<StepProof> proofs;
     std::size_t file_count = 0;
     bool refused = false;  ///< Nothing was converted, because steps are missing.
     bool written = false;
+    revision::IdSet already_imported;
+    std::vector<std::string> heads;  ///< Of all files, old and new.
+    lint::Report lint;               ///< Of the files that a later import adds.
 };
 
 /// Receives each verified step, and may throw to stop the run.
 using OnStep = std::function<void(const StepProof&)>;
 
-/// Writes the whole directory or nothing. Throws Error{usage, "file_exists"} if it exists.
+/// Imports the revisions that the directory lacks. Throws as Destination and Project.
 [[nodiscard]] ImportResult import_project(
     Project& project, const ImportRequest& request, const OnStep& on_step
 );
 
 /// Compares the files with Alembic on a private server.
 [[nodiscard]] std::vector<StepProof> verify_files(
-    Project& project,
-    const std::vector<AlembicRevision>& revisions,
-    const std::filesystem::path& directory,
-    const OnStep& on_step
+    Project& project, const std::filesystem::path& directory, const OnStep& on_step
 );
 
 /// No step differs or fails, and none is left untried.

@@ -1,18 +1,25 @@
 #include "central/schema/alembic_import/project.hpp"
 
 #include <algorithm>
-#include <fstream>
+#include <set>
+#include <span>
 
 #include <unistd.h>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "central/schema/alembic_import/traceback.hpp"
+#include "central/schema/revision/revision_file.hpp"
 #include "common/error.hpp"
+#include "common/json_text.hpp"
+#include "common/revision/embedded.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 
 namespace tapline::alembic {
+
+std::span<const revision::EmbeddedFile> embedded_python();
 
 namespace {
 
@@ -20,6 +27,22 @@ namespace fs = std::filesystem;
 using revision::Direction;
 
 constexpr std::size_t max_project_file_bytes = std::size_t{64} * 1024 * 1024;
+constexpr int exit_other_database = 78;  // as in python/tapline_main.py
+
+/// Settings classes want a host in the URL. This name never resolves, and drivers use the socket.
+constexpr const char* placeholder_host = "tapline.invalid";
+
+constexpr std::string_view launcher_ini = R"([alembic]
+script_location = %(here)s
+version_locations = %(here)s/versions
+path_separator = os
+version_path_separator = os
+)";
+constexpr std::string_view launcher_revision = R"(import os, sys
+sys.path.append(os.path.dirname(os.path.dirname(__file__)))
+import tapline_main
+tapline_main.main()
+)";
 
 std::string read_text(const fs::path& path) {
     std::string text = try_read_file(path, max_project_file_bytes).value_or("");
@@ -34,8 +57,15 @@ std::string read_text(const fs::path& path) {
     return text;
 }
 
-std::string doubled_percents(const std::string& text) {
-    return joined(split_at(text, '%'), "%%");
+fs::path find_config(const fs::path& directory) {
+    for (const char* name : {"alembic.ini", "migrations/alembic.ini", "alembic/alembic.ini"}) {
+        if (fs::exists(directory / name)) {
+            return directory / name;
+        }
+    }
+    const fs::path toml = directory / "pyproject.toml";
+    const std::string text = try_read_file(toml, max_project_file_bytes).value_or("");
+    return text.find("[tool.alembic]") == std::string::npos ? directory / "alembic.ini" : toml;
 }
 
 /// "postgresql+psycopg" of a URL for PostgreSQL, else nothing.
@@ -54,30 +84,6 @@ bool is_url_line(std::string_view line) {
     }
     const std::size_t sign = line.find_first_not_of(" \t", key.size());
     return sign != std::string_view::npos && (line[sign] == '=' || line[sign] == ':');
-}
-
-/// The ini file with another URL, fit for another directory.
-std::string ini_for(const std::string& original, const fs::path& here, const std::string& url) {
-    constexpr std::string_view here_word = "%(here)s";
-    const std::string directory = doubled_percents(here.string());
-    std::string text;
-    bool dropping = false;
-    for (std::string& line : lines_of(original)) {
-        const bool goes_on = !line.empty() && (line.front() == ' ' || line.front() == '\t');
-        dropping = (dropping && goes_on) || is_url_line(line);
-        if (dropping) {
-            continue;
-        }
-        for (std::size_t at = line.find(here_word); at != std::string::npos;
-             at = line.find(here_word, at + directory.size())) {
-            line.replace(at, here_word.size(), directory);
-        }
-        text += line + "\n";
-        if (line.starts_with("[alembic]")) {
-            text += "sqlalchemy.url = " + doubled_percents(url) + "\n";
-        }
-    }
-    return text;
 }
 
 /// A `%` is kept away where it can be: many an env.py hands the URL to a parser that stumbles over
@@ -109,15 +115,24 @@ std::map<std::string, std::string> own_environment() {
     return result;
 }
 
-bool is_needed(const std::vector<AlembicRevision>& revisions, const AlembicRevision& one) {
-    return std::any_of(revisions.begin(), revisions.end(), [&](const AlembicRevision& each) {
-        const auto names = [&](const std::vector<std::string>& list) {
-            return std::any_of(list.begin(), list.end(), [&](const std::string& name) {
-                return name == one.id || has_item(one.labels, name);
-            });
-        };
-        return names(each.revises) || names(each.depends_on);
-    });
+revision::IdSet ids_of(const std::vector<AlembicRevision>& revisions) {
+    revision::IdSet ids;
+    for (const AlembicRevision& facts : revisions) {
+        ids.insert(facts.id);
+    }
+    return ids;
+}
+
+[[noreturn]] void refuse_elsewhere(const std::string& message) {
+    throw Error(
+        ErrorKind::refused,
+        "alembic_elsewhere",
+        message,
+        "the project must use PostgreSQL through psycopg2, psycopg or asyncpg, and keep its "
+        "version "
+        "in public.alembic_version. If it reads its URL from another variable than DATABASE_URL, "
+        "give --url-variable NAME"
+    );
 }
 
 }  // namespace
@@ -134,12 +149,12 @@ Project::Project(ProjectOptions options)
     }
     options_.directory = fs::absolute(options_.directory);
     const fs::path config =
-        options_.config.empty() ? options_.directory / "alembic.ini" : fs::path(options_.config);
-    ini_ = read_text(config);
+        options_.config.empty() ? find_config(options_.directory) : fs::path(options_.config);
+    const std::string ini = read_text(config);
     options_.config = fs::absolute(config).string();
     environment_ = own_environment();
     std::string scheme = scheme_of(environment_[options_.url_variable]);
-    for (const std::string& line : lines_of(ini_)) {
+    for (const std::string& line : lines_of(ini)) {
         if (is_url_line(line)) {
             const std::string there = scheme_of(line.substr(line.find_first_of("=:") + 1));
             scheme = there.empty() ? scheme : there;
@@ -156,7 +171,12 @@ Project::Project(ProjectOptions options)
         );
     }
     scratch_ = name;
-    use(Target{});
+    fs::create_directory(scratch_ / "versions");
+    revision::write_new_file(scratch_, "alembic.ini", launcher_ini);
+    revision::write_new_file(scratch_ / "versions", "launcher.py", launcher_revision);
+    for (const revision::EmbeddedFile& file : embedded_python()) {
+        revision::write_new_file(scratch_, std::string(file.name), file.body);
+    }
 }
 
 Project::~Project() {
@@ -164,35 +184,97 @@ Project::~Project() {
     fs::remove_all(scratch_, ignored);
 }
 
-void Project::use(const Target& target) {
-    const std::string url = fmt::format(
-        "{}://{}@/{}?host={}&port={}",
-        scheme_,
-        url_part(target.user),
-        url_part(target.database),
-        url_part(target.host),
-        target.port
-    );
-    environment_[options_.url_variable] = url;
+void Project::connect(const Target& target, const std::string& probe) {
+    target_ = target;
     for (const std::string prefix : {"PG", "POSTGRES_"}) {
-        environment_[prefix + "HOST"] = target.host;
         environment_[prefix + "PORT"] = target.port;
         environment_[prefix + "USER"] = target.user;
         environment_[prefix + "PASSWORD"] = "none";
     }
+    environment_["PGHOST"] = target.host;
+    environment_["POSTGRES_HOST"] = environment_["POSTGRES_SERVER"] = placeholder_host;
     environment_["PGDATABASE"] = environment_["POSTGRES_DB"] = target.database;
-    std::ofstream out(scratch_ / "alembic.ini", std::ios::binary | std::ios::trunc);
-    out << ini_for(ini_, fs::path(options_.config).parent_path(), url);
+    // Our URL hides the one in the project's .env file, so its driver is found by trying.
+    std::vector<std::string> schemes{scheme_};
+    for (const char* scheme : {"postgresql+asyncpg", "postgresql+psycopg", "postgresql+psycopg2"}) {
+        if (scheme != scheme_) {
+            schemes.emplace_back(scheme);
+        }
+    }
+    std::set<std::string> reasons;
+    std::string report;
+    for (const std::string& scheme : schemes) {
+        scheme_ = scheme;
+        const ChildEnd end =
+            probe.empty() ? run({"upgrade", "base:base", "--sql"}, "render") : run({"current"});
+        saw_probe_ = !probe.empty() && (end.out + end.err).find(probe) != std::string::npos;
+        if (saw_probe_ || end.exit_code == 0) {
+            return;
+        }
+        const std::string reason = reason_of(end, {});
+        if (reasons.insert(reason).second) {
+            report += report.empty() ? reason : fmt::format("; with {}: {}", scheme, reason);
+        }
+    }
+    fail("loading the project", report);
 }
 
-ChildEnd Project::run(std::vector<std::string> arguments) const {
-    Child child{{program_.string(), "-c", (scratch_ / "alembic.ini").string()}, environment_, {}};
-    child.directory = options_.directory;
-    child.arguments.insert(child.arguments.end(), arguments.begin(), arguments.end());
+void Project::require_target() const {
+    if (!saw_probe_) {
+        refuse_elsewhere(
+            "this project's env.py doesn't connect to tapline's test database, so no migration is "
+            "run with Alembic"
+        );
+    }
+}
+
+void Project::fail(const std::string& what, const std::string& reason) const {
+    throw Error(
+        ErrorKind::usage,
+        "alembic_failed",
+        fmt::format("{} failed: {}", what, reason),
+        fmt::format(
+            "name the project's own Alembic with --alembic, and set the variables that it needs in "
+            "{}, such as FLASK_APP",
+            options_.directory.string()
+        )
+    );
+}
+
+ChildEnd Project::run(const std::vector<std::string>& arguments, const char* mode) const {
+    const std::string url = fmt::format(
+        "{}://{}:none@{}:{}/{}?host={}",
+        scheme_,
+        url_part(target_.user),
+        placeholder_host,
+        target_.port,
+        url_part(target_.database),
+        url_part(target_.host)
+    );
+    const nlohmann::json request{
+        {"mode", mode},
+        {"arguments", arguments},
+        {"config", options_.config},
+        {"url", url},
+        {"server", {{"host", target_.host}, {"port", target_.port}, {"user", target_.user}}},
+        {"database", target_.database},
+        {"startup_database", target_.startup_database}};
+    Child child{
+        {program_.string(), "-c", (scratch_ / "alembic.ini").string(), "heads"},
+        environment_,
+        options_.directory};
+    child.environment[options_.url_variable] = url;
+    child.environment["TAPLINE_IMPORT_REQUEST"] = ascii_json_text(request);
     ChildEnd end = run_child(child, options_.limits);
     // Ctrl-C reaches the child as well; what it says then is no finding.
     if (options_.stop != nullptr && *options_.stop) {
         throw Error(ErrorKind::refused, "stopped", "stopped", "nothing was written");
+    }
+    if (end.exit_code == exit_other_database) {
+        refuse_elsewhere(fmt::format(
+            "this project uses {}, which can't be redirected to tapline's test database",
+            reason_of(end, {})
+        ));
     }
     return end;
 }
@@ -201,12 +283,7 @@ std::vector<AlembicRevision> Project::revisions() const {
     const auto listed = [&](std::vector<std::string> arguments) {
         const ChildEnd end = run(arguments);
         if (end.exit_code != 0) {
-            throw Error(
-                ErrorKind::usage,
-                "alembic_failed",
-                fmt::format("`alembic {}` failed: {}", arguments.front(), exception_line(end)),
-                fmt::format("run it by hand in {}", options_.directory.string())
-            );
+            fail(fmt::format("`alembic {}`", arguments.front()), reason_of(end, {}));
         }
         return read_history(end.out);
     };
@@ -236,91 +313,17 @@ std::vector<AlembicRevision> Project::revisions() const {
     return in_order(std::move(revisions));
 }
 
-/// What a run in one go tells; steps that it can't tell are left out.
-void Project::render_range(const std::string& verb, const std::string& range, Rendered& known)
-    const {
-    const ChildEnd end = run({verb, range, "--sql"});
-    Rendered found = read_rendered(end.out, ids_);
-    if (end.exit_code != 0 && !found.order.empty()) {
-        found.steps.erase(found.order.back());
-    }
-    std::erase_if(found.steps, [](const auto& each) { return !each.second.problem.empty(); });
-    known.steps.merge(found.steps);
-    known.versioned = known.versioned || found.versioned;
-}
-
-Half Project::render_one(const AlembicRevision& revision, Direction direction, Rendered& known)
-    const {
-    const StepName name{direction, revision.id};
-    if (const auto there = known.steps.find(name); there != known.steps.end()) {
-        return {there->second.pieces, {}, {}};
-    }
-    const bool up = direction == Direction::upgrade;
-    std::vector<std::string> others = revision.revises;
-    if (others.empty()) {
-        others.emplace_back("base");
-    }
-    if (up) {  // from a dependency on fewer steps are rendered that may fail
-        others.insert(others.end(), revision.depends_on.begin(), revision.depends_on.end());
-    }
-    Half half;
-    for (const std::string& other : others) {
-        const std::string range = up ? other + ":" + revision.id : revision.id + ":" + other;
-        const ChildEnd end = run({up ? "upgrade" : "downgrade", range, "--sql"});
-        Rendered found = read_rendered(end.out, ids_);
-        known.versioned = known.versioned || found.versioned;
-        const auto step = found.steps.find(name);
-        const bool failed_here = !found.order.empty() && found.order.back() == name;
-        if (step != found.steps.end() && (end.exit_code == 0 || !failed_here)) {
-            if (step->second.problem.empty()) {
-                return {step->second.pieces, {}, {}};
-            }
-            half.problem = step->second.problem;
-        } else if (end.exit_code == 0) {
-            half.problem = "Alembic's --sql output doesn't contain this step";
-        } else if (failed_here || found.order.empty()) {
-            half.problem = reason_of(end, revision.path);
-            if (!up && raised_by_author(end, revision.path)) {
-                return {{}, {}, half.problem};
-            }
-        } else {
-            half.problem = fmt::format(
-                "Alembic has to generate the SQL of {} before this step, and that fails: {}",
-                found.order.back().second,
-                reason_of(end, {})
-            );
+Rendered Project::render(const std::vector<AlembicRevision>& revisions) const {
+    const revision::IdSet ids = ids_of(revisions);
+    const auto rendered = [&](const std::string& command, const std::string& range) {
+        const ChildEnd end = run({command, range, "--sql"}, "render");
+        if (end.exit_code != 0) {
+            fail(fmt::format("`alembic {} {} --sql`", command, range), reason_of(end, {}));
         }
-    }
-    return half;
-}
-
-std::vector<Imported> Project::render(const std::vector<AlembicRevision>& revisions) {
-    Rendered known;
-    std::vector<std::string> heads;
-    ids_.clear();
-    for (const AlembicRevision& each : revisions) {
-        ids_.insert(each.id);
-        if (!is_needed(revisions, each)) {
-            heads.push_back(each.id);
-        }
-    }
-    // Most projects render in one go; what fails is asked for one by one.
-    render_range("upgrade", "base:heads", known);
-    if (heads.size() == 1) {
-        render_range("downgrade", heads.front() + ":base", known);
-    }
-    std::vector<Imported> imported;
-    for (const AlembicRevision& each : revisions) {
-        imported.push_back(
-            {each,
-             render_one(each, Direction::upgrade, known),
-             render_one(each, Direction::downgrade, known)}
-        );
-    }
-    const bool any = std::any_of(imported.begin(), imported.end(), [](const Imported& each) {
-        return each.upgrade.problem.empty();
-    });
-    if (any && !known.versioned) {
+        return read_rendered(end.out, ids);
+    };
+    Rendered all = rendered("upgrade", "base:heads");
+    if (!all.steps.empty() && !all.versioned) {
         throw Error(
             ErrorKind::refused,
             "version_table",
@@ -329,20 +332,28 @@ std::vector<Imported> Project::render(const std::vector<AlembicRevision>& revisi
             "table to public.alembic_version"
         );
     }
-    return imported;
+    // Offline, a downgrade can start from only one head.
+    for (auto facts = revisions.rbegin(); facts != revisions.rend(); ++facts) {
+        if (!all.steps.contains({Direction::downgrade, facts->id})) {
+            all.steps.merge(rendered("downgrade", facts->id + ":base").steps);
+        }
+    }
+    return all;
 }
 
-bool Project::finds(const std::string& word) const {
-    const ChildEnd end = run({"current"});
-    return (end.out + end.err).find(word) != std::string::npos;
+Rendered Project::record(const std::vector<AlembicRevision>& revisions) const {
+    require_target();
+    return read_rendered(run({"upgrade", "heads"}, "record").out, ids_of(revisions));
 }
 
 std::string Project::upgrade(const AlembicRevision& revision) const {
+    require_target();
     const ChildEnd end = run({"upgrade", revision.id});
     return end.exit_code == 0 ? std::string() : reason_of(end, revision.path);
 }
 
 std::string Project::downgrade(const AlembicRevision& revision) const {
+    require_target();
     const bool merge = revision.revises.size() > 1;
     const ChildEnd end = run({"downgrade", merge ? revision.revises.front() : "-1"});
     return end.exit_code == 0 ? std::string() : reason_of(end, revision.path);

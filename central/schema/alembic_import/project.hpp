@@ -1,26 +1,25 @@
-// Queries an Alembic project through its own `alembic` command, and runs nothing else from it.
+// Queries an Alembic project through its own `alembic` command.
 //
-// Its env.py gets the database that we name and no other: the URL stands in the variable that the
-// project reads (DATABASE_URL) and in a copy of its ini file, and PG* and POSTGRES_* of our own
-// environment are replaced. works_on() is the proof, before anything is run online.
+// That command is given a configuration of ours, whose only revision file starts the code in
+// python/. So our code runs in the project's Python, also behind a wrapper script, and before any
+// of the project's. It redirects the database drivers to the target and then runs the real command.
 #pragma once
 
 #include <atomic>
 #include <filesystem>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
-#include "central/schema/alembic_import/convert.hpp"
 #include "central/schema/alembic_import/history.hpp"
+#include "central/schema/alembic_import/rendered.hpp"
 #include "common/system/child.hpp"
 
 namespace tapline::alembic {
 
 struct ProjectOptions {
     std::filesystem::path directory;  ///< where alembic is run
-    std::string config;               ///< the ini file; empty: alembic.ini there
+    std::string config;               ///< the ini file; empty: it is looked for there
     std::string program = "alembic";
     std::string url_variable = "DATABASE_URL";
     ChildLimits limits;
@@ -33,31 +32,34 @@ struct Target {
     std::string port = "5432";
     std::string user = "tapline_import";
     std::string database = "tapline_import";
+    std::string startup_database = "tapline_import";  ///< for connections outside online commands
 };
 
 class Project {
   public:
-    /// Copies the ini file into a temporary directory. Throws Error{usage, "no_alembic_project"},
+    /// Writes our Python into a temporary directory. Throws Error{usage, "no_alembic_project"},
     /// Error{usage, "no_program"}.
     explicit Project(ProjectOptions options);
     ~Project();
     Project(const Project&) = delete;
     Project& operator=(const Project&) = delete;
 
-    /// From now on Alembic works there.
-    void use(const Target& target);
+    /// Finds the driver that the project expects in its URL; call it first. `probe` is a random id
+    /// in the target's version table, or empty without a server. Nothing is migrated online unless
+    /// Alembic has seen it. Throws Error{usage, "alembic_failed"} if env.py fails, and
+    /// Error{refused, "alembic_elsewhere"} if its connection can't be redirected.
+    void connect(const Target& target, const std::string& probe);
 
     /// With labels, in order. Throws Error{usage}: "alembic_failed", "alembic_history",
     /// "no_revisions".
     [[nodiscard]] std::vector<AlembicRevision> revisions() const;
 
-    /// Each with its SQL, or with the reason why Alembic can't tell it. Throws
+    /// Returns the offline SQL of all steps. Throws Error{usage, "alembic_failed"}, and
     /// Error{refused, "version_table"} where Alembic keeps its version in another table.
-    [[nodiscard]] std::vector<Imported> render(const std::vector<AlembicRevision>& revisions);
+    [[nodiscard]] Rendered render(const std::vector<AlembicRevision>& revisions) const;
 
-    /// The word that `alembic current` was led to by the version table of the target: it looks
-    /// there and nowhere else. word: no revision of the project.
-    [[nodiscard]] bool finds(const std::string& word) const;
+    /// Upgrades the target to the heads, and returns what each step ran until one failed.
+    [[nodiscard]] Rendered record(const std::vector<AlembicRevision>& revisions) const;
 
     /// Online, on the target. Empty, or the reason of Alembic's failure.
     [[nodiscard]] std::string upgrade(const AlembicRevision& revision) const;
@@ -65,19 +67,20 @@ class Project {
     [[nodiscard]] std::string downgrade(const AlembicRevision& revision) const;
 
   private:
-    [[nodiscard]] ChildEnd run(std::vector<std::string> arguments) const;
-    void render_range(const std::string& verb, const std::string& range, Rendered& known) const;
-    [[nodiscard]] Half render_one(
-        const AlembicRevision& revision, revision::Direction direction, Rendered& known
+    /// `mode` is "plain", "render" or "record"; see python/tapline_main.py.
+    [[nodiscard]] ChildEnd run(
+        const std::vector<std::string>& arguments, const char* mode = "plain"
     ) const;
+    void require_target() const;
+    [[noreturn]] void fail(const std::string& what, const std::string& reason) const;
 
     ProjectOptions options_;
     std::filesystem::path program_;
     std::filesystem::path scratch_;
     std::map<std::string, std::string> environment_;
-    std::string ini_;
+    Target target_;
     std::string scheme_ = "postgresql";
-    revision::IdSet ids_;
+    bool saw_probe_ = false;
 };
 
 /// text itself when it has a slash, made absolute; else where PATH has it. Throws

@@ -1,11 +1,10 @@
 #include "central/schema/alembic_import/proof.hpp"
 
 #include <algorithm>
-#include <random>
 
 #include <fmt/format.h>
 
-#include "central/db/pg/url.hpp"
+#include "central/schema/alembic_import/convert.hpp"
 #include "central/schema/alembic_import/table_data.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/revision/half_done.hpp"
@@ -19,16 +18,12 @@ namespace {
 using Outcome = StepProof::Outcome;
 using revision::Direction;
 
-constexpr const char* theirs = "import_alembic";
-constexpr const char* ours = "import_tapline";
+constexpr const char* theirs = alembic_database;
+constexpr const char* ours = files_database;
 
 std::string before(const std::string& id) {
     // Digits and letters only, so that it needs no quotes.
     return "import_before_" + id;
-}
-
-void drop(pg::Session& session, const std::string& name) {
-    session.run(fmt::format("DROP DATABASE IF EXISTS \"{}\" WITH (FORCE)", name));
 }
 
 /// The bar's part, without the version table, which each tool makes in its own words.
@@ -66,51 +61,15 @@ std::string_view to_string(Outcome outcome) noexcept {
     return "";
 }
 
-Proof::Proof(Project& project, const revision::LineageSet& set, pg::ConnectOptions server)
-    : project_(project), set_(set), server_(std::move(server)) {
-    for (const char* name : {theirs, ours}) {
-        pg::Session session(server_);
-        drop(session, name);
-        session.run(fmt::format("CREATE DATABASE {} TEMPLATE template0", name));
-    }
-    options_.connect = database(ours);
+Proof::Proof(const Project& project, const revision::LineageSet& set, const Databases& databases)
+    : project_(project),
+      set_(set),
+      databases_(databases),
+      project_ids_(databases.base()),
+      applied_(databases.base()) {
+    databases_.reset(ours);
+    options_.connect = databases_.connect(ours);
     options_.discard_rows = true;
-    check_target();
-}
-
-Proof::~Proof() {
-    project_.use(Target{});
-}
-
-pg::ConnectOptions Proof::database(const std::string& name) const {
-    pg::ConnectOptions options = server_;
-    options.url = pg::with_database(server_.url, name);
-    return options;
-}
-
-/// An unguessable version row that Alembic stumbles over is the proof that it looks here.
-void Proof::check_target() {
-    const pg::DatabaseUrl url = pg::parse_database_url(server_.url, "the private server");
-    TAPLINE_CHECK(url.hosts.size() == 1);
-    project_.use({url.hosts.front().name, url.hosts.front().port, url.user, theirs});
-    std::random_device device;
-    const std::string word = fmt::format("probe{:08x}{:08x}", device(), device());
-    pg::Session session(database(theirs));
-    session.run("CREATE TABLE public.alembic_version (version_num varchar(32) NOT NULL)");
-    set_version_rows(session, {word});
-    const bool found = project_.finds(word);
-    session.run("DROP TABLE public.alembic_version");
-    if (!found) {
-        throw Error(
-            ErrorKind::refused,
-            "alembic_elsewhere",
-            "this project's env.py doesn't connect to tapline's test database, so no migration is "
-            "run with Alembic",
-            "make env.py read its URL from sqlalchemy.url or DATABASE_URL (for another variable, "
-            "give --url-variable NAME) and keep its version in public.alembic_version. Or import "
-            "with --no-verify"
-        );
-    }
 }
 
 void Proof::set_version_rows(pg::Session& session, const std::vector<std::string>& ids) {
@@ -122,16 +81,10 @@ void Proof::set_version_rows(pg::Session& session, const std::vector<std::string
     transaction.commit();
 }
 
-void Proof::copy(const std::string& from, const std::string& to) {
-    pg::Session session(server_);
-    drop(session, to);
-    session.run(fmt::format("CREATE DATABASE \"{}\" TEMPLATE \"{}\"", to, from));
-}
-
 /// Our database is Alembic's again, so that what comes next is judged by itself.
 void Proof::start_over_from_alembic() {
-    copy(theirs, ours);
-    pg::Session session(database(ours));
+    databases_.copy(theirs, ours);
+    pg::Session session(databases_.connect(ours));
     pg::Transaction transaction(session);
     revision::Ledger(session).bootstrap(set_.front().name);
     revision::HalfDoneLedger(session).bootstrap();
@@ -140,7 +93,20 @@ void Proof::start_over_from_alembic() {
 }
 
 void Proof::go_back_to_before(const std::string& id) {
-    copy(before(id), theirs);
+    if (needs_copy(id)) {
+        databases_.copy(before(id), theirs);
+    } else {
+        databases_.undo_alembic();
+        // Only the last revision of each branch needs a run of Alembic.
+        revision::IdSet reached;
+        for (auto facts = upgraded_.rbegin(); facts != upgraded_.rend(); ++facts) {
+            if (!reached.contains(facts->id)) {
+                // If this fails, so does the next downgrade, which is reported.
+                (void)project_.upgrade(*facts);
+            }
+            reached.insert(facts->revises.begin(), facts->revises.end());
+        }
+    }
     forget(id);
     start_over_from_alembic();
 }
@@ -199,7 +165,7 @@ std::string Proof::run_ours(const std::string& id, Direction direction) {
     if (!up) {
         std::reverse(ids.begin(), ids.end());
     }
-    pg::Session session(database(ours));
+    pg::Session session(databases_.connect(ours));
     revision::RunState state(options_.connect, session);
     for (const std::string& each : ids) {
         revision::IdSet after = applied_;
@@ -221,8 +187,8 @@ std::string Proof::run_ours(const std::string& id, Direction direction) {
 }
 
 void Proof::compare(StepProof& proof) {
-    pg::Session alembic(database(theirs));
-    pg::Session mine(database(ours));
+    pg::Session alembic(databases_.connect(theirs));
+    pg::Session mine(databases_.connect(ours));
     const catalog::Catalog expected = catalog::read_catalog(alembic);
     proof.findings = catalog::compare(
         bars_part(expected), bars_part(catalog::read_catalog(mine, expected.owners))
@@ -239,11 +205,27 @@ void Proof::compare(StepProof& proof) {
     }
 }
 
+/// Rows aren't compared, because the SQL behind a guard only serves to build the schema.
+void Proof::try_behind_guard(StepProof& proof) {
+    StepProof trial;
+    const std::string failure = run_ours(proof.id, Direction::upgrade);
+    if (failure.empty()) {
+        compare(trial);
+    }
+    if (!failure.empty() || !trial.findings.empty()) {
+        proof.findings = std::move(trial.findings);
+        proof.notes.push_back(
+            "until then, `recognise` and `check` can't build the schema from here on" +
+            (failure.empty() ? "" : ": " + failure)
+        );
+    }
+}
+
 StepProof Proof::up(const AlembicRevision& revision) {
     StepProof proof;
     proof.id = revision.id;
     if (needs_copy(revision.id)) {
-        copy(theirs, before(revision.id));
+        databases_.copy(theirs, before(revision.id));
     }
     proof.reason = project_.upgrade(revision);
     if (!proof.reason.empty()) {
@@ -255,6 +237,9 @@ StepProof Proof::up(const AlembicRevision& revision) {
         proof.outcome = Outcome::not_imported;
         proof.reason = files.empty() ? "the revision has no imported file"
                                      : "the step's SQL has to be written by hand";
+        if (!files.empty()) {
+            try_behind_guard(proof);
+        }
     } else {
         proof.reason = run_ours(revision.id, Direction::upgrade);
         proof.outcome = proof.reason.empty() ? Outcome::equal : Outcome::ours_fails;
@@ -281,7 +266,7 @@ StepProof Proof::down(const AlembicRevision& revision) {
         return proof;
     }
     {
-        pg::Session session(database(theirs));
+        pg::Session session(databases_.connect(theirs));
         set_version_rows(session, {revision.id});
     }
     proof.reason = project_.downgrade(revision);
@@ -297,7 +282,7 @@ StepProof Proof::down(const AlembicRevision& revision) {
     if (proof.outcome == Outcome::equal) {
         compare(proof);
     }
-    if (needs_copy(revision.id)) {
+    if (needs_copy(revision.id) || proof.outcome == Outcome::alembic_fails) {
         go_back_to_before(revision.id);
     } else if (proof.outcome != Outcome::equal) {
         forget(revision.id);
@@ -306,28 +291,10 @@ StepProof Proof::down(const AlembicRevision& revision) {
     return proof;
 }
 
-/// Many an env.py has Alembic print `%%`.
-void Proof::explain(StepProof& proof) const {
-    if (proof.outcome != Outcome::differs && proof.outcome != Outcome::ours_fails) {
-        return;
-    }
-    for (const std::string& id : files_of(proof.id)) {
-        const revision::Section& section = set_.front().lineage.at(id).section(proof.direction);
-        if (section.raw.find("%%") != std::string::npos) {
-            proof.notes.emplace_back(
-                "the step's SQL contains %%: Alembic doubles each % unless env.py configures its "
-                "offline mode with dialect_opts={\"paramstyle\": \"named\"}"
-            );
-            return;
-        }
-    }
-}
-
 std::vector<StepProof> Proof::run(
     const std::vector<AlembicRevision>& revisions, const std::function<void(const StepProof&)>& tell
 ) {
     std::vector<StepProof> proofs;
-    revision::IdSet there;
     bool stopped = false;
     const auto add = [&](const AlembicRevision& revision, Direction direction) {
         const bool is_up = direction == Direction::upgrade;
@@ -335,14 +302,15 @@ std::vector<StepProof> Proof::run(
         proof.id = revision.id;
         proof.direction = direction;
         proof.outcome = Outcome::not_tried;
-        if (!stopped && (is_up || there.contains(revision.id))) {
-            proof = is_up ? up(revision) : down(revision);
-            const bool failed = proof.outcome == Outcome::alembic_fails;
-            if (is_up && !failed) {
-                there.insert(revision.id);
+        if (is_up && !stopped) {
+            proof = up(revision);
+            stopped = proof.outcome == Outcome::alembic_fails;
+            if (!stopped) {
+                upgraded_.push_back(revision);
             }
-            stopped = failed && (is_up || !needs_copy(revision.id));
-            explain(proof);
+        } else if (!is_up && !upgraded_.empty() && upgraded_.back().id == revision.id) {
+            upgraded_.pop_back();
+            proof = down(revision);
         }
         tell(proof);
         proofs.push_back(std::move(proof));
@@ -353,7 +321,6 @@ std::vector<StepProof> Proof::run(
     for (const AlembicRevision& each : revisions) {
         add(each, Direction::upgrade);
     }
-    stopped = false;  // what Alembic did bring up can go down again
     for (auto each = revisions.rbegin(); each != revisions.rend(); ++each) {
         add(*each, Direction::downgrade);
     }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "central/schema/alembic_import/databases.hpp"
 #include "central/schema/alembic_import/project.hpp"
 #include "central/schema/catalog/compare.hpp"
 #include "central/schema/revision/run_options.hpp"
@@ -21,7 +22,7 @@ struct StepProof {
         alembic_fails,  ///< reason: Alembic can't do the step itself, so there is nothing to equal
         not_imported,   ///< a section that is to be written by hand
         no_way_back,    ///< downgrade: irreversible
-        not_tried,      ///< below a downgrade that Alembic can't do
+        not_tried,      ///< after an upgrade that Alembic can't do
     };
     std::string id;
     revision::Direction direction = revision::Direction::upgrade;
@@ -36,17 +37,12 @@ struct StepProof {
 
 class Proof {
   public:
-    /// server: a database of a private server on a Unix socket, where databases may be made and
-    /// dropped at will. set: the imported files as the lineage `app`; what it has and the project
-    /// hasn't are parts of what stands on them. All but server must outlive it.
-    /// Throws Error{refused, "alembic_elsewhere"} when the project's env.py doesn't take the
-    /// database that it is told.
-    Proof(Project& project, const revision::LineageSet& set, pg::ConnectOptions server);
-    ~Proof();
-    Proof(const Proof&) = delete;
-    Proof& operator=(const Proof&) = delete;
+    /// set: the imported files as the lineage `app`; what it has and the project hasn't are parts
+    /// of what stands on them. All three must outlive it.
+    Proof(const Project& project, const revision::LineageSet& set, const Databases& databases);
 
-    /// Up to the heads, then down to base. tell: each verdict as it comes.
+    /// From the databases' base up to the heads, then down again. revisions: those beyond the base.
+    /// tell: each verdict as it comes.
     [[nodiscard]] std::vector<StepProof> run(
         const std::vector<AlembicRevision>& revisions,
         const std::function<void(const StepProof&)>& tell
@@ -65,21 +61,19 @@ class Proof {
     [[nodiscard]] bool needs_copy(const std::string& id) const;
     void forget(const std::string& id);
     void compare(StepProof& proof);
-    void explain(StepProof& proof) const;
-    void copy(const std::string& from, const std::string& to);
+    void try_behind_guard(StepProof& proof);
     void start_over_from_alembic();
     void go_back_to_before(const std::string& id);
-    void check_target();
     /// Runs the files of the revision (its parts, too). Empty, or why it failed.
     [[nodiscard]] std::string run_ours(const std::string& id, revision::Direction direction);
     void set_version_rows(pg::Session& session, const std::vector<std::string>& ids);
-    [[nodiscard]] pg::ConnectOptions database(const std::string& name) const;
 
-    Project& project_;
+    const Project& project_;
     const revision::LineageSet& set_;
-    pg::ConnectOptions server_;
+    const Databases& databases_;
     revision::RunOptions options_;
     revision::IdSet project_ids_;
+    std::vector<AlembicRevision> upgraded_;  ///< What Alembic has applied, in order.
     std::set<std::string> noted_;
     revision::IdSet applied_;  ///< of our files, parts included
 };

@@ -5,9 +5,11 @@
 #include <optional>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "central/db/sql/parse_tree.hpp"
 #include "central/schema/revision/alone.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/revision/split.hpp"
 #include "common/revision/tokens.hpp"
@@ -17,13 +19,14 @@ namespace tapline::alembic {
 
 namespace {
 
-using sql::Node;
 using revision::Direction;
 using revision::Token;
 using revision::TokenKind;
+using sql::Node;
 
 constexpr std::string_view upgrade_line = "-- Running upgrade ";
 constexpr std::string_view downgrade_line = "-- Running downgrade ";
+constexpr std::string_view failed_line = "-- Failed ";
 constexpr std::string_view arrow = " -> ";
 constexpr std::string_view version_table = "alembic_version";
 constexpr std::size_t shown_bytes = 60;
@@ -49,6 +52,18 @@ std::optional<StepName> step_of(const Token& token, const revision::IdSet& ids) 
         return std::nullopt;
     }
     return StepName{up ? Direction::upgrade : Direction::downgrade, std::string(id)};
+}
+
+std::string traceback_in(std::span<const Token> tokens) {
+    for (const Token& token : tokens) {
+        if (token.kind == TokenKind::line_comment && token.text.starts_with(failed_line)) {
+            const nlohmann::json text = try_parse_json(token.text.substr(failed_line.size()));
+            if (text.is_string()) {
+                return text.get<std::string>();
+            }
+        }
+    }
+    return {};
 }
 
 constexpr int outside = 0;
@@ -173,7 +188,8 @@ bool join(const Parsed& last, const Parsed& next) {
 struct Open {
     StepName name;
     std::vector<Parsed> statements;
-    std::string problem;
+    std::string traceback;
+    std::size_t queries = 0;
 };
 
 std::string beginning(std::string_view text) {
@@ -185,7 +201,7 @@ class Reader {
     explicit Reader(const revision::IdSet& ids) : ids_(ids) {}
 
     void segment(std::optional<StepName> name, std::span<const Token> tokens) {
-        Open open{name.value_or(StepName{}), {}, {}};
+        Open open{name.value_or(StepName{}), {}, traceback_in(tokens)};
         for (const revision::StatementRange& range :
              revision::split(tokens, revision::Dialect::postgres)) {
             take(open, tokens, range);
@@ -206,15 +222,10 @@ class Reader {
         const sql::Tree tree = sql::Tree::parse(text);
         const std::vector<Node> statements = tree.statements();
         if (tree.problem() || statements.size() != 1) {
-            if (open.problem.empty()) {
-                const std::size_t offset = tree.problem() ? tree.problem()->offset : 0;
-                open.problem = fmt::format(
-                    "Alembic's output for this step isn't SQL: {} at '{}'. Check whether the step "
-                    "calls print(), or whether one of its statements ends with a comment",
-                    tree.problem() ? tree.problem()->message : "not one statement",
-                    beginning(std::string_view(text).substr(std::min(offset, text.size())))
-                );
-            }
+            // The server may be newer than our parser.
+            Parsed& unread = open.statements.emplace_back();
+            unread.text = std::move(text);
+            unread.transaction = transaction_;
             return;
         }
         const Node node = statements.front();
@@ -228,6 +239,7 @@ class Reader {
             case Control::none:
                 break;
         }
+        open.queries += node.is("SelectStmt") ? 1U : 0U;
         Parsed parsed;
         parsed.transaction = transaction_;
         parsed.adds_value = node.is("AlterEnumStmt");
@@ -243,7 +255,8 @@ class Reader {
 
     void close(Open open) {
         RenderedStep step;
-        step.problem = std::move(open.problem);
+        step.traceback = std::move(open.traceback);
+        step.queries = open.queries;
         std::vector<Parsed>& all = open.statements;
         while (!all.empty() && all.back().bookkeeping) {
             all.pop_back();

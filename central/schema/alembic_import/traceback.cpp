@@ -12,7 +12,7 @@ namespace tapline::alembic {
 
 namespace {
 
-constexpr std::size_t shown_reason_bytes = 300;
+constexpr std::size_t shown_reason_bytes = 600;
 
 const std::string frame_start = "  File \"";
 
@@ -42,7 +42,12 @@ std::string exception_line(const ChildEnd& end) {
     const std::vector<std::string> lines = lines_of(end.err);
     for (std::size_t i = last_frame(lines, ""); i < lines.size(); ++i) {
         if (!lines[i].empty() && lines[i].front() != ' ') {
-            return lines[i];
+            // A settings class names the invalid settings on the following lines.
+            std::string text = lines[i];
+            while (++i < lines.size() && !lines[i].empty() && !lines[i].starts_with("[SQL: ")) {
+                text += fmt::format(" {}", trimmed(lines[i], " "));
+            }
+            return text;
         }
     }
     std::string last;

@@ -10,7 +10,7 @@ namespace tapline::alembic {
 
 [[nodiscard]] std::vector<std::string> lines_of(const std::string& text);
 
-/// The exception's own line after the last frame; else what stands behind Alembic's `FAILED:`, else
+/// The exception's first paragraph, as one line; else what stands behind Alembic's `FAILED:`, else
 /// the last words.
 [[nodiscard]] std::string exception_line(const ChildEnd& end);
 

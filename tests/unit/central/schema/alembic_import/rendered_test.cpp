@@ -117,8 +117,6 @@ TEST_CASE("What commits in between becomes pieces", "[import]") {
 TEST_CASE("A step that can't be a section is a problem that names the statement", "[import]") {
     const auto problem = [](const std::string& sql) { return step_with(sql).problem; };
     CHECK(problem("SELECT 1;").empty());
-    CHECK_THAT(problem("42 rows moved\nSELECT 1;"), Catch::Contains("isn't SQL"));
-    CHECK_THAT(problem("SELECT 1 -- the end;\n\nSELECT 2;"), Catch::Contains("isn't SQL"));
     CHECK_THAT(problem("CREATE INDEX CONCURRENTLY i ON t (a);"), Catch::Contains("transaction"));
     CHECK_THAT(
         problem("COMMIT;\nCREATE INDEX CONCURRENTLY ON t (a);\nBEGIN;"),
@@ -135,6 +133,17 @@ TEST_CASE("A step that can't be a section is a problem that names the statement"
         problem("DELETE FROM alembic_version WHERE version_num = '57c6ac405ef5';"),
         Catch::Contains("alembic_version")
     );
+}
+
+TEST_CASE("A statement that our parser can't read is left to the server", "[import]") {
+    const auto step = step_with("SELECT 1;\nDELETE FROM t RETURNING WITH (OLD AS o) o.x;");
+    CHECK(step.problem.empty());
+    CHECK(shape(step) == "on: SELECT 1 | DELETE FROM t RETURNING WITH (OLD AS o) o.x");
+}
+
+TEST_CASE("A failed step has its traceback, and a similar comment or string is none", "[import]") {
+    CHECK(step_with("SELECT 1;\n-- Failed \"a\\nb\"\n").traceback == "a\nb");
+    CHECK(step_with("-- Failed orders\nSELECT '\n-- Failed \"a\"\n';").traceback.empty());
 }
 
 TEST_CASE("A script without a version table of ours is seen as such", "[import]") {
