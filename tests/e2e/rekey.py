@@ -323,7 +323,10 @@ class Rekey(RekeyCase):
         users = self.good("rekey", "status", "--listen", "1s")["old_key_users"]
         self.assertEqual({(each["program"], each["how"]) for each in users}, {("till", "write"), ("report", "read")})
         reader.connection.close()
-        self.rows("""ALTER TABLE cards ADD CONSTRAINT positive CHECK (guest_id > 0); CREATE EXTENSION plpgsql_check""")
+        self.rows("ALTER TABLE cards ADD CONSTRAINT positive CHECK (guest_id > 0)")
+        has_checker = not os.environ.get("TAPLINE_POSTGRES")  # only Debian's own server comes with the extension
+        if has_checker:
+            self.rows("CREATE EXTENSION plpgsql_check")
         message = self.blocked_by()
         for blocker in "'till' writes public.guests", "'report' reads", "constraint positive", "function edited":
             self.assertIn(blocker, message)
@@ -338,7 +341,7 @@ class Rekey(RekeyCase):
         self.assertIn("without their pair", self.refused("refused_by_revision", *contract)["message"])
         self.good("rekey", "repair", "--rows")
         self.good(*contract)
-        self.assertEqual(self.findings(), {("function", "edited()")})
+        self.assertEqual(self.findings(), {("function", "edited()")} if has_checker else set())
         self.assertEqual(self.one("SELECT old_id FROM guests JOIN tapline_rekey1.map1_guests ON new_key = guest_uuid "
                                   "WHERE name = 'x'"), 1)
 

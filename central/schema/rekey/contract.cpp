@@ -18,7 +18,8 @@ namespace tapline::rekey {
 
 namespace {
 
-// DROP COLUMN would silently take along every index and constraint that has no copy.
+// DROP COLUMN would silently take along every index and constraint that has no copy. NOT NULL,
+// which is a constraint from PostgreSQL 18 on, was set on the new column before the promotion.
 constexpr std::string_view dependents_sql = R"sql(
         SELECT format('%s depends on %s.%s', pg_describe_object(d.classid, d.objid, d.objsubid), m.name, p.old_column)
         FROM {schema}.pair p JOIN {schema}.member m USING (member)
@@ -29,7 +30,8 @@ constexpr std::string_view dependents_sql = R"sql(
         LEFT JOIN pg_constraint k ON d.classid = 'pg_constraint'::regclass AND k.oid = d.objid
         LEFT JOIN pg_trigger g ON d.classid = 'pg_trigger'::regclass AND g.oid = d.objid
         LEFT JOIN pg_attrdef f ON d.classid = 'pg_attrdef'::regclass AND f.oid = d.objid
-        WHERE (c.relkind = 'S' OR f.adnum = a.attnum OR coalesce(c.relname, g.tgname) ~ '^[!~]?{name}_') IS NOT TRUE
+        WHERE (c.relkind = 'S' OR f.adnum = a.attnum OR k.contype = 'n'
+                OR coalesce(c.relname, g.tgname) ~ '^[!~]?{name}_') IS NOT TRUE
             AND NOT EXISTS (SELECT FROM {schema}.twin w JOIN {schema}.member o USING (member)
                 WHERE to_regclass(o.name) = coalesce(i.indrelid, k.conrelid)
                     AND w.old_name = quote_ident(coalesce(c.relname, k.conname))))sql";
@@ -117,6 +119,20 @@ constexpr std::string_view move_identity_sql =
     ALTER TABLE {0} ALTER {1} DROP IDENTITY;
     ALTER TABLE {0} ALTER {2} ADD GENERATED {3};
     PERFORM setval({4}, current_setting('tapline.rekey_last')::bigint);
+)sql";
+
+// $1 table, $2 old column, $3 new column. Returns the SQL that passes on the name of a NOT NULL
+// constraint. That SQL may also run on a server before 18, which has no such names.
+constexpr std::string_view not_null_name_sql = R"sql(
+WITH named AS (
+    SELECT a.attname, k.conname FROM pg_constraint k
+    JOIN pg_attribute a ON a.attrelid = k.conrelid AND a.attnum = k.conkey[1]
+    WHERE k.conrelid = $1::text::regclass AND k.contype = 'n')
+SELECT format('    IF EXISTS (SELECT FROM pg_constraint WHERE conrelid = %1$L::regclass AND conname = %2$L) THEN
+        ALTER TABLE %1$s RENAME CONSTRAINT %2$I TO %3$I;
+    END IF;
+', $1::text, n.conname, o.conname)
+FROM named o, named n WHERE o.attname = $2::text AND n.attname = $3::text
 )sql";
 
 std::string blockers_sql(const Conversion& conversion, const ContractTerms& terms) {
@@ -213,8 +229,11 @@ std::string replace_column(
     if (conversion.is_uuid()) {
         return sql + drop;
     }
-    return sql + move_default(member, pair, old) + drop +
+    sql += move_default(member, pair, old) + drop +
            alter(member, "RENAME " + pair.new_column + " TO " + pair.old_column);
+    const pg::Result rename =
+        session.query(not_null_name_sql, member.name, bare(pair.old_column), bare(pair.new_column));
+    return rename.rows() == 0 ? sql : sql + std::string(rename[0].text(0));
 }
 
 /// Programs recognise violations by the constraint's name.

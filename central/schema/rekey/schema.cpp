@@ -36,6 +36,8 @@ SELECT c.oid::regclass, CASE WHEN c.reltuples > 0 THEN c.reltuples::bigint ELSE 
         WHEN c.oid::regclass::text ~ '[[:cntrl:]]' THEN 'has a control character in its name' END,
     (SELECT quote_ident(a.attname) FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = i.indkey[0]
         WHERE i.indrelid = c.oid AND a.attnotnull AND i.indpred IS NULL
+            AND NOT EXISTS (SELECT FROM pg_constraint k
+                WHERE k.conrelid = c.oid AND k.contype = 'n' AND k.conkey[1] = a.attnum AND NOT k.convalidated)
             AND pg_index_column_has_property(i.indexrelid, 1, 'orderable')
         ORDER BY i.indisunique AND i.indnkeyatts = 1 DESC, i.indisprimary DESC, a.attnum LIMIT 1),
     EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgtype & 3 = 3),
@@ -58,7 +60,13 @@ SELECT a.attrelid::regclass, quote_ident(a.attname), format_type(a.atttypid, NUL
             WHEN a.attname ~ '[[:cntrl:]]' THEN 'has a control character in its name' END,
         (SELECT min(format('is in the UPDATE OF list of the trigger %I, which would miss writes to the new column; '
             'give the trigger a WHEN condition instead', tgname)) FROM pg_trigger WHERE tgrelid = a.attrelid AND a.attnum = ANY (tgattr)),
-        (SELECT min(CASE WHEN k.contype = 'f' AND NOT k.convalidated
+        (SELECT min(CASE WHEN to_jsonb(k) @> '{"conperiod": true}'
+                    THEN format('is in the temporal key %I, which can''t be converted', k.conname)
+                WHEN k.contype = 'f' AND to_jsonb(k) @> '{"conenforced": false}'
+                    THEN format('is in the foreign key %I, which has to be enforced first', k.conname)
+                WHEN k.contype = 'n' AND NOT k.convalidated
+                    THEN format('has the NOT NULL constraint %I, which has to be validated first', k.conname)
+                WHEN k.contype = 'f' AND NOT k.convalidated
                     THEN format('is in the foreign key %I, which has to be validated first', k.conname)
                 WHEN 'd' IN (k.confdeltype, k.confupdtype) THEN format('is in the foreign key %I, whose action SET DEFAULT isn''t supported', k.conname)
                 WHEN k.contype IN ('p', 'u') AND k.condeferrable THEN format('is in the deferrable key %I, which can''t be converted', k.conname)
@@ -112,8 +120,9 @@ FROM pg_trigger WHERE tgrelid = ANY ($1::regclass[]) AND NOT tgisinternal AND tg
 
 // PostgreSQL tests such a check on every row that an UPDATE writes, whichever column it sets.
 constexpr std::string_view unproven_checks_sql = R"sql(
-SELECT conrelid::regclass, quote_ident(conname) FROM pg_constraint
-WHERE conrelid = ANY ($1::regclass[]) AND contype = 'c' AND NOT convalidated ORDER BY conname
+SELECT conrelid::regclass, quote_ident(conname) FROM pg_constraint k
+WHERE conrelid = ANY ($1::regclass[]) AND contype IN ('c', 'n') AND NOT convalidated
+    AND NOT to_jsonb(k) @> '{"conenforced": false}' ORDER BY conname
 )sql";
 
 // Triggers that insert NEW.* or OLD.*, and functions that build the table's row from a list.
