@@ -36,13 +36,13 @@ WHERE NOT i.indisvalid AND n.nspname !~ '^pg_toast'
 )sql";
 constexpr std::string_view unproven_sql = R"sql(
 SELECT format('constraint %I of %s isn''t validated', conname, conrelid::regclass)
-FROM pg_constraint WHERE NOT convalidated AND conrelid <> 0
+FROM pg_constraint k WHERE NOT convalidated AND conrelid <> 0 AND NOT to_jsonb(k) @> '{"conenforced": false}'
 UNION ALL
 SELECT format('sequence %I.%I has used %s %%', schemaname, sequencename, last_value * 100 / max_value)
 FROM pg_sequences WHERE last_value > max_value / 5 * 4 AND NOT cycle
 )sql";
 // PostgreSQL sees to the others itself: a validated foreign key whose triggers are on has no
-// orphans.
+// orphans. A NOT ENFORCED key may have them, and a temporal key doesn't match its rows by equality.
 constexpr std::string_view doubtful_keys_sql = R"sql(
 SELECT format('SELECT count(*) FROM %s AS c WHERE %s AND NOT EXISTS (SELECT FROM %s AS p WHERE %s)',
     k.conrelid::regclass,
@@ -57,6 +57,7 @@ SELECT format('SELECT count(*) FROM %s AS c WHERE %s AND NOT EXISTS (SELECT FROM
 FROM pg_constraint k
 WHERE k.contype = 'f' AND k.conparentid = 0 AND (NOT k.convalidated OR EXISTS (
     SELECT FROM pg_trigger t WHERE t.tgconstraint = k.oid AND t.tgenabled = 'D'))
+    AND NOT to_jsonb(k) @> '{"conenforced": false}' AND NOT to_jsonb(k) @> '{"conperiod": true}'
 )sql";
 
 std::optional<double> number(std::string_view text) {
