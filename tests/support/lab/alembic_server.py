@@ -87,7 +87,8 @@ def run_request(client: socket.socket) -> int:
 
 
 def serve(listener: socket.socket) -> None:
-    for module in ("alembic.config", "sqlalchemy.dialects.postgresql", "psycopg2.extras"):
+    for module in ("alembic.config", "sqlalchemy.dialects.postgresql", "psycopg2.extras", "asyncpg", "flask_migrate",
+                   "flask_sqlalchemy", "pydantic", "sqlalchemy.ext.asyncio"):
         importlib.import_module(module)
     gc.freeze()  # or each fork's collector would copy every page
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
