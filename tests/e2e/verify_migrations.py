@@ -83,7 +83,8 @@ class VerifyMigrations(unittest.TestCase):
         self.assertEqual(self.verify("--from", "r009", "--json", expect=2)["error"]["kind"], "not_found")
 
     def test_a_snapshot_is_the_same_under_any_output_settings(self):
-        self.revision(1, r"""CREATE TABLE mugs (a timestamptz DEFAULT '2026-01-02 18:00+01', b date DEFAULT '2026-01-02',
+        self.revision(1, r"""CREATE TABLE mugs (
+            a timestamptz DEFAULT '2026-01-02 18:00+01', b date DEFAULT '2026-01-02',
             c interval DEFAULT '1 day 2 hours', d float8 DEFAULT '0.123456789012345', e bytea DEFAULT 'ab',
             f text DEFAULT E'a\\b', g serial PRIMARY KEY);""")
         self.central("snapshot")

@@ -53,7 +53,7 @@ void check_server(pg::Session& session, const pg::ConnectOptions& connect, Probl
         problems.push_back(
             {"server_too_old",
              fmt::format("this server is PostgreSQL {}", major),
-             "tapline needs PostgreSQL 15 to 17 (docs/install.md)"}
+             "tapline needs PostgreSQL 15 to 18 (docs/install.md)"}
         );
     }
     collect(problems, [major] { return pg::client_programs(major, true); });

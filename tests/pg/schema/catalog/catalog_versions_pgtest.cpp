@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <utility>
 
 #include <unistd.h>
 
@@ -105,7 +106,7 @@ TEST_CASE("Each feature of PostgreSQL 18 causes exactly one finding", "[versions
     const std::pair<const char*, const char*> cases[] = {
         {"ALTER TABLE t DROP twice, ADD twice int GENERATED ALWAYS AS (id * 2)",
          "table t column twice: virtual"},
-        {"ALTER TABLE t ALTER thrice SET EXPRESSION AS (id * 4)",
+        {"ALTER TABLE t DROP thrice, ADD thrice int GENERATED ALWAYS AS (id * 4)",
          "table t column thrice: generated"},
         {"ALTER TABLE t ALTER c SET NOT NULL", "table t column c: not null valid"},
         {"ALTER TABLE p VALIDATE CONSTRAINT p_b_not_null", "table p column b: not null valid"},
