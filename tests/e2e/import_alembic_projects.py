@@ -115,7 +115,10 @@ class ImportProjects(ImportCase):
     if not context.is_offline_mode():
         for row in op.get_bind().execute(sa.text("SELECT id FROM mugs WHERE id > 100")):
             op.execute(f"DELETE FROM mugs WHERE id = {row.id}")
-"""), step("0004", "0003", "    op.create_index('ix', 'mugs', ['slug'])", "    op.drop_index('misspelt')")])
+"""), step("0004", "0003", """
+    op.create_index("ix", "mugs", ["slug"])
+    op.execute("CREATE ROLE reader")  # runs three times on the import's one server
+""", "    op.drop_index('misspelt')")])
         result = self.run_import(code=1)
         self.assertEqual([(missing["id"], missing["recorded"]) for missing in result["missing"]],
                          [("0002", True), ("0003", True)])
