@@ -12,6 +12,7 @@
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/preflight/parity.hpp"
+#include "central/schema/revision/half_done.hpp"
 #include "central/schema/revision/known_heads.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -396,6 +397,11 @@ void refuse_unstamped(
     const Scope& scope, const revision::LineageSet& set, const revision::AppliedHeads& applied
 ) {
     if (!app_is_at_base(set, applied) || has_no_tables(scope)) {
+        return;
+    }
+    // An interrupted first revision has tables but no version yet.
+    pg::Session session(scope.connect);
+    if (!revision::HalfDoneLedger(session).all(revision::LineageName::app).empty()) {
         return;
     }
     Scope app = scope;
