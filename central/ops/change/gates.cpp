@@ -50,7 +50,8 @@ LEFT JOIN LATERAL (
     SELECT a.pid FROM pg_locks l JOIN pg_stat_activity a USING (pid)
     WHERE l.relation = c.oid AND l.granted AND a.datname = current_database()
         AND a.backend_type = 'autovacuum worker' AND a.query LIKE '%to prevent wraparound%' LIMIT 1) AS worker ON true
-WHERE CASE WHEN n.nspname = 'public' THEN root.relname ELSE n.nspname || '.' || root.relname END = ANY($1::text[])
+WHERE (n.nspname || '.' || root.relname = ANY($1::text[])
+    OR root.relname = ANY($1::text[]) AND (n.nspname = 'public' OR pg_table_is_visible(root.oid)))
     AND (worker.pid IS NOT NULL OR ages.most - ages.age < least(ages.most / 20, 1000000))
 ORDER BY 1
 )sql";

@@ -12,6 +12,7 @@
 #include "central/ops/change/cancel.hpp"
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/phase_watch.hpp"
+#include "central/ops/change/sql_notices.hpp"
 #include "central/ops/change/watch.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry.hpp"
@@ -233,7 +234,7 @@ class Migration final : private revision::Company {
         std::optional<Error> failure;
         bool good = false;
         try {
-            run_steps(others);
+            record_sql_notices(record_, run_, [&] { run_steps(others); });
             if (phases_) {
                 phases_->inspect_everything();
             }

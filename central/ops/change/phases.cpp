@@ -6,6 +6,7 @@
 
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/notice.hpp"
+#include "central/ops/change/sql_notices.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/rekey/files.hpp"
@@ -121,7 +122,12 @@ class PhaseRollback {
 
     void begin() const { record_.add(EventKind::recovering, rollback_); }
 
-    void go() const { downgrade_phases_to(context_, plan_, partly_ ? target_ : start_of(plan_)); }
+    void go() const {
+        ChangeContext recorded = context_;
+        record_sql_notices(record_, recorded.run, [&] {
+            downgrade_phases_to(recorded, plan_, partly_ ? target_ : start_of(plan_));
+        });
+    }
 
     /// The same, but a failure that changed nothing leaves the change in its earlier state.
     void run_or_record_refusal() const {

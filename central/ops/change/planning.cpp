@@ -8,6 +8,8 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
+#include "central/db/sql/parse_tree.hpp"
+#include "central/db/sql/text.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/long_steps.hpp"
@@ -247,8 +249,9 @@ SELECT DISTINCT format('%I.%I', n.nspname, c.relname), c.relkind = 'f'
 FROM pg_class root JOIN pg_namespace home ON home.oid = root.relnamespace
 CROSS JOIN LATERAL (SELECT root.oid AS relid UNION SELECT relid FROM pg_partition_tree(root.oid)) AS part
 JOIN pg_class c ON c.oid = part.relid AND c.relkind IN ('r', 'f') JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE root.relkind IN ('r', 'p', 'f') AND CASE WHEN strpos($1, '.') > 0 THEN home.nspname || '.' || root.relname = $1
-    ELSE home.nspname = 'public' AND root.relname = $1 END
+WHERE root.relkind IN ('r', 'p', 'f') AND CASE WHEN strpos($1, '.') > 0
+    THEN $1 IN (home.nspname || '.' || root.relname, format('%I.%I', home.nspname, root.relname))
+    ELSE (home.nspname = 'public' OR pg_table_is_visible(root.oid)) AND root.relname = $1 END
 )sql";
 
 /// A rehearsal has the same user mappings, and would write there as well.
@@ -268,11 +271,18 @@ void add_written_tables(
     const Json& statement,
     std::set<std::string>& tables
 ) {
+    std::vector<std::string> written;
+    if (const auto text = statement.at("text").get<std::string>();
+        sql::Tree::parse(sql::bind_keys(text)).problem()) {
+        written = tables_named_in(session, text);
+    }
     for (const Json& lock : statement.at("locks")) {
-        if (lock.at("lock") != "ROW EXCLUSIVE") {
-            continue;
+        if (lock.at("lock") == "ROW EXCLUSIVE") {
+            written.push_back(lock.at("table").get<std::string>());
         }
-        const pg::Result parts = session.query(and_parts_sql, lock.at("table").get<std::string>());
+    }
+    for (const std::string& table : written) {
+        const pg::Result parts = session.query(and_parts_sql, table);
         for (const pg::Row part : parts) {
             if (part.boolean(1)) {
                 refuse_foreign(step, part.text(0));

@@ -7,6 +7,7 @@
 #include "central/ingest/settle/quarantine.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/phases.hpp"
+#include "central/ops/change/sql_notices.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -49,10 +50,13 @@ Restored roll_back(
         Restored restored;
         Losses losses(change, record, request.lose);
         losses.resume_from(heads);
-        if (choice.way == RollbackMethod::downgrade && !change.planned().conversion.empty()) {
-            roll_back_conversion(context, change, request.lose);
-        } else if (choice.way == RollbackMethod::downgrade) {
-            roll_back_by_downgrade(context, request.hold, record, change, losses);
+        if (choice.way == RollbackMethod::downgrade) {
+            ChangeContext recorded = context;
+            record_sql_notices(record, recorded.run, [&] {
+                change.planned().conversion.empty()
+                    ? roll_back_by_downgrade(recorded, request.hold, record, change, losses)
+                    : roll_back_conversion(recorded, change, request.lose);
+            });
         } else {
             restored =
                 restore_in_place(context, {request.hold, request.charge_again}, record, losses);

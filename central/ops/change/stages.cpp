@@ -5,7 +5,9 @@
 
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/rehearse.hpp"
+#include "central/ops/change/sql_notices.hpp"
 #include "central/ops/plan/steps.hpp"
+#include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
@@ -56,9 +58,17 @@ Rehearsal rehearse_on_backup(
         backup::restore_into(store, manifest, work, context.restore_jobs, server.place.purpose);
     RehearsedCopy copy{plan, set, context.run, database->connect()};
     copy.run.connect = server.connect_as_operator(*database);
+    copy.maker.variables = copy.run.connect.variables;
+    {
+        pg::Session live(context.connect);
+        pg::Session restored(copy.maker);
+        pg::Transaction transaction(restored);
+        carry_settings_switch(live, restored);
+        transaction.commit();
+    }
     Rehearsal result;
     try {
-        result = rehearse(copy);
+        record_sql_notices(record, copy.run, [&] { result = rehearse(copy); });
     } catch (const Error& error) {
         if (error.kind() == ErrorKind::unreachable || error.code() == "stopped") {
             throw;

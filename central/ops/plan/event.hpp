@@ -46,7 +46,8 @@ enum class EventKind {
     recovered,
     abandoned,
     notice,
-    unknown,  ///< written by a newer release
+    sql_notices,  ///< what PostgreSQL reported while revisions ran
+    unknown,      ///< written by a newer release
 };
 
 [[nodiscard]] std::string to_string(EventKind kind);

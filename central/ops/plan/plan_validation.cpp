@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/settings.hpp"
+#include "central/db/sql/text.hpp"
 #include "central/schema/catalog/accepted.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/catalog/recognise.hpp"
@@ -119,6 +121,20 @@ std::string default_change_id(const Connect& connect, const std::string& directo
 
 bool has_table(pg::Session& session, const std::string& name) {
     return session.query("SELECT to_regclass($1) IS NOT NULL", name)[0].boolean(0);
+}
+
+std::vector<std::string> tables_named_in(pg::Session& session, const std::string& statement) {
+    constexpr std::string_view tables_sql = R"sql(
+SELECT c.relname, format('%I.%I', n.nspname, c.relname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p', 'f', 'v') AND n.nspname !~ '^(pg_|information_schema$|tapline$)'
+)sql";
+    std::vector<std::string> tables;
+    for (const pg::Row table : session.run(tables_sql)) {
+        if (sql::mentions(statement, {"", std::string(table.text(0))})) {
+            tables.emplace_back(table.text(1));
+        }
+    }
+    return tables;
 }
 
 bool has_holds(pg::Session& session) {
@@ -326,7 +342,9 @@ std::vector<std::string> smoke_failures(
     std::vector<std::string> lines;
     pg::Session session(connect);
     for (const std::string& statement : statements) {
-        pg::Transaction transaction(session, "SET TRANSACTION READ ONLY");
+        pg::Transaction transaction(
+            session, fmt::format("SET TRANSACTION READ ONLY; {}", pg::database_settings_sql)
+        );
         session.set_local_timeouts(std::chrono::seconds(5), longest);
         try {
             // One statement: several could end the transaction and go on outside it.

@@ -121,4 +121,9 @@ enum class Acceptance { written, planned };
     const std::vector<std::string>& statements, const pg::ConnectOptions& connect
 );
 
+/// For SQL that the parser can't read: the bar's tables and views whose names occur in it.
+[[nodiscard]] std::vector<std::string> tables_named_in(
+    pg::Session& session, const std::string& statement
+);
+
 }  // namespace tapline::change

@@ -5,7 +5,9 @@
 #include "central/db/access/grants.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/preflight/parity.hpp"
+#include "central/schema/revision/legacy_settings.hpp"
 #include "central/schema/revision/own_tables.hpp"
+#include "central/schema/revision/user_sql.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -66,28 +68,41 @@ DowngradeTrialResult try_downgrade(
     const revision::RunOptions& options,
     const std::function<void(const std::string& step)>& after
 ) {
-    std::vector<std::pair<std::string, revision::Section>> steps;
+    struct Downgrade {
+        std::string id;
+        revision::Section section;
+        revision::SqlSettings settings;
+    };
+
+    std::vector<Downgrade> steps;
     for_each_lineage_to_downgrade(
         plan,
         before,
         options,
         [&steps](revision::Runner& runner, const auto& set, const auto& target) {
             for (const auto& one : runner.preview(revision::Direction::downgrade, target).steps) {
-                const std::string& id = one.step.id;
-                steps.emplace_back(id, set[one.part].lineage.at(id).downgrade);
+                const revision::Revision& file = set[one.part].lineage.at(one.step.id);
+                const auto settings = revision::settings_of_step(
+                    runner.session(), set[one.part].name, file, revision::Direction::downgrade
+                );
+                steps.push_back({file.id, file.downgrade, settings});
             }
         }
     );
     if (steps.size() < 2) {
         return {steps.size(), false};
     }
-    for (const auto& [id, down] : steps) {
+    const std::string lock_timeout(session.run("SHOW lock_timeout")[0].text(0));
+    for (const auto& [id, down, settings] : steps) {
         if (!down.transaction || !down.batches.empty()) {
             return {steps.size(), false};
         }
+        session.run(revision::user_settings_sql(settings));
         for (const revision::Statement& statement : down.statements) {
             session.run(statement.text);
         }
+        session.reset_settings();
+        session.query("SELECT set_config('lock_timeout', $1, true)", lock_timeout);
         after(id);
     }
     return {steps.size(), true};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <iterator>
+#include <optional>
 #include <set>
 
 #include <fmt/format.h>
@@ -12,6 +13,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/ops/rollback/carry_settings.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -23,7 +25,7 @@ namespace {
 constexpr std::string_view columns_sql = R"sql(
 SELECT format('%I.%I', n.nspname, c.relname), quote_ident(a.attname)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated <> 'v'
 WHERE c.relkind = 'r' AND n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', 'tapline')
     AND c.relname <> 'alembic_version'
 ORDER BY 1, a.attnum
@@ -180,9 +182,14 @@ std::string sum_of(
     if (columns.empty()) {
         return std::string(no_rows);
     }
+    std::optional<pg::Savepoint> restores_settings;
+    if (session.in_transaction()) {
+        restores_settings.emplace(session);
+    }
     const pg::Result result = session.run(fmt::format(
-        "SELECT count(*), coalesce(sum(hashtextextended(ROW(t.{})::text, 0)), 0) FROM ONLY {} AS "
-        "t{}",
+        "{}; SELECT count(*), coalesce(sum(hashtextextended(ROW(t.{})::text, 0)), 0) FROM ONLY {} "
+        "AS t{}",
+        exact_text_sql,
         joined(columns, ", t."),
         table,
         where
@@ -450,6 +457,10 @@ std::set<std::string> own_settled_tables(pg::Session& session) {
         for (const bar::SqlStatement* section :
              {&rules.book, &rules.fill, &rules.charge, &rules.draw}) {
             writing.add(bar::analysis_of(*section));
+            if (bar::analysis_of(*section).may_write_anything) {
+                const auto named = tables_named_in(session, section->sql);
+                tables.insert(named.begin(), named.end());
+            }
         }
         // What a called function writes is written again too when a pour is sent again.
         writing.writes = sql::EffectResolver(session).resolve(writing).writes;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/ops/rollback/carry_settings.hpp"
 #include "common/error.hpp"
 #include "common/sha256.hpp"
 #include "common/strings.hpp"
@@ -46,6 +47,7 @@ FROM pg_attribute WHERE attrelid = to_regclass($1)
 LostRows listed_if_possible(pg::Session& session, const std::function<LostRows()>& list) {
     try {
         const pg::Savepoint only_read(session);
+        session.run(exact_text_sql);
         return list();
     } catch (const Error& error) {
         if (error.kind() != ErrorKind::pg && error.code() != "unlisted") {

@@ -11,6 +11,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/pg/row_copy.hpp"
+#include "central/db/pg/settings.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/carry.hpp"
 #include "central/ingest/hold/hold.hpp"
@@ -20,6 +21,7 @@
 #include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/carry_page.hpp"
 #include "central/ops/rollback/carry_rollouts.hpp"
+#include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/lost_decisions.hpp"
 #include "central/ops/rollback/swap.hpp"
 #include "common/error.hpp"
@@ -51,8 +53,9 @@ struct CopyAtWork {
           transaction(
               session,
               fmt::format(
-                  "{} SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL tapline.settling = 'on'",
-                  pg::without_time_outs
+                  "{} SET CONSTRAINTS ALL IMMEDIATE; SET LOCAL tapline.settling = 'on'; {}",
+                  pg::without_time_outs,
+                  exact_text_sql
               )
           ),
           triggers(pg::silence_triggers(session)) {}
@@ -168,7 +171,12 @@ class RestoreSequence {
 
     void carry(pg::Session& failed, pg::Session& copy) {
         refuse_archived_pours(failed, copy);
-        fleet::carry_fleet(failed, copy, carrier_->carry(failed, copy));
+        carry_settings_switch(failed, copy);
+        enter_conversion_zone(failed, copy);
+        const auto resending = carrier_->carry(failed, copy);
+        failed.run(pg::fixed_settings_sql);
+        copy.run(pg::fixed_settings_sql);
+        fleet::carry_fleet(failed, copy, resending);
         settle::expect_resends(failed, copy, options_.charge_again);
         carry_page(failed, copy);
         carry_rollouts(failed, copy);
@@ -179,8 +187,9 @@ class RestoreSequence {
         const pg::Transaction snapshot(
             failed,
             fmt::format(
-                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; {}",
-                pg::without_time_outs
+                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ ONLY; {} {}",
+                pg::without_time_outs,
+                exact_text_sql
             )
         );
         carry(failed, copy);
@@ -196,7 +205,9 @@ class RestoreSequence {
         const pg::Transaction writers_wait(
             failed,
             fmt::format(
-                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; {}", pg::without_time_outs
+                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; {} {}",
+                pg::without_time_outs,
+                exact_text_sql
             )
         );
         lock_writers_out(failed, tables);
