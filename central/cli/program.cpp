@@ -52,7 +52,7 @@ constexpr VerbGroup verb_groups[] = {
     {"Commands to connect an existing database",
      " setup recognise stamp accepted rules environment maintainers grants import-alembic "
      "export-alembic "
-     "ensure-version "},
+     "ensure-version sql-settings "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
     {"Commands to migrate and back up", " upgrade downgrade change rekey backup audit "},
@@ -159,6 +159,7 @@ int run_program(int argc, char** argv) {
     add_recognise_verb(app, context);
     add_accepted_verb(app, context);
     add_environment_verb(app, context);
+    add_sql_settings_commands(app, context);
     add_rules_commands(app, context);
     add_access_verbs(app, context);
     add_hold_verbs(app, context);

@@ -103,6 +103,7 @@ void add_reconcile_verb(Command& app, Context& context);
 void add_verify_verb(Command& app, Context& context);
 void add_lint_verb(Command& app, Context& context);
 void add_environment_verb(Command& app, Context& context);
+void add_sql_settings_commands(Command& app, Context& context);
 /// rules list, show, check, add, start.
 void add_rules_commands(Command& app, Context& context);
 /// maintainers, grants.

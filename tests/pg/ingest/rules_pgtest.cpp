@@ -308,6 +308,32 @@ TEST_CASE("an authorisation ends by itself on a tap whose journal has nothing le
     CHECK(left_after("11", 0) == 0);
 }
 
+TEST_CASE("Built-in rules read local times correctly under any zone and date style", "[settings]") {
+    RulesFixture f("0012");
+    // This style prints India's zone as IST, which PostgreSQL reads as Israel's.
+    pg::ConnectOptions connect{f.database.url()};
+    f.session.run(fmt::format(
+        "ALTER DATABASE {0} SET timezone = 'Asia/Kolkata'; ALTER DATABASE {0} SET datestyle = "
+        "'SQL, DMY';"
+        "SET timezone = 'Asia/Kolkata'; ALTER TABLE visits ALTER lock_set_at TYPE timestamp",
+        f.bar.text("SELECT quote_ident(current_database())")
+    ));
+    f.later.visit(1, 1, "8c5efc0c", an_hour_before);
+    f.add(1, "pour-1");
+    CHECK(f.settle_all().quarantined.empty());
+    pg::Session local(connect);
+    for (const auto& [minutes, left_open] : {std::pair{2, 3}, {11, 0}}) {
+        f.session.run("DELETE FROM pours WHERE sync_status = 'pending_sync'");
+        f.later.authorise(
+            1, 1, f.bar.text(fmt::format("SELECT now() - interval '{} minutes'", minutes))
+        );
+        f.session.run("UPDATE tapline.journal SET reported_at = now(), depth = 0");
+        settle::release_idle_taps(local, {});
+        CHECK(f.later.left_open() == left_open);
+    }
+    CHECK(local.run("SHOW timezone")[0].text(0) == "UTC");
+}
+
 TEST_CASE("the visit of the pour's time pays, also after it was closed and the card was given away"
 ) {
     for (const std::string revision : {"0002", "0004", "0016"}) {
