@@ -9,6 +9,7 @@
 
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/cli/support/settings_advice.hpp"
 #include "central/db/pg/private_server.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/autogenerate/repair.hpp"
@@ -55,7 +56,8 @@ void report_findings(
     Context& context,
     const std::vector<catalog::Finding>& findings,
     std::optional<std::size_t> accepted = std::nullopt,
-    bool only_tapline = false
+    bool only_tapline = false,
+    const std::string& settings_advice = {}
 ) {
     if (context.json) {
         nlohmann::ordered_json json{{"findings", catalog::findings_json(findings)}};
@@ -65,6 +67,9 @@ void report_findings(
         if (only_tapline) {
             json["compared"] = {"tapline"};
             json["not_compared"] = {"app"};
+        }
+        if (!settings_advice.empty()) {
+            json["sql_settings_advice"] = settings_advice;
         }
         std::cout << json_text(json) << '\n';
     } else {
@@ -161,7 +166,10 @@ void tell_about_owners(
 }
 
 void run_check(Context& context, const CatalogOptions& options) {
-    const auto result = migration::check_drift(options.files.scope(context), options.sql);
+    const migration::Scope scope = options.files.scope(context);
+    const auto result = migration::check_drift(scope, options.sql);
+    pg::Session session(scope.connect);
+    const std::string advice = sql_settings_advice(session);
     const std::vector<catalog::Finding>& findings = result.findings;
     if (options.sql) {
         print(
@@ -170,13 +178,16 @@ void run_check(Context& context, const CatalogOptions& options) {
             draft::script_of(result.repairs)
         );
     } else {
-        report_findings(context, findings, result.accepted, result.only_tapline);
+        report_findings(context, findings, result.accepted, result.only_tapline, advice);
     }
     context.exit_code =
         std::ranges::all_of(findings, catalog::is_comment_only) ? 0 : negative_finding;
     tell_about_comments(findings);
     tell_about_tables(findings);
     tell_about_owners(findings, result.owners);
+    if (!advice.empty()) {
+        std::cerr << "note: " << advice << '\n';
+    }
     if (result.accepted > 0) {
         std::cerr << fmt::format(
             "{} ignored; `tapline-central accepted` lists them\n",
