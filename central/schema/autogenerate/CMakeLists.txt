@@ -1,5 +1,9 @@
 tapline_library(tapline_draft SMALL
-    SOURCES added.cpp changed.cpp comment.cpp draft.cpp grants.cpp name.cpp options.cpp order.cpp pages.cpp parts.cpp
-        positions.cpp repair.cpp relations.cpp removed.cpp renames.cpp routines.cpp finish.cpp tables.cpp types.cpp views.cpp
-        autogenerate.cpp
+    SOURCES
+        autogenerate.cpp changes.cpp comment.cpp contents.cpp dependencies.cpp files.cpp graph.cpp links.cpp
+        mentions.cpp order.cpp plan.cpp proof.cpp proposals.cpp renames.cpp repair.cpp schema.cpp stages.cpp trial.cpp
+        wanted.cpp
+        ddl_columns.cpp ddl_conversions.cpp ddl_database.cpp ddl_diff.cpp ddl_indexes.cpp ddl_privileges.cpp
+        ddl_routines.cpp ddl_sequences.cpp ddl_storage.cpp ddl_tables.cpp ddl_triggers.cpp ddl_types.cpp ddl_views.cpp
+        ddl_expressions.cpp name.cpp object_sql.cpp options.cpp
     LINK tapline_catalog tapline_lint)

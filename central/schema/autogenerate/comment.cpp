@@ -52,9 +52,8 @@ std::string commented(const std::string& sql) {
     return text;
 }
 
-std::string proposal(const Item& item) {
-    return wrapped(plain(fmt::format("DECIDE: {}: {}", item.object, item.decide))) +
-           commented(item.up);
+std::string proposal(const std::string& object, const std::string& decide, const std::string& sql) {
+    return wrapped(plain(fmt::format("DECIDE: {}: {}", object, decide))) + commented(sql);
 }
 
 }  // namespace tapline::draft

@@ -3,8 +3,6 @@
 
 #include <string>
 
-#include "central/schema/autogenerate/draft.hpp"
-
 namespace tapline::draft {
 
 /// One line, and no directive whatever the object is called.
@@ -14,6 +12,8 @@ namespace tapline::draft {
 /// Each line behind `-- | `.
 [[nodiscard]] std::string commented(const std::string& sql);
 /// `-- DECIDE: …` and the SQL behind `-- | `.
-[[nodiscard]] std::string proposal(const Item& item);
+[[nodiscard]] std::string proposal(
+    const std::string& object, const std::string& decide, const std::string& sql
+);
 
 }  // namespace tapline::draft

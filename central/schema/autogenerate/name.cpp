@@ -50,6 +50,22 @@ constexpr std::array<std::string_view, 29> kinds{
 constexpr std::array<std::string_view, 6> without_schema{
     "extension", "schema", "publication", "event trigger", "server", "foreign-data wrapper"};
 
+/// Our parser accepts these as names, as PostgreSQL 15 does, but later servers may not.
+constexpr std::array<std::string_view, 13> newer_keywords{
+    "json",
+    "json_array",
+    "json_arrayagg",
+    "json_exists",
+    "json_object",
+    "json_objectagg",
+    "json_query",
+    "json_scalar",
+    "json_serialize",
+    "json_table",
+    "json_value",
+    "merge_action",
+    "system_user"};
+
 void take_qualified(std::string_view& text, Word& word) {
     word.schema = "public";
     word.name = catalog::take_identifier(text);
@@ -61,6 +77,9 @@ void take_qualified(std::string_view& text, Word& word) {
 
 /// Unreserved key words are names everywhere; the grammar itself says which these are.
 bool is_free_word(const std::string& word) {
+    if (has_item(newer_keywords, word)) {
+        return false;
+    }
     thread_local std::unordered_map<std::string, bool> known;  // schemas repeat their names a lot
     const auto found = known.find(word);
     if (found != known.end()) {

@@ -1,6 +1,5 @@
 #include "central/schema/autogenerate/options.hpp"
 
-#include "central/schema/autogenerate/name.hpp"
 #include "common/revision/tokens.hpp"
 #include "common/strings.hpp"
 
@@ -47,8 +46,10 @@ std::vector<std::string> split_list(std::string_view text) {
             quote = c == quote ? '\0' : quote;
         } else if (c == '\'' || c == '"') {
             quote = c;
-        } else if (c == '(' || c == ')') {
-            depth += c == '(' ? 1 : -1;
+        } else if (c == '(' || c == '[') {
+            ++depth;
+        } else if (c == ')' || c == ']') {
+            --depth;
         } else if (c == ',' && depth == 0) {
             parts.emplace_back(trimmed(part, " "));
             part.clear();
@@ -60,18 +61,6 @@ std::vector<std::string> split_list(std::string_view text) {
         parts.emplace_back(trimmed(part, " "));
     }
     return parts;
-}
-
-std::string storage_options(std::string_view options, std::string_view prefix) {
-    std::vector<std::string> parts;
-    for (const std::string& each : split_list(options)) {
-        const std::size_t equals = each.find('=');
-        parts.push_back(std::string(prefix) + each.substr(0, equals));
-        if (equals != std::string::npos) {
-            parts.back() += " = " + literal(each.substr(equals + 1));
-        }
-    }
-    return joined(parts);
 }
 
 bool read_key(std::string_view definition, KeyText& key) {

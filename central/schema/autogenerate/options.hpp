@@ -10,9 +10,6 @@ namespace tapline::draft {
 /// At commas outside quotes and brackets, trimmed.
 [[nodiscard]] std::vector<std::string> split_list(std::string_view text);
 
-/// "fillfactor=70, x=y" -> "fillfactor='70', x='y'"; prefix goes before each name.
-[[nodiscard]] std::string storage_options(std::string_view options, std::string_view prefix = "");
-
 /// The parts of a printed PRIMARY KEY or UNIQUE constraint.
 struct KeyText {
     bool primary = false;

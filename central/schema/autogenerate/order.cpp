@@ -1,177 +1,227 @@
-// What comes first: what is mentioned before what mentions it.
+#include "central/schema/autogenerate/order.hpp"
+
 #include <algorithm>
-#include <numeric>
 #include <tuple>
 
-#include <fmt/format.h>
-
-#include "central/schema/autogenerate/draft.hpp"
-#include "central/schema/catalog/names.hpp"
-#include "common/strings.hpp"
+#include "central/schema/autogenerate/name.hpp"
 
 namespace tapline::draft {
 
 namespace {
 
-using Name = std::pair<std::string, std::string>;
+/// Whether the node is a relation or needs one, directly or not.
+bool reaches_relation(const Graph& graph, const Node& node, Nodes& seen) {
+    if (node.kind == Kind::table || node.kind == Kind::view) {
+        return true;
+    }
+    return seen.insert(node).second &&
+           std::ranges::any_of(graph.at(node).needs, [&](const Node& needed) {
+               return reaches_relation(graph, needed, seen);
+           });
+}
 
-/// Names in a text of SQL, also inside its strings: '…'::regclass mentions a sequence.
-struct Mentions {
-    std::set<Name> qualified;
-    std::set<std::string> words;
+/// Finds the node whose SQL also drops, or also creates, a given node.
+class Grouping {
+  public:
+    Grouping(const Changes& changes, bool drops)
+        : changes_(changes),
+          drops_(drops),
+          schema_(drops ? changes.from : changes.to),
+          graph_(drops ? changes.old_graph : changes.new_graph),
+          nodes_(drops ? changes.dropped : changes.created) {}
+
+    [[nodiscard]] Node leader_of(const Node& node) const {
+        const std::optional<Node>& container = graph_.at(node).container;
+        if (container && nodes_.contains(*container) && joins_container(node)) {
+            return leader_of(*container);
+        }
+        const catalog::Object& object = schema_.at(node.object);
+        const Node parent{node.kind, object.follows};
+        const bool recurses = !node.is_link() && (drops_ || node.kind != Kind::index);
+        const bool parent_changes =
+            nodes_.contains(parent) || (drops_ && changes_.parked.contains(parent));
+        const bool is_local = drops_ && nodes_.contains(node) &&
+                              schema_.value(node.object, "inheritance") == "merged";
+        return recurses && parent_changes && !is_local && changes_.stays_linked(object.of)
+                   ? leader_of(parent)
+                   : node;
+    }
+
+  private:
+    /// A part that leads to a relation through another object could close a cycle.
+    [[nodiscard]] bool is_self_contained(const Node& node) const {
+        const std::string& table = schema_.at(node.object).of;
+        Nodes seen;
+        return std::ranges::none_of(graph_.at(node).needs, [&](const Node& needed) {
+            return needed.object != table && schema_.at(needed.object).of != table &&
+                   reaches_relation(graph_, needed, seen);
+        });
+    }
+
+    [[nodiscard]] bool fits_create_table(const Node& node) const {
+        const catalog::Object& object = schema_.at(node.object);
+        if (!object.follows.empty() && !schema_.value(object.of, "inherits").empty()) {
+            return true;
+        }
+        return read_word(node.object).part_kind == "constraint" &&
+               object.attributes.size() == 1 + object.attributes.count("comment") &&
+               !schema_.value(node.object, "definition").ends_with(" NOT VALID") &&
+               (node.kind == Kind::check || !schema_.is_partitioned(object.of)) &&
+               is_self_contained(node);
+    }
+
+    [[nodiscard]] bool joins_container(const Node& node) const {
+        const std::string& name = node.object;
+        if (node.kind == Kind::column || node.kind == Kind::identity) {
+            return true;
+        }
+        if (node.kind == Kind::foreign_key || node.kind == Kind::sequence_link ||
+            node.kind == Kind::index_link) {
+            return false;
+        }
+        if (node.kind == Kind::table_link) {
+            return !schema_.value(name, "inherits").empty() ||
+                   (drops_ && nodes_.contains({Kind::table, schema_.parents_of(name).at(0)}));
+        }
+        if (drops_) {
+            return node.kind == Kind::replica_link || is_self_contained(node);
+        }
+        if (node.kind == Kind::default_link) {
+            // In an existing table, the default fills the rows.
+            return !nodes_.contains({Kind::table, schema_.at(name).of}) ||
+                   (schema_.value(name, "inheritance") != "inherited" && is_self_contained(node));
+        }
+        return (node.kind == Kind::check || node.kind == Kind::index) && fits_create_table(node);
+    }
+
+    const Changes& changes_;
+    bool drops_;
+    const Schema& schema_;
+    const Graph& graph_;
+    const Nodes& nodes_;
 };
 
-bool is_word(char c) noexcept {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' ||
-           c == '$' || static_cast<unsigned char>(c) >= 0x80;
-}
-
-/// Removes the identifier at the front of the text; returns "" if there is none.
-std::string take_word(std::string_view& text) {
-    if (text.starts_with('"')) {
-        return catalog::take_identifier(text);
-    }
-    std::string word(text.begin(), std::ranges::find_if_not(text, is_word));
-    text.remove_prefix(word.size());
-    return word;
-}
-
-Mentions mentions_in(std::string_view text) {
-    Mentions mentions;
-    std::string before;
-    while (!text.empty()) {
-        std::string word = take_word(text);
-        if (word.empty()) {
-            before.clear();
-            text.remove_prefix(text.empty() ? 0 : 1);
-            continue;
-        }
-        if (!before.empty()) {
-            mentions.qualified.emplace(before, word);
-        }
-        mentions.words.insert(word);
-        before = take_prefix(text, ".") ? std::move(word) : std::string();
-    }
-    return mentions;
-}
-
-/// Of each item, the indices of those that it needs.
-using Needs = std::vector<std::set<std::size_t>>;
-
-Needs find_needs(const std::vector<Item>& items) {
-    Needs needs(items.size());
-    std::map<Name, std::vector<std::size_t>> makers;
-    std::map<Name, std::vector<std::size_t>> columns;
-    for (std::size_t i = 0; i < items.size(); ++i) {
-        for (const Name& name : items[i].provides) {
-            makers[name].push_back(i);
-        }
-        if (!items[i].column.empty()) {
-            columns[items[i].table].push_back(i);
-        }
-    }
-    for (std::size_t i = 0; i < items.size(); ++i) {
-        const Mentions mentions = mentions_in(items[i].up);
-        for (const Name& name : mentions.qualified) {
-            for (const std::size_t maker : makers[name]) {
-                needs[i].insert(maker);
+class TaskSorter {
+  public:
+    explicit TaskSorter(const Changes& changes) : changes_(changes) {
+        const Grouping drops(changes, true);
+        for (const Nodes* nodes : {&changes.dropped, &changes.parked}) {
+            for (const Node& node : *nodes) {
+                drops_[node] = add(Action::drop, drops.leader_of(node), node);
             }
-            for (const std::size_t maker : columns[name]) {
-                if (mentions.words.contains(items[maker].column)) {
-                    needs[i].insert(maker);
+        }
+        const Grouping creations(changes, false);
+        for (const Node& node : changes.created) {
+            builds_[node] = add(Action::create, creations.leader_of(node), node);
+        }
+        for (const auto& [node, sql] : changes.altered) {
+            builds_[node] = add(Action::alter, node, node);
+        }
+    }
+
+    std::vector<Task> sorted() {
+        add_edges();
+        std::set<Priority> ready;
+        for (const auto& [priority, entry] : entries_) {
+            if (entry.unfinished == 0) {
+                ready.insert(priority);
+            }
+        }
+        std::vector<Task> tasks;
+        while (!entries_.empty()) {
+            const auto next = ready.empty() ? entries_.begin() : entries_.find(*ready.begin());
+            ready.erase(next->first);
+            for (const Priority& successor : next->second.successors) {
+                const auto found = entries_.find(successor);
+                if (found != entries_.end() && --found->second.unfinished == 0) {
+                    ready.insert(successor);
+                }
+            }
+            tasks.push_back(std::move(next->second.task));
+            entries_.erase(next);
+        }
+        return tasks;
+    }
+
+  private:
+    /// The rank of the action and kind, the container, the column's position, and the object.
+    using Priority = std::tuple<int, std::string, int, std::string>;
+    using TaskOfNode = std::map<Node, Priority>;
+
+    struct Entry {
+        Task task;
+        std::set<Priority> successors;
+        int unfinished = 0;
+    };
+
+    Priority add(Action action, const Node& leader, const Node& member) {
+        const Schema& schema = action == Action::drop ? changes_.from : changes_.to;
+        const int rank = static_cast<int>(leader.kind) + 1;
+        Priority priority{
+            action == Action::drop ? -rank : rank,
+            schema.at(leader.object).of,
+            schema.position_of(leader.object),
+            leader.object};
+        Task& task = entries_[priority].task;
+        task.action = action;
+        task.node = leader;
+        task.members.insert(member);
+        return priority;
+    }
+
+    void order(
+        const TaskOfNode& earlier, const Node& first, const TaskOfNode& later, const Node& second
+    ) {
+        const auto from = earlier.find(first);
+        const auto to = later.find(second);
+        if (from == earlier.end() || to == later.end() || from->second == to->second) {
+            return;
+        }
+        Entry& entry = entries_.at(from->second);
+        if (entry.successors.insert(to->second).second) {
+            ++entries_.at(to->second).unfinished;
+            entries_.at(to->second).task.waits_for.insert(entry.task.node.object);
+        }
+    }
+
+    void add_edges() {
+        std::map<std::string, Nodes> freed_names;
+        for (const auto& [node, priority] : drops_) {
+            freed_names[claimed_name(node)].insert(node);
+            for (const Node& dependent : changes_.old_graph.at(node).dependents) {
+                if (dependent.kind != Kind::index_link) {
+                    order(drops_.contains(dependent) ? drops_ : builds_, dependent, drops_, node);
+                }
+            }
+            for (const Node& needed : changes_.old_graph.at(node).needs) {
+                if (needed.kind == Kind::column) {
+                    order(drops_, node, builds_, needed);
                 }
             }
         }
-        needs[i].erase(i);
-    }
-    return needs;
-}
-
-/// A proposal runs nothing, so what stands on it can't be written out either.
-void propose_dependents(std::vector<Item>& items, const Needs& needs) {
-    for (bool again = true; again;) {
-        again = false;
-        for (std::size_t i = 0; i < items.size(); ++i) {
-            for (const std::size_t maker : needs[i]) {
-                // Only what makes something holds others up: a proposed comment doesn't.
-                const bool makes = !items[maker].provides.empty() || !items[maker].column.empty();
-                if (!items[i].proposed() && items[maker].proposed() && makes) {
-                    items[i].decide = fmt::format(
-                        "it depends on {}: decide about that object first", items[maker].object
-                    );
-                    again = true;
+        for (const auto& [node, priority] : builds_) {
+            const Vertex& vertex = changes_.new_graph.at(node);
+            for (const Nodes* nodes : {&vertex.needs, &vertex.prerequisites}) {
+                for (const Node& needed : *nodes) {
+                    order(builds_, needed, builds_, node);
                 }
             }
-        }
-    }
-}
-
-/// Steps of one object that span files: without the first, the later ones can't run.
-void propose_later_steps(std::vector<Item>& items) {
-    for (const Item& first : std::vector<Item>(items)) {
-        if (!first.proposed() || first.up.empty() || first.rank == Rank::proposal) {
-            continue;
-        }
-        for (Item& item : items) {
-            if (item.object == first.object && !item.proposed()) {
-                item.decide =
-                    "this step belongs to another proposal for the same object: decide that "
-                    "proposal first";
+            for (const Node& previous : freed_names[claimed_name(node)]) {
+                order(drops_, previous, builds_, node);
             }
         }
     }
-}
+
+    const Changes& changes_;
+    std::map<Priority, Entry> entries_;
+    TaskOfNode drops_;
+    TaskOfNode builds_;
+};
 
 }  // namespace
 
-void put_in_order(std::vector<Item>& items) {
-    const Needs needs = find_needs(items);
-    const auto proposals = [&items] { return std::ranges::count_if(items, &Item::proposed); };
-    for (auto before = proposals() - 1; before != proposals();) {
-        before = proposals();
-        propose_later_steps(items);
-        propose_dependents(items, needs);
-    }
-    std::vector<std::size_t> left(items.size());
-    std::iota(left.begin(), left.end(), std::size_t{0});
-    std::stable_sort(left.begin(), left.end(), [&](std::size_t a, std::size_t b) {
-        const auto key = [](const Item& item) {
-            return std::tie(item.stage, item.rank, item.table, item.position, item.object);
-        };
-        return key(items[a]) < key(items[b]);
-    });
-    std::vector<std::size_t> order;
-    std::set<std::size_t> done;
-    while (!left.empty()) {
-        auto next = std::find_if(left.begin(), left.end(), [&](std::size_t each) {
-            const std::set<std::size_t>& wanted = needs[each];
-            return std::all_of(wanted.begin(), wanted.end(), [&](std::size_t maker) {
-                return done.contains(maker) || items[maker].stage > items[each].stage;
-            });
-        });
-        // A circle, which only names in strings can make: the first by rank goes first.
-        next = next == left.end() ? left.begin() : next;
-        order.push_back(*next);
-        done.insert(*next);
-        left.erase(next);
-    }
-    std::vector<Item> sorted;
-    for (const std::size_t each : order) {
-        sorted.push_back(items[each]);
-        Item& item = sorted.back();
-        // Goes with its container, unless something that it needs has to go before that.
-        bool waits = false;
-        for (const std::size_t maker : needs[each]) {
-            const auto at = [&](const std::string& object) {
-                return std::ranges::find(sorted, object, &Item::object);
-            };
-            waits = waits || at(items[maker].object) > at(item.container);
-        }
-        if (!item.container.empty() && !waits && !item.proposed()) {
-            item.down.clear();
-        }
-    }
-    items = std::move(sorted);
+std::vector<Task> ordered_tasks(const Changes& changes) {
+    return TaskSorter(changes).sorted();
 }
 
 }  // namespace tapline::draft

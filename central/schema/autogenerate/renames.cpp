@@ -1,141 +1,206 @@
-// Something gone and something new of the same shape: perhaps one thing with another name.
+#include "central/schema/autogenerate/renames.hpp"
+
 #include <algorithm>
 
 #include <fmt/format.h>
 
-#include "central/schema/autogenerate/builder.hpp"
+#include "central/schema/autogenerate/name.hpp"
 #include "central/schema/autogenerate/options.hpp"
+#include "central/schema/catalog/names.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::draft {
 
 namespace {
 
-using catalog::Change;
-using catalog::Finding;
-using catalog::Objects;
-
-/// Column by column, what a table is made of.
-catalog::Attributes shape_of_table(const Objects& objects, const std::string& table) {
-    catalog::Attributes shape;
-    for (const auto& [key, object] : objects) {
-        if (object.of == table && read_word(key).part_kind == "column") {
-            shape[read_word(key).part] = value_of(object.attributes, "type");
-        }
-    }
-    return shape;
+bool is_movable(const Schema& schema, const Node& node) {
+    return schema.at(node.object).of.empty() &&
+           (node.kind == Kind::table || node.kind == Kind::sequence || node.kind == Kind::type);
 }
 
-/// What must be equal for two objects to be one; empty: this kind isn't looked at.
-std::string shape(const Objects& objects, const std::string& object) {
-    const Word word = read_word(object);
-    const catalog::Object& it = objects.at(object);
-    std::string text;
-    catalog::Attributes attributes;
-    if (word.kind == "table" && word.part_kind.empty()) {
-        attributes = shape_of_table(objects, object);
-        text = "table in " + word.schema;
-        if (attributes.empty()) {
-            return {};
-        }
-    } else if (word.part_kind == "column") {
-        text = "column of " + it.of;
-        attributes["type"] = value_of(it.attributes, "type");
-        attributes["generated"] = value_of(it.attributes, "generated");
-        attributes["identity"] = value_of(it.attributes, "identity");
-    } else if (word.part_kind == "constraint") {
-        text = "constraint of " + it.of;
-        attributes["definition"] = value_of(it.attributes, "definition");
-    } else if (word.kind == "index") {
-        text = "index of " + it.of;
-        const std::string definition = value_of(it.attributes, "definition");
-        const std::size_t table = find_keyword(definition, "ON");
-        if (table == std::string::npos) {
-            return {};
-        }
-        // The index's name stands between these two keywords.
-        attributes["definition"] =
-            definition.substr(0, find_keyword(definition, "INDEX")) + definition.substr(table);
-    } else {
+/// What must be equal for a move to another schema, or "" if the object isn't a candidate.
+std::string move_shape(const Schema& schema, const Node& node) {
+    const Word word = read_word(node.object);
+    return is_movable(schema, node) ? word.kind + " " + word.name : "";
+}
+
+/// What must be equal for a rename, or "" if the object isn't a candidate.
+std::string rename_shape(const Schema& schema, const Node& node) {
+    const Word word = read_word(node.object);
+    const catalog::Object& object = schema.at(node.object);
+    if (!object.follows.empty() && node.kind != Kind::index) {
         return {};
     }
-    for (const auto& [name, value] : attributes) {
-        text += fmt::format("\n{}: {}", name, value);
+    ObjectNames shape;
+    const std::string definition = schema.value(node.object, "definition");
+    if (node.kind == Kind::table) {
+        for (const std::string& column : schema.columns_of(node.object)) {
+            shape.insert(read_word(column).part + " " + schema.value(column, "type"));
+        }
+    } else if (word.kind == "index") {
+        // The index's name stands between these two keywords.
+        const std::size_t table = std::min(find_keyword(definition, "ON"), definition.size());
+        shape.insert(
+            definition.substr(0, find_keyword(definition, "INDEX")) + definition.substr(table)
+        );
+    } else if (word.part_kind == "constraint") {
+        shape.insert(definition);
+    } else if (word.kind == "sequence") {
+        shape.insert(schema.value(node.object, "increment"));
+    } else if (node.kind == Kind::column) {
+        shape.insert(schema.value(node.object, "type"));
+    } else if (object.attributes.contains("values")) {
+        shape.insert(object.attributes.at("values"));
     }
-    return text;
+    if (shape.empty()) {
+        return {};
+    }
+    for (const char* attribute : {"generated", "identity", "partition key", "partition bound"}) {
+        shape.insert(schema.value(node.object, attribute));
+    }
+    return joined({word.kind, word.schema, object.of, joined(shape, "\n")}, "\n");
 }
 
 std::string rename_sql(const Word& old, const Word& fresh) {
-    if (old.part_kind.empty()) {
+    const std::string alter = fmt::format("ALTER {} {}", upper_case(old.kind), old.sql());
+    if (!old.part_kind.empty()) {
         return fmt::format(
-            "ALTER {} {} RENAME TO {};",
-            old.kind == "index" ? "INDEX" : "TABLE",
-            old.sql(),
-            identifier(fresh.name)
+            "{} RENAME {} {} TO {};",
+            alter,
+            upper_case(old.part_kind),
+            identifier(old.part),
+            identifier(fresh.part)
         );
     }
-    return fmt::format(
-        "ALTER TABLE {} RENAME {} {} TO {};",
-        old.sql(),
-        old.part_kind == "column" ? "COLUMN" : "CONSTRAINT",
-        identifier(old.part),
-        identifier(fresh.part)
-    );
+    return old.schema == fresh.schema
+               ? fmt::format("{} RENAME TO {};", alter, identifier(fresh.name))
+               : fmt::format("{} SET SCHEMA {};", alter, identifier(fresh.schema));
+}
+
+class RenameFinder {
+  public:
+    RenameFinder(const Schema& from, const Schema& to) : from_(from), to_(to) {}
+
+    std::vector<Rename> run() {
+        pair_by(move_shape);
+        pair_by(rename_shape);
+        for (const auto& [name, object] : from_.objects) {
+            rename_labels(name);
+        }
+        return std::move(renames_);
+    }
+
+  private:
+    using Shape = std::string (*)(const Schema&, const Node&);
+    using Candidates = std::map<std::string, std::vector<std::string>>;
+
+    [[nodiscard]] Candidates only_in(const Schema& schema, const Schema& other, Shape shape) const {
+        Candidates candidates;
+        for (const auto& [name, object] : schema.objects) {
+            if (!other.has(name) && !paired_.contains(name)) {
+                candidates[shape(schema, node_of(schema, name))].push_back(name);
+            }
+        }
+        candidates.erase("");
+        for (auto& each : candidates) {
+            std::ranges::stable_sort(each.second, {}, [&](const std::string& name) {
+                return schema.position_of(name);
+            });
+        }
+        return candidates;
+    }
+
+    void pair_by(Shape shape) {
+        Candidates added = only_in(to_, from_, shape);
+        for (const auto& [key, removed] : only_in(from_, to_, shape)) {
+            for (std::size_t i = 0; i < std::min(removed.size(), added[key].size()); ++i) {
+                add(node_of(from_, removed[i]), added[key][i]);
+            }
+        }
+    }
+
+    void add(const Node& node, const std::string& target) {
+        const Word old = read_word(node.object);
+        const Word fresh = read_word(target);
+        const std::string schema = "schema " + catalog::quoted(fresh.schema);
+        if (to_.has(schema) && !from_.has(schema) && paired_.insert(schema).second) {
+            const std::string rest = fmt::format(" SCHEMA {};", identifier(fresh.schema));
+            renames_.push_back(
+                {{schema, Kind::schema, Action::create, "CREATE" + rest}, "DROP" + rest}
+            );
+        }
+        Step step{node.object, node.kind, Action::alter, rename_sql(old, fresh)};
+        step.renamed_to = target;
+        const std::string& container = from_.at(node.object).of;
+        step.uses = {container, from_.at(container).of};
+        if (node.kind == Kind::column || is_movable(from_, node)) {
+            step.decision = fmt::format(
+                "the wanted schema has {} instead: decide whether this is a rename, which keeps "
+                "the data but breaks clients that use the old name",
+                target
+            );
+        }
+        paired_.insert({node.object, target});
+        renames_.push_back({std::move(step), rename_sql(fresh, old)});
+    }
+
+    void rename_labels(const std::string& type) {
+        const std::vector<std::string> old = split_list(from_.value(type, "values"));
+        const std::vector<std::string> fresh = split_list(to_.value(type, "values"));
+        for (std::size_t i = 0; old.size() == fresh.size() && i < old.size(); ++i) {
+            if (has_item(fresh, old[i]) || has_item(old, fresh[i])) {
+                continue;
+            }
+            const auto sql = [&](const std::string& label, const std::string& new_label) {
+                return fmt::format(
+                    "ALTER TYPE {} RENAME VALUE {} TO {};", read_word(type).sql(), label, new_label
+                );
+            };
+            Step step{type, Kind::type, Action::alter, sql(old[i], fresh[i])};
+            step.renamed_to = type;
+            step.decision = fmt::format(
+                "{} has taken the place of {}: decide whether this is a rename, which changes "
+                "every row that has the value",
+                fresh[i],
+                old[i]
+            );
+            renames_.push_back({std::move(step), sql(fresh[i], old[i])});
+        }
+    }
+
+    const Schema& from_;
+    const Schema& to_;
+    ObjectNames paired_;
+    std::vector<Rename> renames_;
+};
+
+bool is_or_belongs_to(
+    const Schema& schema, const std::string& object, const std::string& container
+) {
+    return !object.empty() &&
+           (object == container || is_or_belongs_to(schema, schema.at(object).of, container));
 }
 
 }  // namespace
 
-std::set<std::string> Builder::renames(const std::vector<Finding>& findings) {
-    std::map<std::string, std::vector<std::string>> gone;
-    std::map<std::string, std::vector<std::string>> come;
-    for (const Finding& each : findings) {
-        const bool added = each.change == Change::added;
-        if (each.change != Change::changed) {
-            const std::string is =
-                shape(added ? sides.wanted.objects : sides.head.objects, each.object);
-            (added ? come : gone)[is].push_back(each.object);
-        }
-    }
-    std::set<std::string> told;
-    for (const auto& [is, old] : gone) {
-        const auto fresh = come.find(is);
-        if (is.empty() || fresh == come.end()) {
-            continue;
-        }
-        for (std::size_t i = 0; i < std::min(old.size(), fresh->second.size()); ++i) {
-            const std::string& to = fresh->second[i];
-            const Word from = read_word(old[i]);
-            const Word word = read_word(to);
-            const bool breaks = from.kind == "table";
-            Item& rename = propose(
-                old[i],
-                rename_sql(from, word),
-                rename_sql(word, from),
-                fmt::format(
-                    "the wanted schema has {} instead, with the same shape: decide whether this is "
-                    "a rename{}. If not, create the new object now, and drop the old one in a "
-                    "later revision with Phase: contract",
-                    to,
-                    breaks ? " (clients that use the old name fail from then on)" : ""
-                )
-            );
-            rename.renamed_to = to;
-            Item& other = propose(
-                to,
-                "",
-                "",
-                fmt::format("see {}, which may be the same object under another name", old[i])
-            );
-            if (word.part_kind.empty()) {
-                other.provides.insert({word.schema, word.name});
-            } else if (word.part_kind == "column") {
-                other.column = word.part;
-                other.table = {word.schema, word.name};
+std::vector<Rename> find_renames(const Schema& from, const Schema& to) {
+    return RenameFinder(from, to).run();
+}
+
+Renamed assume_renames(const Schema& from, const Schema& to) {
+    Renamed result{from, find_renames(from, to)};
+    for (const Rename& rename : result.renames) {
+        const Step& step = rename.step;
+        std::erase_if(result.schema.objects, [&](const auto& each) {
+            return is_or_belongs_to(from, each.first, step.object);
+        });
+        for (const auto& [name, object] : to.objects) {
+            if (name == step.object || is_or_belongs_to(to, name, step.renamed_to)) {
+                result.schema.objects[name] = object;
             }
-            told.insert(old[i]);
-            told.insert(to);
         }
     }
-    return told;
+    return result;
 }
 
 }  // namespace tapline::draft

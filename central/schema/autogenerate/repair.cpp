@@ -1,51 +1,124 @@
 #include "central/schema/autogenerate/repair.hpp"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "central/db/sql/parse_tree.hpp"
 #include "central/schema/autogenerate/comment.hpp"
+#include "central/schema/autogenerate/mentions.hpp"
+#include "central/schema/autogenerate/proposals.hpp"
 
 namespace tapline::draft {
+
+namespace {
+
+/// A finding also stands for the parts of its object, and for what inherits from it.
+bool is_reported(
+    const catalog::Objects& objects, const std::string& object, const ObjectNames& reported
+) {
+    const auto found = objects.find(object);
+    return found != objects.end() &&
+           (reported.contains(object) || is_reported(objects, found->second.of, reported) ||
+            is_reported(objects, found->second.follows, reported));
+}
+
+bool only_adds(const Step& step, Stage stage) {
+    if (step.action != Action::alter) {
+        return step.action == Action::create;
+    }
+    const sql::Tree tree = sql::Tree::parse(step.sql);
+    bool adds = !tree.problem();
+    for (const sql::Node statement : tree.statements()) {
+        adds = adds && (statement["is_grant"].flag() || !statement["comment"].text().empty());
+    }
+    return adds || stage != Stage::main;
+}
+
+std::string repair_decision(
+    const Step& step, Stage stage, const Schema& live, const Schema& wanted
+) {
+    if (!step.renamed_to.empty()) {
+        return fmt::format(
+            "the revisions have {} instead: decide whether this is a rename", step.renamed_to
+        );
+    }
+    const catalog::Attributes& attributes = wanted.at(step.object).attributes;
+    if (step.kind == Kind::column && step.action == Action::create &&
+        attributes.contains("not null") && !attributes.contains("default")) {
+        return "the column is NOT NULL: decide which value the existing rows get";
+    }
+    const bool replaces_default =
+        step.kind == Kind::default_link && !live.value(step.object, "default").empty();
+    if (only_adds(step, stage) && !replaces_default) {
+        return {};
+    }
+    return wanted.has(step.object)
+               ? "this changes the object: check that it suits all clients"
+               : "the revisions don't have it: check that nothing still uses it";
+}
+
+}  // namespace
 
 std::vector<Item> repair_items(
     const std::vector<catalog::Finding>& findings, catalog::Catalog expected, catalog::Catalog live
 ) {
-    Sides sides;
-    sides.head = std::move(live);
-    sides.wanted = std::move(expected);
-    drop_own_objects(sides.head.objects);
-    drop_own_objects(sides.wanted.objects);
-    std::set<std::string> about;
+    drop_own_objects(expected.objects);
+    drop_own_objects(live.objects);
+    ObjectNames reported;
     for (const catalog::Finding& finding : findings) {
-        about.insert(finding.object);
+        reported.insert(finding.object);
     }
-    const auto concerns = [&](const Item& item) {
-        if (about.contains(item.object)) {
-            return true;
+    // Accepted differences aren't among the findings, and stay as they are.
+    catalog::Catalog repaired = live;
+    std::erase_if(repaired.objects, [&](const auto& each) {
+        return is_reported(live.objects, each.first, reported);
+    });
+    for (const auto& [name, object] : expected.objects) {
+        if (is_reported(expected.objects, name, reported) ||
+            is_reported(live.objects, name, reported)) {
+            repaired.objects[name] = object;
         }
-        for (const auto* side : {&sides.wanted, &sides.head}) {
-            for (auto known = side->objects.find(item.object); known != side->objects.end();
-                 known = side->objects.find(known->second.of)) {
-                if (about.contains(known->second.of)) {
-                    return true;
-                }
+    }
+    const Schema from = with_estimated_dependencies(std::move(live));
+    const Schema to = with_estimated_dependencies(std::move(repaired));
+    Chain chain = plan_chain(from, assume_renames(from, to), to, {});
+    for (StagePlan& stage : chain) {
+        for (Step& step : stage.upgrade.steps) {
+            if (step.decision.empty()) {
+                step.decision = repair_decision(step, stage.stage, from, to);
             }
         }
-        return false;
-    };
-    std::vector<Item> items = draft(sides);
-    std::erase_if(items, [&](const Item& item) { return !concerns(item); });
+    }
+    const OpenSteps open(chain, false);
+    std::vector<Item> items;
+    for (const StagePlan& stage : chain) {
+        for (const Step& step : stage.upgrade.steps) {
+            items.push_back(
+                {step.object,
+                 step.sql,
+                 open.reason(step, revision::Direction::upgrade),
+                 step.renamed_to}
+            );
+            if (!step.renamed_to.empty() && step.renamed_to != step.object) {
+                items.push_back(
+                    {step.renamed_to,
+                     "",
+                     fmt::format(
+                         "see {}, which may be the same object under another name", step.object
+                     )}
+                );
+            }
+        }
+    }
     return items;
 }
 
 std::string script_of(const std::vector<Item>& items) {
     std::string sql;
     for (const Item& item : items) {
-        sql += item.proposed() ? proposal(item) : item.up;
-        if (!sql.empty() && sql.back() != '\n') {
-            sql += '\n';
-        }
+        sql += item.proposed() ? proposal(item.object, item.decide, item.up) : item.up + "\n";
     }
     return sql;
 }

@@ -1,0 +1,155 @@
+#include "central/schema/autogenerate/contents.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/object_sql.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::draft {
+
+namespace {
+
+/// The table and its partitions that cease to exist. Other partitions save their own rows.
+void add_row_sources(const Changes& changes, const Node& table, std::vector<std::string>& sources) {
+    sources.push_back(literal(read_word(table.object).sql()) + "::regclass");
+    for (const Node& link : changes.old_graph.at(table).dependents) {
+        if (link.kind == Kind::table_link && link.object != table.object &&
+            !changes.to.has(link.object)) {
+            add_row_sources(changes, {Kind::table, link.object}, sources);
+        }
+    }
+}
+
+/// Returns "" for a partitioned table whose partitions all remain.
+std::string saved_rows_source(const Changes& changes, const Node& table) {
+    const std::string name = read_word(table.object).sql();
+    if (!changes.from.is_partitioned(table.object)) {
+        return "ONLY " + name;
+    }
+    std::vector<std::string> sources;
+    add_row_sources(changes, table, sources);
+    return sources.size() == 1 ? ""
+                               : fmt::format("{} WHERE tableoid IN ({})", name, joined(sources));
+}
+
+/// Forced row security would hide rows from the owner.
+std::string force_sql(const Schema& schema, const std::string& table, const char* action) {
+    if (!schema.value(table, "row security").ends_with("forced")) {
+        return {};
+    }
+    return fmt::format("ALTER TABLE {} {} ROW LEVEL SECURITY;\n", read_word(table).sql(), action);
+}
+
+ContentsSql table_contents(const Changes& changes, const Node& table, const std::string& copy) {
+    std::vector<std::string> names;
+    std::vector<std::string> saved;
+    std::vector<std::string> restored;
+    for (const std::string& column : changes.to.columns_of(table.object)) {
+        if (!changes.from.has(column) || !changes.to.value(column, "generated").empty()) {
+            continue;
+        }
+        const std::string name = identifier(read_word(column).part);
+        const bool as_text = std::ranges::any_of(
+            changes.old_graph.at({Kind::column, column}).needs,
+            [&](const Node& needed) {
+                return needed != table && needed.kind != Kind::column &&
+                       changes.dropped.contains(needed);
+            }
+        );
+        const std::string type = as_text ? "text" : changes.from.value(column, "type");
+        names.push_back(name);
+        saved.push_back(as_text ? fmt::format("{0}::text COLLATE \"C\" AS {0}", name) : name);
+        restored.push_back(converted_value(changes.to, name, type, changes.to.value(column, "type"))
+        );
+    }
+    const std::string source = saved_rows_source(changes, table);
+    if (names.empty() || source.empty()) {
+        return {};
+    }
+    const std::string name = read_word(table.object).sql();
+    std::string root = table.object;
+    while (!changes.lasting_parent(root).empty()) {
+        root = changes.lasting_parent(root);
+    }
+    return {
+        fmt::format(
+            "LOCK TABLE {};\n{}CREATE TEMPORARY TABLE {} AS\nSELECT {} FROM {};",
+            name,
+            force_sql(changes.from, table.object, "NO FORCE"),
+            copy,
+            joined(saved),
+            source
+        ),
+        fmt::format(
+            "{0}INSERT INTO {1} ({2}) OVERRIDING SYSTEM VALUE\nSELECT {3} FROM {4};\n{5}DROP TABLE "
+            "{4};",
+            force_sql(changes.to, root, "NO FORCE"),
+            read_word(root).sql(),
+            joined(names),
+            joined(restored),
+            copy,
+            force_sql(changes.to, root, "FORCE")
+        )};
+}
+
+ContentsSql sequence_contents(
+    const Changes& changes, const Node& sequence, const std::string& copy
+) {
+    const Schema& to = changes.to;
+    const std::string& object = sequence.object;
+    const std::string name = read_word(object).sql();
+    const std::string& column = to.at(object).of;
+    if (changes.from.has(object)) {
+        // The ALTER changes nothing, but its lock stops nextval() until the transaction ends.
+        return {
+            fmt::format(
+                "ALTER SEQUENCE {0} INCREMENT BY {1};\nCREATE TEMPORARY TABLE {2} AS SELECT "
+                "last_value, is_called FROM {0};",
+                name,
+                changes.from.value(object, "increment"),
+                copy
+            ),
+            fmt::format(
+                "SELECT setval({0}, last_value, is_called) FROM {1}\nWHERE last_value BETWEEN {2} "
+                "AND {3} AND (is_called OR last_value <> {4});\nDROP TABLE {1};",
+                literal(name),
+                copy,
+                to.value(object, "minimum"),
+                to.value(object, "maximum"),
+                changes.from.value(object, "start")
+            )};
+    }
+    // A new sequence must not repeat the column's values. ADD GENERATED has its own setval.
+    if (!changes.from.has(column) ||
+        (sequence.kind == Kind::identity && !changes.created.contains({Kind::column, column}))) {
+        return {};
+    }
+    return {"", advance_sequence_sql(to, object)};
+}
+
+}  // namespace
+
+ContentsSql contents_sql(const Changes& changes, const Node& created, std::size_t number) {
+    const std::string copy = fmt::format("tapline_saved_{}", number);
+    if (created.kind == Kind::sequence || created.kind == Kind::identity) {
+        return sequence_contents(changes, created, copy);
+    }
+    if (created.kind == Kind::table && changes.dropped.contains(created) &&
+        read_word(created.object).kind == "table") {
+        return table_contents(changes, created, copy);
+    }
+    return {};
+}
+
+std::string park_sql(const Schema& schema, const std::string& column) {
+    const Word word = read_word(column);
+    const std::string alter =
+        fmt::format("ALTER TABLE {} ALTER COLUMN {} ", word.sql(), identifier(word.part));
+    return (schema.value(column, "generated").empty() ? "" : alter + "DROP EXPRESSION;\n") + alter +
+           "TYPE text;";
+}
+
+}  // namespace tapline::draft

@@ -1,0 +1,115 @@
+#include "central/schema/autogenerate/trial.hpp"
+
+#include <utility>
+
+#include "central/schema/autogenerate/dependencies.hpp"
+#include "central/schema/catalog/read.hpp"
+#include "common/error.hpp"
+
+namespace tapline::draft {
+
+Schema read_lineage_schema(
+    pg::Session& session,
+    revision::LineageName lineage,
+    const std::optional<catalog::Owners>& owners
+) {
+    Schema schema{std::move(catalog::split(catalog::read_catalog(session, owners)).of(lineage))};
+    drop_own_objects(schema.objects);
+    return schema;
+}
+
+Trial::Trial(
+    const revision::Destination& destination,
+    std::vector<std::string> parents,
+    pg::ConnectOptions server,
+    std::optional<catalog::Owners> owners
+)
+    : destination_(destination),
+      parents_(std::move(parents)),
+      server_(std::move(server)),
+      owners_(std::move(owners)),
+      set_(destination.dependencies) {
+    set_.push_back({destination.name, destination.lineage});
+    start({});
+}
+
+void Trial::start(const std::vector<DraftFile>& files) {
+    std::vector<revision::Revision> all = destination_.lineage.revisions();
+    for (const DraftFile& file : files) {
+        all.push_back(file.read);
+    }
+    set_.back().lineage = revision::Lineage(std::move(all), destination_.dependency_ids);
+    if (at_parents_) {
+        return;
+    }
+    runner_.reset();
+    scratch_.emplace(server_);
+    runner_.emplace(
+        set_, revision::RunOptions{.connect = scratch_->connect(), .discard_rows = true}
+    );
+    for (const auto& dependency : destination_.dependencies) {
+        for (const std::string& id : dependency.lineage.heads()) {
+            runner_->upgrade(id);
+        }
+    }
+    for (const std::string& id : parents_) {
+        runner_->upgrade(id);
+    }
+    at_parents_ = true;
+}
+
+void Trial::run(const DraftFile& file, revision::Direction direction) {
+    at_parents_ = false;
+    const revision::NewRevision& headers = file.revision;
+    if (direction == revision::Direction::upgrade) {
+        runner_->upgrade(headers.id);
+    } else {
+        runner_->downgrade(
+            headers.revises.empty() ? headers.id + "@base" : headers.revises.front()
+        );
+    }
+}
+
+Schema Trial::read() {
+    return read_lineage_schema(runner_->session(), destination_.name, owners_);
+}
+
+Schema Trial::with_dependencies(Schema schema) {
+    read_dependencies(runner_->session(), schema);
+    return schema;
+}
+
+bool Trial::try_sql(const std::string& sql) {
+    try {
+        runner_->session().run(sql);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            throw;
+        }
+        return false;
+    }
+    at_parents_ = false;
+    return true;
+}
+
+Renamed Trial::apply_renames(const Schema& head, const Schema& wanted) {
+    // A type, a table that uses it, the table's column, and that column's index.
+    constexpr int max_rounds = 4;
+    Renamed result{head};
+    for (int round = 0; round < max_rounds; ++round) {
+        const std::size_t count = result.renames.size();
+        for (Rename& rename : find_renames(result.schema, wanted)) {
+            // If the new name is still taken, the object is dropped and created instead.
+            if (try_sql(rename.step.sql)) {
+                result.renames.push_back(std::move(rename));
+            }
+        }
+        if (result.renames.size() == count) {
+            break;
+        }
+        result.schema = with_dependencies(read());
+    }
+    return result;
+}
+
+}  // namespace tapline::draft

@@ -1,0 +1,38 @@
+// Reads the schema that a draft is to reach.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/schema/autogenerate/schema.hpp"
+#include "central/schema/revision/destination.hpp"
+
+namespace tapline::draft {
+
+struct Wanted {
+    Schema schema;
+    std::string description;
+    /// Set if the connected role also built the wanted schema. `@owner` then means that role on
+    /// both sides, even if another role owns more.
+    std::optional<catalog::Owners> owners;
+};
+
+/// Throws Error{refused, "not_at_head"} unless the database is at `parents`.
+[[nodiscard]] Wanted read_wanted_database(
+    const revision::Destination& destination,
+    std::vector<std::string> parents,
+    const pg::ConnectOptions& connect
+);
+
+/// Runs the file ("-" is stdin) in a scratch database. Statements such as CREATE ROLE are skipped,
+/// unless the server is private. Throws revision::StatementError.
+[[nodiscard]] Wanted read_wanted_file(
+    const std::string& path,
+    const revision::Destination& destination,
+    const pg::ConnectOptions& server,
+    bool is_private_server
+);
+
+}  // namespace tapline::draft
