@@ -1,4 +1,4 @@
-// What doesn't only add is asked about and never done; and the verb's own refusals.
+// Drafts that change or remove objects, their open decisions, and the command's refusals.
 #include <filesystem>
 #include <fstream>
 
@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/json_text.hpp"
+#include "common/strings.hpp"
 #include "tests/pg/schema/autogenerate/lab.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -32,122 +33,122 @@ constexpr const char* guests_sql =
 struct Proposal {
     const char* name;
     const char* change;
-    Names proposed;
-    const char* sql;  ///< a line that is there in comments
+    const char* decision;  ///< The object that needs a decision, or null.
+    const char* sql;       ///< A part of the draft.
 };
 
 const Proposal cases[] = {
     {"a table that is gone",
      "DROP VIEW v; DROP TABLE guests",
-     {"table guests", "view v"},
-     "-- | DROP TABLE public.guests;"},
+     "table guests",
+     "DROP TABLE public.guests;"},
     {"a column that is gone",
      "ALTER TABLE guests DROP level",
-     {"table guests column level", "table guests constraint fair"},
-     "-- | ALTER TABLE public.guests DROP COLUMN level;"},
+     "table guests column level",
+     "ALTER TABLE public.guests DROP COLUMN level;"},
     {"a constraint that is gone",
      "ALTER TABLE guests DROP CONSTRAINT fair",
-     {"table guests constraint fair"},
-     "-- | ALTER TABLE public.guests DROP CONSTRAINT fair;"},
+     nullptr,
+     "ALTER TABLE public.guests DROP CONSTRAINT fair;"},
     {"an index, a sequence, a function and a view that are gone",
      "DROP INDEX by_name; DROP SEQUENCE s; DROP FUNCTION f(); DROP VIEW v",
-     {"function f()", "index by_name", "sequence s", "view v"},
-     "-- | DROP FUNCTION public.f();"},
+     "sequence s",
+     "DROP FUNCTION public.f();"},
     {"a type of a column",
      "DROP VIEW v; ALTER TABLE guests ALTER guest_id TYPE bigint",
-     {"table guests column guest_id", "view v"},
-     "-- | ALTER TABLE public.guests ALTER COLUMN guest_id TYPE bigint;"},
+     nullptr,
+     "ALTER TABLE public.guests ALTER COLUMN guest_id TYPE bigint;"},
     {"a longer text",
      "ALTER TABLE guests ALTER name TYPE varchar(40)",
-     {"table guests column name"},
-     "-- | ALTER TABLE public.guests ALTER COLUMN name TYPE character varying(40);"},
+     nullptr,
+     "ALTER TABLE public.guests ALTER COLUMN name TYPE character varying(40);"},
     {"NOT NULL on a column that exists",
      "ALTER TABLE guests ALTER level SET NOT NULL",
-     {"table guests column level"},
-     "-- | ALTER TABLE public.guests ALTER COLUMN level SET NOT NULL;"},
+     nullptr,
+     "ALTER TABLE public.guests ALTER COLUMN level SET NOT NULL;"},
     {"NOT NULL taken away, and another default",
      "ALTER TABLE guests ALTER name DROP NOT NULL, ALTER level SET DEFAULT 2",
-     {"table guests column level", "table guests column name"},
-     "-- | ALTER TABLE public.guests ALTER COLUMN level SET DEFAULT 2;"},
+     nullptr,
+     "ALTER TABLE public.guests ALTER COLUMN level SET DEFAULT 2;"},
     {"a default that is gone",
      "ALTER TABLE guests ALTER level DROP DEFAULT",
-     {"table guests column level"},
-     "-- | ALTER TABLE public.guests ALTER COLUMN level DROP DEFAULT;"},
+     nullptr,
+     "ALTER TABLE public.guests ALTER COLUMN level DROP DEFAULT;"},
     {"a default that fits the new type alone",
      "ALTER TABLE guests ALTER name TYPE integer USING 1, ALTER name SET DEFAULT 7",
-     {"table guests column name"},
-     "-- | ALTER TABLE public.guests ALTER COLUMN name SET DEFAULT 7;"},
+     "table guests column name",
+     "ALTER TABLE public.guests ALTER COLUMN name SET DEFAULT 7;"},
     {"a comment that is gone",
      "COMMENT ON TABLE guests IS NULL",
-     {"table guests"},
-     "-- DECIDE: table guests"},
+     nullptr,
+     "COMMENT ON TABLE public.guests IS NULL;"},
     {"another check",
      "ALTER TABLE guests DROP CONSTRAINT fair, ADD CONSTRAINT fair CHECK (level > 1)",
-     {"table guests constraint fair"},
-     "-- | ALTER TABLE public.guests ADD CONSTRAINT fair CHECK ((level > 1));"},
+     nullptr,
+     "ALTER TABLE public.guests ADD CONSTRAINT fair CHECK ((level > 1)) NOT VALID;"},
     {"another function",
      "CREATE OR REPLACE FUNCTION f() RETURNS int LANGUAGE sql AS $$ SELECT 2 -- tapline: "
      "upgrade\n$$",
-     {"function f()"},
-     "-- | CREATE OR REPLACE FUNCTION public.f()"},
+     nullptr,
+     "CREATE OR REPLACE FUNCTION public.f()"},
     {"another view",
      "CREATE OR REPLACE VIEW v AS SELECT guest_id + 0 AS guest_id FROM guests",
-     {"view v"},
-     "-- | CREATE OR REPLACE VIEW public.v AS"},
+     nullptr,
+     "CREATE OR REPLACE VIEW public.v AS"},
     {"another index",
      "DROP INDEX by_name; CREATE INDEX by_name ON guests (name, level)",
-     {"index by_name"},
-     "-- | CREATE INDEX by_name ON public.guests USING btree (name, level);"},
+     nullptr,
+     "CREATE INDEX CONCURRENTLY by_name ON public.guests USING btree (name, level);"},
     {"values of an enumeration in another order",
      "DROP TYPE mood; CREATE TYPE mood AS ENUM ('ok', 'sad')",
-     {"type mood"},
-     "-- DECIDE: type mood"},
+     nullptr,
+     "CREATE TYPE public.mood AS ENUM ('ok', 'sad');"},
     {"a value of an enumeration that is gone",
      "DROP TYPE mood; CREATE TYPE mood AS ENUM ('sad')",
-     {"type mood"},
-     "-- DECIDE: type mood"},
+     "type mood",
+     "CREATE TYPE public.mood AS ENUM ('sad');"},
     {"a renamed column",
      "ALTER TABLE guests RENAME level TO grade",
-     {"table guests column grade", "table guests column level", "table guests constraint fair"},
-     "-- | ALTER TABLE public.guests RENAME COLUMN level TO grade;"},
+     "table guests column level",
+     "ALTER TABLE public.guests RENAME COLUMN level TO grade;"},
     {"a renamed table",
      "ALTER TABLE guests RENAME TO visitors",
-     {"index by_name", "table guests", "table visitors", "view v"},
-     "-- | ALTER TABLE public.guests RENAME TO visitors;"},
+     "table guests",
+     "ALTER TABLE public.guests RENAME TO visitors;"},
     {"a renamed index",
      "ALTER INDEX by_name RENAME TO of_name",
-     {"index by_name", "index of_name"},
-     "-- | ALTER INDEX public.by_name RENAME TO of_name;"},
+     nullptr,
+     "ALTER INDEX public.by_name RENAME TO of_name;"},
     {"a renamed constraint",
      "ALTER TABLE guests RENAME CONSTRAINT fair TO just",
-     {"table guests constraint fair", "table guests constraint just"},
-     "-- | ALTER TABLE public.guests RENAME CONSTRAINT fair TO just;"},
+     nullptr,
+     "ALTER TABLE public.guests RENAME CONSTRAINT fair TO just;"},
     {"an owner",
      "ALTER SEQUENCE s OWNER TO proposed_alice",
-     {"sequence s"},
-     "-- DECIDE: sequence s"},
+     nullptr,
+     "ALTER SEQUENCE public.s OWNER TO proposed_alice;"},
     {"rights taken away",
      "REVOKE ALL ON FUNCTION f() FROM PUBLIC",
-     {"function f()"},
-     "-- | REVOKE EXECUTE ON FUNCTION public.f() FROM PUBLIC;"},
+     nullptr,
+     "REVOKE EXECUTE ON FUNCTION public.f() FROM PUBLIC;"},
     {"row security of a table that exists",
      "ALTER TABLE guests ENABLE ROW LEVEL SECURITY",
-     {"table guests"},
-     "-- DECIDE: table guests"},
+     nullptr,
+     "ALTER TABLE public.guests ENABLE ROW LEVEL SECURITY;"},
     {"a generated column of a table that exists",
      "ALTER TABLE guests ADD twice int GENERATED ALWAYS AS (level * 2) STORED",
-     {"table guests column twice"},
-     "-- | ALTER TABLE public.guests ADD COLUMN twice integer GENERATED"},
+     nullptr,
+     "ALTER TABLE public.guests ADD COLUMN twice integer GENERATED"},
     {"an identity of a table that exists, and what stands on it",
      "ALTER TABLE guests ADD nr int GENERATED ALWAYS AS IDENTITY; CREATE INDEX by_nr ON guests "
      "(nr); "
      "CREATE VIEW w AS SELECT nr FROM guests",
-     {"index by_nr", "table guests column nr", "view w"},
-     "-- | CREATE VIEW public.w AS"},
+     nullptr,
+     "CREATE VIEW public.w AS"},
     {"an exclusion of a table that exists",
      "ALTER TABLE guests ADD EXCLUDE USING btree (name WITH =)",
-     {"table guests constraint guests_name_excl"},
-     "-- | ALTER TABLE public.guests ADD CONSTRAINT guests_name_excl"},
+     nullptr,
+     "ALTER TABLE public.guests ADD CONSTRAINT guests_name_excl"},
 };
 
 std::string all_text(const Drafted& drafted) {
@@ -202,7 +203,7 @@ const Names autogenerate{"revision", "-m", "x", "--rev-id", "dddd", "--autogener
 
 }  // namespace
 
-TEST_CASE("Draft.AsksAboutWhatDoesNotOnlyAdd") {
+TEST_CASE("Draft.ChangesRunBothWaysAndOnlyRenamesAndDataLossNeedADecision") {
     static const bool role = [] {
         PgCluster::shared().connect("postgres").run("CREATE ROLE proposed_alice");
         return true;
@@ -211,79 +212,61 @@ TEST_CASE("Draft.AsksAboutWhatDoesNotOnlyAdd") {
     for (std::size_t number = 0; number < std::size(cases); number += draft_stride()) {
         const Proposal& each = cases[number];
         DYNAMIC_SECTION(each.name) {
-            // A table beside it, so that there is something to run.
-            const Drafted drafted =
-                draft_of(guests_sql, std::string(each.change) + "; CREATE TABLE beside (id int)");
+            const Drafted drafted = draft_of(guests_sql, each.change, Proposals::accept);
             check_sound(drafted);
-            CHECK(sorted(drafted.proposed) == each.proposed);
-            CHECK(drafted.written == Names{"table beside"});
             INFO(all_text(drafted));
+            CHECK(
+                (each.decision == nullptr ? drafted.accepted.empty()
+                                          : has_item(drafted.accepted, each.decision))
+            );
             CHECK(all_text(drafted).find(each.sql) != std::string::npos);
         }
     }
 }
 
-TEST_CASE("Draft.AColumnThatIsToBeNotNullComesNullableFirst") {
+TEST_CASE("Draft.ANewNotNullColumnWithoutADefaultIsBlockedByLint") {
     const Drafted drafted =
         draft_of("CREATE TABLE g (id int);", "ALTER TABLE g ADD x int NOT NULL");
-    check_sound(drafted);
-    CHECK(drafted.written == Names{"table g column x"});
-    CHECK(drafted.proposed == Names{"table g column x"});
-    REQUIRE(drafted.left.size() == 1);
-    CHECK(drafted.left[0].found == catalog::Attributes{{"not null", "yes"}});
-    CHECK(
-        all_text(drafted).find("\nALTER TABLE public.g ADD COLUMN x integer;\n") !=
-        std::string::npos
-    );
+    INFO(all_text(drafted));
+    CHECK(drafted.proven);
+    CHECK_FALSE(drafted.blocking.empty());
 }
 
-TEST_CASE("Draft.ASerialColumnOfATableThatExistsIsFilledByItsAuthor") {
-    const Drafted drafted = draft_of("CREATE TABLE g (id int);", "ALTER TABLE g ADD nr serial");
-    check_sound(drafted);
-    CHECK(drafted.proposed == Names{"table g column nr"});
-    REQUIRE(drafted.left.size() == 1);
-    CHECK(drafted.left[0].found == catalog::Attributes{{"not null", "yes"}});
+TEST_CASE("Draft.ANewSerialColumnNumbersTheExistingRows") {
+    check_sound(draft_of(
+        "CREATE TABLE g (id int); INSERT INTO g VALUES (7), (7);",
+        "ALTER TABLE g ADD nr serial UNIQUE",
+        Proposals::accept
+    ));
 }
 
 TEST_CASE("Draft.ProposesEveryStepOfWhatStandsOnAProposal") {
     const Drafted drafted = draft_of(
-        "CREATE TABLE guests (id int PRIMARY KEY, name text); CREATE TABLE tabs (id int, guest "
-        "int);",
-        "ALTER TABLE guests RENAME TO visitors; ALTER TABLE tabs ADD CONSTRAINT of_guest FOREIGN "
-        "KEY "
-        "(guest) REFERENCES visitors; ALTER TABLE tabs ADD CONSTRAINT c CHECK (id > 0)"
+        "CREATE TABLE guests (id int PRIMARY KEY, name text); "
+        "CREATE TABLE tabs (id int, guest int);",
+        "ALTER TABLE guests RENAME TO visitors; "
+        "ALTER TABLE tabs ADD CONSTRAINT of_guest FOREIGN KEY (guest) REFERENCES visitors; "
+        "ALTER TABLE tabs ADD CONSTRAINT c CHECK (id > 0)"
     );
-    check_sound(drafted);
-    CHECK(
-        sorted(drafted.proposed) ==
-        Names{"table guests", "table tabs constraint of_guest", "table visitors"}
-    );
+    INFO(all_text(drafted));
+    CHECK(drafted.proven);
+    CHECK_FALSE(drafted.blocking.empty());
+    CHECK(sorted(drafted.proposed) == Names{"table guests", "table tabs constraint of_guest"});
     CHECK(sorted(drafted.written) == Names{"table tabs constraint c"});
 }
 
-TEST_CASE("Draft.AsksAboutPartitionedTablesThatExist") {
-    const Drafted drafted = draft_of(
-        "CREATE TABLE g (id int PRIMARY KEY); CREATE TABLE p (id int, at date NOT NULL) PARTITION "
-        "BY RANGE (at); "
-        "CREATE TABLE p_rest PARTITION OF p DEFAULT;",
-        "CREATE INDEX by_id ON p (id); ALTER TABLE p ADD CONSTRAINT once UNIQUE (id, at); ALTER "
-        "TABLE p ADD "
-        "CONSTRAINT of_g FOREIGN KEY (id) REFERENCES g; CREATE TABLE p_2026 PARTITION OF p FOR "
-        "VALUES FROM "
-        "('2026-01-01') TO ('2027-01-01'); ALTER TABLE p ADD note text; ALTER TABLE p ADD "
-        "CONSTRAINT c CHECK (id > 0)"
-    );
-    check_sound(drafted);
-    CHECK(
-        sorted(drafted.proposed) ==
-        Names{
-            "index by_id",
-            "index p_2026_id_idx",
-            "table p constraint of_g",
-            "table p constraint once",
-            "table p_2026"}
-    );
-    CHECK(sorted(drafted.written) == Names{"table p column note", "table p constraint c"});
+TEST_CASE("Draft.ChangesPartitionedTablesThatExist") {
+    check_sound(draft_of(
+        R"sql(CREATE TABLE g (id int PRIMARY KEY);
+        CREATE TABLE p (id int, at date NOT NULL) PARTITION BY RANGE (at);
+        CREATE TABLE p_rest PARTITION OF p DEFAULT;)sql",
+        R"sql(CREATE INDEX by_id ON p (id);
+        ALTER TABLE p ADD CONSTRAINT once UNIQUE (id, at);
+        ALTER TABLE p ADD CONSTRAINT of_g FOREIGN KEY (id) REFERENCES g;
+        CREATE TABLE p_2026 PARTITION OF p FOR VALUES FROM ('2026-01-01') TO ('2027-01-01');
+        ALTER TABLE p ADD note text, ADD CONSTRAINT c CHECK (id > 0))sql",
+        Proposals::accept
+    ));
 }
 
 TEST_CASE("Draft.WithoutTheRightToTryItSaysSo") {
@@ -321,9 +304,8 @@ TEST_CASE("Draft.OfProposalsAloneRefusesToRun") {
     CHECK(revisions[0]["revises"] == json{"0001"});
     const Outcome run = project.run({"upgrade", "head"}, database.url());
     CHECK(run.code == 3);
-    CHECK(parse_json(run.out)["error"]["kind"] == "refused_by_revision");
-    CHECK(run.out.find("nothing but proposals") != std::string::npos);
-    CHECK(run_central({"lint", revisions[0]["file"]}, "").code == 0);
+    CHECK(parse_json(run.out)["error"]["kind"] == "lint");
+    CHECK(run_central({"lint", revisions[0]["file"]}, "").code == 1);
 }
 
 TEST_CASE("Draft.WithoutADifferenceWritesNothing") {

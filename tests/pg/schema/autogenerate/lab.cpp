@@ -14,14 +14,10 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/support/context.hpp"
-#include "central/db/sql/parse_tree.hpp"
-#include "central/schema/autogenerate/draft.hpp"
-#include "central/schema/autogenerate/name.hpp"
+#include "central/schema/autogenerate/schema.hpp"
 #include "central/schema/catalog/finding_json.hpp"
 #include "central/schema/catalog/read.hpp"
-#include "common/error.hpp"
 #include "common/json_text.hpp"
-#include "common/revision/file.hpp"
 #include "common/strings.hpp"
 #include "tests/support/pg_cluster.hpp"
 
@@ -106,27 +102,6 @@ catalog::Catalog catalog_of(const TestDatabase& database) {
     return app;
 }
 
-/// Statements that take something away, as PostgreSQL's own parser reads them.
-void collect_drops(const fs::path& file, std::vector<std::string>& drops) {
-    const revision::Revision revision =
-        revision::parse({file.filename().string(), text_of(file)}, revision::Dialect::postgres);
-    for (const revision::Statement& each : revision.upgrade.statements) {
-        const sql::Tree tree = sql::Tree::parse(each.text);
-        for (const sql::Node statement : tree.statements()) {
-            bool takes = statement.is("DropStmt") || statement.is("TruncateStmt") ||
-                         statement.is("DropOwnedStmt") || statement.is("RenameStmt");
-            sql::walk(statement, [&](std::string_view, sql::Node node) {
-                const std::string kind = node["subtype"].text();
-                takes = takes || kind.starts_with("AT_Drop") || kind == "AT_AlterColumnType";
-                return true;
-            });
-            if (takes) {
-                drops.push_back(each.text);
-            }
-        }
-    }
-}
-
 void read_report(const json& report, Drafted& drafted, std::vector<std::string>& paths) {
     for (const json& one : report.at("revisions")) {
         paths.push_back(one.at("file"));
@@ -138,11 +113,11 @@ void read_report(const json& report, Drafted& drafted, std::vector<std::string>&
             drafted.proposed.push_back(item.at("object"));
             drafted.decide.push_back(item.at("decide"));
         }
-        collect_drops(paths.back(), drafted.drops);
-        drafted.irreversible = drafted.irreversible ||
-                               drafted.files.back().find("-- Irreversible:") != std::string::npos;
+        for (const json& item : one.at("accepted")) {
+            drafted.accepted.push_back(item.at("object"));
+        }
     }
-    drafted.guarded = drafted.written.empty() && !drafted.proposed.empty();
+    drafted.proven = report.at("proven");
 }
 
 void lint_files(
@@ -172,28 +147,21 @@ Drafted finish(
     Drafted drafted;
     std::vector<std::string> paths;
     read_report(parse_json(made.out), drafted, paths);
-    if (paths.empty() || drafted.guarded) {
+    lint_files(directory, paths, drafted);
+    if (!drafted.blocking.empty()) {
         return drafted;
     }
-    lint_files(directory, paths, drafted);
     upgrade(directory, base, "0001");
     const catalog::Catalog before = catalog_of(base);
     try {
         upgrade(directory, base, "heads");
         drafted.left = catalog::compare(catalog_of(base), wanted);
-        if (!drafted.irreversible) {
-            need(
-                {"downgrade",
-                 "0001",
-                 "--lineage",
-                 "app",
-                 "--dir",
-                 directory.name(),
-                 "--discard-rows"},
-                base.url()
-            );
-            drafted.after_way_back = catalog::compare(before, catalog_of(base));
-        }
+
+        need(
+            {"downgrade", "0001", "--lineage", "app", "--dir", directory.name(), "--discard-rows"},
+            base.url()
+        );
+        drafted.after_way_back = catalog::compare(before, catalog_of(base));
         if (paths.size() > 1) {
             // Each file by itself comes back as it was.
             need({"verify-migrations", "--lineage", "app", "--dir", directory.name()}, base.url());
@@ -219,7 +187,7 @@ Outcome run_central(std::vector<std::string> arguments, const std::string& url) 
     return {code, redirect.out.str(), redirect.err.str()};
 }
 
-Drafted draft_of(const std::string& head, const std::string& change, bool try_each) {
+Drafted draft_of(const std::string& head, const std::string& change, Proposals proposals) {
     const Directory directory(head);
     const TestDatabase developers(TestDatabase::Schema::empty);
     const TestDatabase base(TestDatabase::Schema::empty);
@@ -229,30 +197,18 @@ Drafted draft_of(const std::string& head, const std::string& change, bool try_ea
         std::size_t at = 0;
         while (at < change.size()) {
             const std::size_t end = std::min(change.find(";;", at), change.size());
-            try {
-                session.run(change.substr(at, end - at));
-            } catch (const Error&) {
-                if (!try_each) {
-                    throw;
-                }
-            }
+            session.run(change.substr(at, end - at));
             at = end + 2;
         }
     }
-    const Outcome made = need(
-        {"revision",
-         "-m",
-         "drafted",
-         "--rev-id",
-         "dddd",
-         "--autogenerate",
-         "--json",
-         "--dir",
-         directory.name(),
-         "--lineage",
-         "app"},
-        developers.url()
+    std::vector<std::string> arguments{"revision", "-m", "drafted", "--rev-id", "dddd", "--json"};
+    arguments.insert(
+        arguments.end(), {"--autogenerate", "--dir", directory.name(), "--lineage", "app"}
     );
+    if (proposals == Proposals::accept) {
+        arguments.emplace_back("--accept-proposals");
+    }
+    const Outcome made = need(arguments, developers.url());
     return finish(directory, base, made, catalog_of(developers));
 }
 
@@ -281,28 +237,13 @@ Drafted draft_from(const std::string& head, const std::string& schema) {
     return finish(directory, base, made, catalog_of(wanted));
 }
 
-void check_sound(const Drafted& drafted, bool by_hand) {
+void check_sound(const Drafted& drafted) {
     INFO(joined(drafted.files, "\n"));
     CHECK(drafted.blocking == std::vector<std::string>{});
-    CHECK(drafted.drops == std::vector<std::string>{});
-    for (const std::string& each : by_hand ? std::vector<std::string>{} : drafted.decide) {
-        // The trial is there for what nobody thought of; here it must have nothing to do.
-        INFO(each);
-        // But for a name that only a proposal frees: an index keeps its name when its table gets
-        // another.
-        CHECK((!each.starts_with("it didn't run") || each.ends_with("already exists")));
-        CHECK_FALSE(each.starts_with("the draft doesn't cover"));
-        CHECK_FALSE(each.starts_with("PostgreSQL can't read"));
-    }
-    for (const catalog::Finding& each : drafted.left) {
-        const draft::Word word = draft::read_word(each.object);
-        const bool told =
-            std::any_of(drafted.proposed.begin(), drafted.proposed.end(), [&](const auto& one) {
-                return one == each.object || (!word.part_kind.empty() && one == word.whole());
-            });
-        INFO(catalog::findings_text({each}));
-        CHECK(told);
-    }
+    CHECK(drafted.decide == std::vector<std::string>{});
+    CHECK(drafted.proven);
+    INFO(catalog::findings_text(drafted.left));
+    CHECK(drafted.left.empty());
     INFO(catalog::findings_text(drafted.after_way_back));
     CHECK(drafted.after_way_back.empty());
 }

@@ -26,25 +26,23 @@ struct Drafted {
     std::vector<catalog::Finding> left;            ///< from what the draft makes to what is wanted
     std::vector<catalog::Finding> after_way_back;  ///< from the head to what the downgrade leaves
     std::vector<std::string> blocking;             ///< hazards that lint blocks in the new files
-    std::vector<std::string> drops;                ///< statements of the upgrades that take away
-    bool guarded = false;                          ///< nothing but proposals: the upgrade refuses
-    bool irreversible = false;
+    std::vector<std::string> accepted;             ///< Objects whose proposals were written out.
+    bool proven = false;
 };
 
-/// head: the revision that exists. change: what the developer did after it; `;;` ends a
-/// transaction. Throws what goes wrong on the way; try_each: a transaction that fails is passed
-/// over.
+enum class Proposals { leave_open, accept };
+
+/// `head` is the existing revision, and `change` is what the developer did after it. `;;` ends a
+/// transaction. The draft is run up and down unless it has open decisions.
 [[nodiscard]] Drafted draft_of(
-    const std::string& head, const std::string& change, bool try_each = false
+    const std::string& head, const std::string& change, Proposals proposals = Proposals::leave_open
 );
 
 /// The same with --from: `schema` is the whole wanted schema.
 [[nodiscard]] Drafted draft_from(const std::string& head, const std::string& schema);
 
-/// CHECKs what holds for every draft: lint is silent, nothing is dropped, the upgrade brings about
-/// all but what is proposed, the way back leads back. by_hand: something may need what only a
-/// person can write, so that the trial is what finds out.
-void check_sound(const Drafted& drafted, bool by_hand = false);
+/// Checks that nothing is open, lint passes, and both directions reach their schema.
+void check_sound(const Drafted& drafted);
 
 struct Outcome {
     int code = 0;
