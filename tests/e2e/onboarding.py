@@ -151,7 +151,8 @@ class Onboarding(PilotCase):
         for each in running:
             out, err = each.communicate(timeout=120)
             self.assertEqual(each.returncode, 0, f"{out}{err}")
-        log = self.sql("SELECT heads_before FROM tapline.revision_log WHERE revision_id = 'bbbb' ORDER BY log_id")
+        log = self.sql("SELECT heads_before FROM tapline.revision_log"
+                       " WHERE lineage = 'app' AND revision_id = 'bbbb' ORDER BY log_id")
         self.assertEqual(log, [(["57c6ac405ef5"],)] + [(["bbbb"],)] * 3)
 
     # --- files, and what is said of them ---------------------------------------------------------
