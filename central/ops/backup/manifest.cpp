@@ -42,7 +42,6 @@ constexpr int format = 1;
 std::string manifest_text(const Manifest& manifest) {
     Json json{{"format", format}};
     to_json(json, manifest);
-    json["settings"] = manifest.settings;
     return exact_json_text(json, 1) + "\n";
 }
 
@@ -57,9 +56,7 @@ Manifest parse_manifest(const std::string& text, const std::string& source) {
                 "use the tapline-central that wrote it"
             );
         }
-        auto manifest = json.get<Manifest>();
-        manifest.settings = json.value("settings", manifest.settings);
-        return manifest;
+        return json.get<Manifest>();
     } catch (const Json::exception& failure) {
         throw Error(
             ErrorKind::data,

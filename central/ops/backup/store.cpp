@@ -6,8 +6,10 @@
 #include <tuple>
 
 #include <fmt/format.h>
+#include <nlohmann/json.hpp>
 
 #include "common/error.hpp"
+#include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
@@ -26,6 +28,32 @@ std::optional<int> digits(const std::string& text, std::size_t at, std::size_t c
     const char* begin = text.data() + at;
     const auto [end, failure] = std::from_chars(begin, begin + count, number);
     return failure == std::errc{} && end == begin + count ? std::optional(number) : std::nullopt;
+}
+
+// The settings have a file of their own, because older programs refuse a manifest of a new format.
+constexpr const char* settings_suffix = ".settings.json";
+constexpr int settings_format = 1;
+
+std::map<std::string, std::string> read_settings_file(const fs::path& file) {
+    const auto text = read_file_if_exists(file);
+    if (!text) {
+        return {};
+    }
+    std::string problem = "it was written by another release";
+    try {
+        const auto json = parse_json<nlohmann::ordered_json>(*text);
+        if (json.at("format").get<int>() == settings_format) {
+            return json.at("settings").get<std::map<std::string, std::string>>();
+        }
+    } catch (const nlohmann::ordered_json::exception& failure) {
+        problem = failure.what();
+    }
+    throw Error(
+        ErrorKind::data,
+        "backup_manifest",
+        fmt::format("{} can't be read: {}", file.string(), problem),
+        "move that file away to use the backup with the server's time zone and locales"
+    );
 }
 
 }  // namespace
@@ -67,6 +95,13 @@ fs::path Store::catalog(const std::string& id) const {
 }
 
 void Store::write(const Manifest& manifest) const {
+    if (!manifest.settings.empty()) {
+        const fs::path settings = directory_ / (manifest.id + settings_suffix);
+        const nlohmann::ordered_json json{
+            {"format", settings_format}, {"settings", manifest.settings}};
+        write_secret_file(settings, exact_json_text(json, 1) + "\n");
+        give_to_directory_owner(settings);
+    }
     const fs::path file = directory_ / (manifest.id + ".json");
     write_secret_file(file, manifest_text(manifest));
     for (const fs::path& each : {dump(manifest.id), catalog(manifest.id), file}) {
@@ -86,7 +121,9 @@ Manifest Store::read(const std::string& id) const {
             "`tapline-central backup list` lists the backups"
         );
     }
-    return parse_manifest(*text, file.string());
+    Manifest manifest = parse_manifest(*text, file.string());
+    manifest.settings = read_settings_file(directory_ / (id + settings_suffix));
+    return manifest;
 }
 
 std::vector<Manifest> Store::list(std::vector<std::string>* unreadable) const {
@@ -134,6 +171,7 @@ void Store::remove(const std::string& id) const {
     fs::remove(directory_ / (id + ".json"));
     fs::remove(dump(id));
     fs::remove(catalog(id));
+    fs::remove(directory_ / (id + settings_suffix));
 }
 
 void Store::sweep() const {
