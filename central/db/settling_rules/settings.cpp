@@ -76,10 +76,11 @@ WHERE NOT EXISTS (SELECT FROM tapline.revision_log WHERE lineage IN ('app', 'tap
 }
 
 std::string_view mark_new_rules_sql() {
+    // A row that ON CONFLICT has updated has an xmax. Edited rules keep their settings.
     return R"sql(
 INSERT INTO tapline.revision_log (lineage, revision_id, action, outcome, digest, heads_after, duration_ms, system_user_name)
 SELECT 'rules_settings', r.place::text, 'stamp', 'done', encode(sha256(convert_to(r.body, 'UTF8')), 'hex'), '{}', 0, 'tapline-central'
-FROM tapline.settling_rules r WHERE r.added_at = now()
+FROM tapline.settling_rules r WHERE r.added_at = now() AND r.xmax = 0
     AND NOT EXISTS (SELECT FROM tapline.revision_log WHERE lineage = 'sql_settings' AND revision_id = '*'))sql";
 }
 
