@@ -4,6 +4,7 @@ import datetime
 import json
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import unittest
@@ -40,6 +41,7 @@ ON_TAP = """
 SELECT dispenser_no, dispenser_no, barrel_no, current_setting('TimeZone'), left_ml
 FROM dispensers JOIN barrels USING (barrel_no)
 """
+APP = ("--dir", "m", "--lineage", "app")
 LOCAL_NOON, UTC_NOON = "02.01.2026 12:00:00 CET", "2026-01-02 12:00:00+00"
 LAST_YEAR = datetime.date.today().year - 1
 # Both are 18:30 in Berlin.
@@ -65,10 +67,10 @@ class Settling(unittest.TestCase):
         self.sql(self.tables + UNUSUAL)
         self.rules = blocks("settling.md", "rules")[0].replace("(d.price_per_liter * 100)::bigint", "cents(i.at)")
 
-    def central(self, *words, code=0, old=False):
+    def central(self, *words, code=0, old=False, **variables):
         done = subprocess.run([(old_program if old else program)("tapline-central"), *words, "--json"], text=True,
-                              env=clean_environment({"DATABASE_URL": self.url}), cwd=self.directory, timeout=120,
-                              stdin=subprocess.DEVNULL, capture_output=True, check=False)
+                              env=clean_environment({"DATABASE_URL": self.url, **variables}), cwd=self.directory,
+                              timeout=120, stdin=subprocess.DEVNULL, capture_output=True, check=False)
         self.assertEqual(done.returncode, code, f"{words}\n{done.stdout}{done.stderr}")
         return json.loads(done.stdout)
 
@@ -164,7 +166,54 @@ class Settling(unittest.TestCase):
             for command, expected in ((["upgrade"], legacy), (["downgrade", "start"], "card_bar")):
                 self.central(*command, "--dir", "m", "--lineage", "app")
                 self.assertEqual(self.central("sql-settings", "show")["legacy_rules"], expected)
-        self.assertIn("no longer run in UTC", self.add_rules(self.rules + ON_TAP))
+        self.assertIn('"zone":"UTC"', self.add_rules(self.rules + ON_TAP))
+        self.assertIn("no longer run in UTC", self.add_rules(self.rules.replace("card_bar", "renamed")))
+        self.assertEqual(self.central("sql-settings", "show")["local_time_columns"], ["sales.sold_at"])
+
+    def write_revision(self, name, parent, up):
+        (self.directory / "m/app").mkdir(parents=True, exist_ok=True)
+        (self.directory / f"m/app/{name}.sql").write_text(revision(name, parent, up))
+
+    def assert_ambiguous(self, *words):
+        self.assertEqual(self.central(*words, code=3)["error"]["kind"], "ambiguous_time_zone")
+
+    def test_converting_a_column_that_was_settled_in_utc_must_name_the_zone(self):
+        self.install_older_release()
+        self.sql("INSERT INTO sales (card_no, dispenser_no, barrel_no, ml, paid, sold_at)"
+                 f" VALUES ('04A2B6', 1, 1, 250, 2, '{SUMMER:%F %T}')")
+        self.write_revision("start", "", self.tables)
+        self.central("stamp", "start", *APP)
+        convert = CONVERT.replace("parties ALTER starts", "sales ALTER sold_at")
+        for using in ("", "USING sold_at::timestamptz"):
+            self.write_revision("next", "start", convert.format(type="timestamp with time zone", using=using))
+            self.assert_ambiguous("upgrade", *APP)
+        (self.directory / "c.toml").write_text(f'[change]\ndir = "{self.directory}/changes"\n')
+        self.assert_ambiguous("change", "plan", "--title", "zone", "--dir", "m", "--config", "c.toml")
+        self.write_revision("next", "start", convert.format(type="timestamp(6)", using=""))
+        self.central("upgrade", "--dry-run", *APP)
+        self.write_revision("next", "start", convert.format(type="timestamptz", using="USING sold_at AT TIME ZONE 'UTC'"))
+        self.central("upgrade", *APP)
+        self.assertTrue(self.cluster.one(f"SELECT sold_at = '{SUMMER}' FROM sales"))
+
+    def test_a_new_partition_must_meet_the_utc_bounds_of_an_older_history(self):
+        tables = self.cluster.one("SELECT string_agg(tablename, ',') FROM pg_tables WHERE schemaname = 'public'")
+        self.sql(f"DROP TABLE {tables}; DROP FUNCTION cents, see;"
+                 "ALTER DATABASE bar SET search_path = shop, public; ALTER DATABASE bar SET timezone = 'America/Lima'")
+        partition = "CREATE TABLE {} PARTITION OF log FOR VALUES FROM ('{}') TO ('{}');".format
+        self.write_revision("start", "",
+                            "CREATE SCHEMA shop; CREATE TABLE log (at timestamptz) PARTITION BY RANGE (at);" +
+                            partition("january", "2026-01-01", "2026-02-01"))
+        replay = shlex.split(blocks("sql-settings.md", "sh")[0])
+        self.central("upgrade", "start", *APP, **dict(word.split("=", 1) for word in replay[:2]))
+        self.sql(replay[replay.index("-c") + 1])
+        self.central("check", *APP)
+        self.central("sql-settings", "switch")
+        for bounds in (("2026-02-01", "2026-03-01"), ("2025-12-01", "2026-01-01")):
+            self.write_revision("next", "start", partition("adjacent", *bounds))
+            self.assert_ambiguous("upgrade", *APP)
+        self.write_revision("next", "start", partition("february", "2026-02-01 00:00+00", "2026-03-01"))
+        self.central("upgrade", *APP)
+        self.sql("INSERT INTO public.log VALUES ('2026-01-31 20:00-05')")
 
 
 PARTIES = """
@@ -248,9 +297,13 @@ class Changes(CarryCase):
     def test_a_backup_without_settings_still_verifies(self):
         self.good("backup", "take", "--no-verify")
         file = next(pathlib.Path(self.stage.path("backups")).glob("*.dump")).with_suffix(".json")
-        manifest = json.loads(file.read_text())
-        del manifest["settings"]
-        file.write_text(json.dumps(manifest))
+        self.assertNotIn("settings", json.loads(file.read_text()))
+        settings = file.with_suffix(".settings.json")
+        self.assertEqual(json.loads(settings.read_text())["format"], 1)
+        for damaged in ("{", '{"format": 2, "settings": {}}'):
+            settings.write_text(damaged)
+            self.assertEqual(self.verb("backup", "verify", file.stem)[1]["error"]["kind"], "backup_manifest")
+        settings.unlink()
         self.good("backup", "verify", file.stem)
 
     @only_long("sql_settings.a_change_is_rehearsed_recorded_and_restored_in_the_zone_of_the_database")

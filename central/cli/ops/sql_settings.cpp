@@ -33,12 +33,12 @@ std::string sql_settings_text(const setup::SqlSettingsStatus& status) {
     add("rules that keep UTC, with the triggers and defaults that they run", status.legacy_rules);
     add("revisions whose downgrades keep UTC and the schema public",
         joined(status.legacy_revisions));
+    add("columns without a zone in the tables that the rules write",
+        joined(status.local_time_columns));
     if (status.differences.empty()) {
         return text + "the switch would change nothing at present\n";
     }
     add("after the switch they see", joined(status.differences, "; "));
-    add("columns without a zone in the tables that the rules write",
-        joined(status.local_time_columns));
     return text +
            "the switch converts no stored values (docs/sql-settings.md)\n"
            "next: tapline-central sql-settings switch\n";

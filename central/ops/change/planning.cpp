@@ -21,6 +21,7 @@
 #include "central/schema/preflight/hazards.hpp"
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/preflight/settling.hpp"
+#include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -406,6 +407,7 @@ Planned make_plan(
     }
     refuse_templates(set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
+    preflight::refuse_ambiguous_zones(session, set, steps);
     plan.steps = step_keys(set, steps);
     made.statements = describe_statements(session, set, plan.begins_at, steps);
     plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))

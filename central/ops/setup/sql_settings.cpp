@@ -4,12 +4,10 @@
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
-#include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
-#include "central/db/sql/effects.hpp"
-#include "central/db/sql/text.hpp"
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/legacy_settings.hpp"
 
 namespace tapline::setup {
@@ -33,15 +31,7 @@ WHERE ARRAY[y.oid, y.typbasetype]::regtype[] && '{date,time,timestamp}' ORDER BY
 )sql";
 
 std::vector<std::string> find_local_time_columns(pg::Session& session, const bar::Rules& rules) {
-    sql::StatementInfo sections;
-    for (const bar::SqlStatement* section : bar::sections_of(rules)) {
-        sections.add(bar::analysis_of(*section));
-    }
-    sections = sql::EffectResolver(session).resolve(sections);
-    pg::ArrayBuilder tables;
-    for (const sql::Write& write : sections.writes) {
-        tables.text(sql::quote(write.table));
-    }
+    pg::ArrayBuilder tables = preflight::tables_written_by(session, rules);
     return pg::first_column(session.query(local_time_columns_sql, tables));
 }
 
@@ -63,8 +53,9 @@ SqlSettingsStatus read_sql_settings(pg::Session& session) {
     }
     const bar::Situation situation = bar::inspect_schema(session);
     const bar::Rules* rules = bar::readable(situation.rules, situation.schema);
-    if (rules != nullptr && rules->keeps_utc) {
-        status.legacy_rules = rules->name;
+    if (rules != nullptr) {
+        status.legacy_rules = rules->keeps_utc ? rules->name : "";
+        // Earlier rules may have left UTC in these columns.
         status.local_time_columns = find_local_time_columns(session, *rules);
     }
     if (!status.legacy_rules.empty() || !status.legacy_revisions.empty()) {

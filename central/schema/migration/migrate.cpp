@@ -10,6 +10,7 @@
 #include "central/schema/migration/version_mismatch.hpp"
 #include "central/schema/preflight/dry_run.hpp"
 #include "central/schema/preflight/hazards.hpp"
+#include "central/schema/preflight/utc_values.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/schema/revision/script.hpp"
 
@@ -62,6 +63,7 @@ auto preflight_gate(
                 refuse_unstamped(scope, set, applied);
                 preflight::refuse_hazards(set, applied, steps, log);
                 pg::Session session(scope.connect);
+                preflight::refuse_ambiguous_zones(session, set, steps);
                 warn_about_alembic(session, set, steps, log);
             } else if (!request.discard_rows) {
                 pg::Session session(scope.connect);

@@ -89,6 +89,10 @@ std::vector<std::string> legacy_revisions(pg::Session& session) {
     return unmarked_revisions(session, false);
 }
 
+bool has_legacy_history(pg::Session& session) {
+    return !unmarked_revisions(session, true).empty();
+}
+
 std::string is_legacy_sql(const std::string& id) {
     return fmt::format(
         "EXISTS (SELECT FROM ({}) u WHERE revision_id = {} AND NOT switched)",

@@ -21,6 +21,9 @@ enum class SqlSettings { fixed, database };
 /// Returns the legacy revisions of the lineage app that no switch covers, oldest first.
 [[nodiscard]] std::vector<std::string> legacy_revisions(pg::Session& session);
 
+/// Whether an older program applied any revision of the user's, even if a switch covers it.
+[[nodiscard]] bool has_legacy_history(pg::Session& session);
+
 /// Returns an SQL condition that is true if legacy_revisions() has this id.
 [[nodiscard]] std::string is_legacy_sql(const std::string& id);
 
