@@ -341,7 +341,7 @@ class ImportAlembic(ImportCase):
         self.assertEqual(error["kind"], "not_rendered")
         self.assertEqual([(each["direction"], each["id"]) for each in error["steps"]],
                          [("upgrade", "0003_asks"), ("downgrade", "0004_after"), ("upgrade", "0005_writes_version")])
-        self.assertIn("no attribute 'fetchall' (0003_asks_x.py line ", error["steps"][0]["reason"])
+        self.assertIn("reads the result of a statement (0003_asks_x.py line ", error["steps"][0]["reason"])
         self.assertIn("goodbye", error["steps"][1]["reason"])
         self.assertIn("alembic_version", error["steps"][2]["reason"])
         self.assertFalse(os.path.exists(self.files))

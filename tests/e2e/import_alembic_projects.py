@@ -83,13 +83,22 @@ class ImportProjects(ImportCase):
 
     def test_an_async_env_py_with_validated_settings_and_no_offline_mode(self):
         Project(self.project, [MUGS, READS], env_py=ASYNC_ENV_PY)
-        error = self.run_import("--no-verify", code=2)["error"]
-        self.assertEqual(error["kind"], "alembic_failed")
+        error = self.run_import("--no-verify", code=3)["error"]
+        self.assertEqual(error["kind"], "not_rendered")
         self.assertIn("SECRET_KEY", error["message"])
         result = self.run_import(env={"SECRET_KEY": "x"}, code=1)
         self.assertEqual(result["by_hand"], ["0002"])
         self.assertEqual([(proof["outcome"], proof["notes"]) for proof in result["steps"]],
                          [("equal", []), ("not_imported", []), ("equal", []), ("equal", [])])
+
+    def test_a_step_that_tolerates_a_missing_result_is_not_taken_for_rendered(self):
+        query = "    rows = op.get_bind().execute(sa.text('SELECT 1'))\n    "
+        uses = ["pass", "for row in rows or []: pass", "if rows is not None: rows.all()",
+                "try: list(rows)\n    except: pass", "pass"]
+        Project(self.project, [step(f"000{n}", f"000{n - 1}" if n else None, query + use)
+                               for n, use in enumerate(uses)])
+        error = self.run_import("--no-verify", code=3)["error"]
+        self.assertEqual([each["id"] for each in error["steps"]], ["0001", "0002", "0003"])
 
     def test_a_flask_app_that_migrates_when_it_starts_leaves_its_database_alone(self):
         project = Project(self.project, [MUGS], env_py=(FLASK_TEMPLATE / "env.py").read_text())

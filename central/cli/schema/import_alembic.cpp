@@ -41,25 +41,23 @@ alembic::OnStep step_printer(const Context& context) {
 }
 
 void refuse(
-    Context& context, const std::vector<ImportedFiles>& all, const std::vector<MissingStep>& missing
+    Context& context,
+    const alembic::ImportResult& result,
+    const std::string& message,
+    const std::string& hint
 ) {
-    const std::string message =
-        fmt::format("Alembic can't render the SQL of {}", counted(missing.size(), "step"));
-    const std::string hint =
-        "nothing was written; --incomplete writes the rest, and replaces these steps with sections "
-        "that refuse to run";
     if (context.json) {
         const nlohmann::ordered_json body{
             {"kind", "not_rendered"},
             {"message", message},
             {"hint", hint},
-            {"steps", missing_json(missing)},
-            {"revisions", revisions_json(all)}};
+            {"steps", missing_json(result.missing)},
+            {"revisions", revisions_json(result.revisions)}};
         std::cout << json_text(nlohmann::ordered_json{{"error", body}}) << '\n';
     }
     std::cerr << fmt::format(
         "{}{}",
-        missing_text(missing),
+        missing_text(result.missing),
         render_error(program_name, {ErrorKind::refused, "not_rendered", message, hint})
     );
     context.exit_code = exit_code(ErrorKind::refused);
@@ -99,11 +97,28 @@ std::string import_text(const alembic::ImportResult& result, const ImportOptions
 }
 
 void import_project(Context& context, alembic::Project& project, const ImportOptions& options) {
-    const auto result = alembic::import_project(
-        project, {options.to, options.incomplete, !options.no_verify}, step_printer(context)
-    );
+    alembic::ImportResult result;
+    try {
+        result = alembic::import_project(
+            project, {options.to, options.incomplete, !options.no_verify}, step_printer(context)
+        );
+    } catch (const Error& error) {
+        if (error.code() != "not_rendered") {
+            throw;
+        }
+        refuse(context, result, error.what(), error.hint());
+        return;
+    }
     if (result.refused) {
-        refuse(context, result.revisions, result.missing);
+        refuse(
+            context,
+            result,
+            fmt::format(
+                "Alembic can't render the SQL of {}", counted(result.missing.size(), "step")
+            ),
+            "nothing was written; --incomplete writes the rest, and replaces these steps with "
+            "sections that refuse to run"
+        );
         return;
     }
     const bool equal = all_good(result.proofs);

@@ -216,7 +216,10 @@ void Project::connect(const Target& target, const std::string& probe) {
             report += report.empty() ? reason : fmt::format("; with {}: {}", scheme, reason);
         }
     }
-    fail("loading the project", report);
+    // A project whose history can't be listed either is a usage error, which this throws.
+    scheme_ = schemes.front();
+    (void)revisions();
+    fail(ErrorKind::refused, "loading the project", report);
 }
 
 void Project::require_target() const {
@@ -228,10 +231,10 @@ void Project::require_target() const {
     }
 }
 
-void Project::fail(const std::string& what, const std::string& reason) const {
+void Project::fail(ErrorKind kind, const std::string& what, const std::string& reason) const {
     throw Error(
-        ErrorKind::usage,
-        "alembic_failed",
+        kind,
+        kind == ErrorKind::refused ? "not_rendered" : "alembic_failed",
         fmt::format("{} failed: {}", what, reason),
         fmt::format(
             "name the project's own Alembic with --alembic, and set the variables that it needs in "
@@ -283,7 +286,9 @@ std::vector<AlembicRevision> Project::revisions() const {
     const auto listed = [&](std::vector<std::string> arguments) {
         const ChildEnd end = run(arguments);
         if (end.exit_code != 0) {
-            fail(fmt::format("`alembic {}`", arguments.front()), reason_of(end, {}));
+            fail(
+                ErrorKind::usage, fmt::format("`alembic {}`", arguments.front()), reason_of(end, {})
+            );
         }
         return read_history(end.out);
     };
@@ -318,7 +323,11 @@ Rendered Project::render(const std::vector<AlembicRevision>& revisions) const {
     const auto rendered = [&](const std::string& command, const std::string& range) {
         const ChildEnd end = run({command, range, "--sql"}, "render");
         if (end.exit_code != 0) {
-            fail(fmt::format("`alembic {} {} --sql`", command, range), reason_of(end, {}));
+            fail(
+                ErrorKind::refused,
+                fmt::format("`alembic {} {} --sql`", command, range),
+                reason_of(end, {})
+            );
         }
         return read_rendered(end.out, ids);
     };

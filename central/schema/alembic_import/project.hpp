@@ -13,6 +13,7 @@
 
 #include "central/schema/alembic_import/history.hpp"
 #include "central/schema/alembic_import/rendered.hpp"
+#include "common/error.hpp"
 #include "common/system/child.hpp"
 
 namespace tapline::alembic {
@@ -46,7 +47,7 @@ class Project {
 
     /// Finds the driver that the project expects in its URL; call it first. `probe` is a random id
     /// in the target's version table, or empty without a server. Nothing is migrated online unless
-    /// Alembic has seen it. Throws Error{usage, "alembic_failed"} if env.py fails, and
+    /// Alembic has seen it. Throws Error{refused, "not_rendered"} if env.py fails, and
     /// Error{refused, "alembic_elsewhere"} if its connection can't be redirected.
     void connect(const Target& target, const std::string& probe);
 
@@ -54,7 +55,7 @@ class Project {
     /// "no_revisions".
     [[nodiscard]] std::vector<AlembicRevision> revisions() const;
 
-    /// Returns the offline SQL of all steps. Throws Error{usage, "alembic_failed"}, and
+    /// Returns the offline SQL of all steps. Throws Error{refused, "not_rendered"}, and
     /// Error{refused, "version_table"} where Alembic keeps its version in another table.
     [[nodiscard]] Rendered render(const std::vector<AlembicRevision>& revisions) const;
 
@@ -72,7 +73,8 @@ class Project {
         const std::vector<std::string>& arguments, const char* mode = "plain"
     ) const;
     void require_target() const;
-    [[noreturn]] void fail(const std::string& what, const std::string& reason) const;
+    [[noreturn]] void fail(ErrorKind kind, const std::string& what, const std::string& reason)
+        const;
 
     ProjectOptions options_;
     std::filesystem::path program_;

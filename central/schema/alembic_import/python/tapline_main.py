@@ -67,7 +67,12 @@ def run(request: Dict[str, Any], out: TextIO) -> None:
     command_line = CommandLine()
     options = command_line.parser.parse_args(request["arguments"])
     prints_sql = request["mode"] != "plain"
-    config = enter_flask_app(read_config(request, options, sys.stderr if prints_sql else out))
+    config = read_config(request, options, sys.stderr if prints_sql else out)
+    try:
+        config = enter_flask_app(config)
+    except Exception:
+        if request["arguments"][0] not in ("history", "show"):  # These don't need env.py.
+            raise
     if request["mode"] == "render":
         Renderer(out)
     else:

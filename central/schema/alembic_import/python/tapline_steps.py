@@ -4,7 +4,7 @@ import functools
 import json
 import re
 import traceback
-from typing import Any, Callable, Dict, Iterator, TextIO
+from typing import Any, Callable, Dict, Iterator, NoReturn, Optional, TextIO
 
 from alembic.runtime.migration import MigrationContext
 from sqlalchemy import event
@@ -19,6 +19,18 @@ SAVEPOINTS = (elements.SavepointClause, elements.ReleaseSavepointClause, element
 
 class NeedsDatabase(BaseException):
     """The step can't be rendered offline. Its own `except Exception` must not hide that."""
+
+
+class OfflineResult:
+    """Replaces Alembic's None, which a step could take for a result without rows."""
+
+    def __init__(self, refuse: Callable[[str], NoReturn]) -> None:
+        self.refuse = refuse
+
+    def read(self, *_: Any) -> NoReturn:
+        self.refuse("the step reads the result of a statement")
+
+    __getattr__ = __iter__ = __next__ = __bool__ = __enter__ = __exit__ = read
 
 
 def terminated(statement: str) -> str:
@@ -104,6 +116,7 @@ class Renderer(StepPrinter):
 
     def __init__(self, out: TextIO) -> None:
         super().__init__(out)
+        self.refusal: Optional[NeedsDatabase] = None
         event.listen(Engine, "before_cursor_execute", self.refuse_statement)
 
     def make_context(self, arguments: Dict[str, Any]) -> Any:
@@ -125,23 +138,30 @@ class Renderer(StepPrinter):
     def print_output(self, text: str) -> None:
         print(terminated(text[:-1]) if text.endswith(";") else text, file=self.out)
 
-    @staticmethod
-    def execute(render: Any, statement: Any, parameters: Any = None, *more: Any, **named: Any) -> None:
+    def refuse(self, reason: str) -> NoReturn:
+        self.refusal = NeedsDatabase(reason)
+        raise self.refusal
+
+    def execute(self, render: Any, statement: Any, parameters: Any = None, *more: Any, **named: Any) -> Any:
         """Alembic would ignore the parameters and print NULL for each."""
         named.pop("execution_options", None)
         if isinstance(statement, elements.TextClause) and isinstance(parameters, dict):
             statement, parameters = statement.bindparams(**parameters), None
         if parameters or more or named:
-            raise NeedsDatabase("the step passes parameters that Alembic can't print")
+            self.refuse("the step passes parameters that Alembic can't print")
         render(statement)
+        return OfflineResult(self.refuse) if self.in_step else None
 
     def refuse_statement(self, *_: Any) -> None:
         if self.in_step:
-            raise NeedsDatabase("the step uses a connection of its own")
+            self.refuse("the step uses a connection of its own")
 
     def run_step(self, step: Any, function: Callable[[], None]) -> None:
+        self.refusal = None
         try:
             function()
+            if self.refusal:  # The step has caught it with a bare `except`.
+                raise self.refusal
         except (Exception, SystemExit, NeedsDatabase, OtherDatabase):
             self.print_failure()
 
