@@ -215,6 +215,16 @@ class Settings(RevisionCase):
             self.assertIn("resuming", self.central("upgrade").stdout)
             self.assertEqual(self.sql("SELECT note FROM shifts"), [(zone + " set",)] * 4)
 
+    def test_verify_names_the_variables_for_a_snapshot_from_another_zone(self):
+        self.create(BERLIN)
+        self.add("CREATE SCHEMA shop; CREATE TABLE a (t timestamptz DEFAULT '2026-01-01');",
+                 "DROP SCHEMA shop CASCADE; DROP TABLE IF EXISTS a;")
+        self.central("snapshot", "--lineage", "app")
+        self.create()
+        verify = ["verify-migrations", "--lineage", "app", "--require-snapshots"]
+        self.assertIn("PGTZ=", self.central(*verify, code=1).stdout)
+        self.central(*verify, PGTZ="Europe/Berlin", PGOPTIONS="-c search_path=shop,public")
+
     def test_sql_that_only_the_server_can_read_is_applied_and_blocks_nothing(self):
         self.create()
         deep = "(" * 1001 + "id" + ")" * 1001
@@ -298,6 +308,16 @@ class Roles(RevisionCase):
         self.assertEqual(errors.count("was undone"), 3, errors)
         self.assertIn('CREATE ROLE "newcomer"', errors)
         self.assertEqual(self.server_state(), before)
+
+    def test_an_undone_change_to_the_schema_is_neither_saved_nor_verified(self):
+        self.create()
+        for sql, saved, verified in (("", 0, 0), ("CREATE TABLE lost ();", 3, 1)):
+            self.count = 0
+            self.add(f"""CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$ BEGIN
+                    FOR i IN 1..101 LOOP RAISE NOTICE 'flood'; END LOOP; CREATE ROLE unseen; {sql} END $$;
+                SELECT f(); DROP FUNCTION f;""")
+            self.central("snapshot", "--lineage", "app", code=saved)
+            self.central("verify-migrations", "--lineage", "app", "--require-snapshots", code=verified)
 
     def test_check_passes_after_set_role_to_the_owner_of_the_database(self):
         self.create(["timezone = 'Europe/Berlin'", "app.vat = '19'"])

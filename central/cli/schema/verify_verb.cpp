@@ -100,7 +100,10 @@ std::string verification_summary(const migration::Verification& result) {
             result.not_run.front()
         );
     }
-    if (!result.passed) {
+    if (result.undone) {
+        text += "the UNDONE statements also change the schema, and those changes weren't tested\n";
+    }
+    if (!result.passed || result.undone) {
         return text + "the snapshots weren't compared\n";
     }
     for (const migration::SnapshotComparison& snapshot : result.snapshots) {
@@ -113,7 +116,8 @@ std::string verification_summary(const migration::Verification& result) {
     if (catalog::may_depend_on_settings(result.drift)) {
         text +=
             "if the snapshot is up to date, it was made under other settings, such as the time "
-            "zone or the search path\n";
+            "zone or the search path; set those of your database, as in PGTZ=Europe/Berlin "
+            "PGOPTIONS='-c search_path=shop,public'\n";
     }
     return text;
 }

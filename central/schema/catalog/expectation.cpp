@@ -1,6 +1,7 @@
 #include "central/schema/catalog/expectation.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <future>
 
 #include <fmt/format.h>
@@ -12,6 +13,7 @@
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
+#include "central/schema/revision/scratch_run.hpp"
 #include "common/error.hpp"
 #include "common/revision/errors.hpp"
 
@@ -69,12 +71,11 @@ bool snapshot_applies(const Snapshot& snapshot, const Catalog& live, const Check
     return session.is_pooled() || !session.run(can_replay_sql)[0].boolean(0);
 }
 
-}  // namespace
-
-Catalog build_expected(
+Catalog replay_revisions(
     const revision::LineageSet& set,
     const revision::AppliedHeads& heads,
-    const pg::ConnectOptions& server
+    const pg::ConnectOptions& server,
+    const std::function<void(const revision::Notice&)>& on_notice
 ) {
     pg::Session live(server);
     const bool own_tables = revision::has_own_tables(live);
@@ -93,7 +94,7 @@ Catalog build_expected(
         const revision::LineageSet app = revision::load_lineages({std::nullopt, LineageName::app});
         revision::Runner(app, {.connect = scratch.connect()}).upgrade("heads");
     }
-    revision::Runner runner(set, {.connect = scratch.connect()});
+    revision::Runner runner(set, {.connect = scratch.connect(), .on_notice = on_notice});
     for (std::size_t i = 0; i < set.size(); ++i) {
         for (const std::string& id : heads[i]) {
             if (!beside_own_tables(i)) {
@@ -104,6 +105,16 @@ Catalog build_expected(
     return read_catalog(runner.session());
 }
 
+}  // namespace
+
+Catalog build_expected(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& heads,
+    const pg::ConnectOptions& server
+) {
+    return replay_revisions(set, heads, server, {});
+}
+
 std::vector<Snapshot> make_snapshots(
     const revision::LineageSet& set, const pg::ConnectOptions& server
 ) {
@@ -111,7 +122,24 @@ std::vector<Snapshot> make_snapshots(
     for (const revision::DatabaseLineage& one : set) {
         heads.push_back(one.lineage.heads());
     }
-    Parts parts = split(build_expected(set, heads, server));
+    std::string undone;
+    const auto on_notice = [&](const revision::Notice& notice) {
+        if (notice.severity == revision::undone_severity) {
+            undone = to_string(notice);
+        }
+        if (notice.severity == revision::undone_severity || notice.severity == "SKIPPED") {
+            fmt::print(stderr, "{}\n", to_string(notice));
+        }
+    };
+    Parts parts = split(replay_revisions(set, heads, server, on_notice));
+    if (!undone.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "cluster_wide",
+            "the snapshot would lack changes to the schema: " + undone,
+            "change roles in a statement of their own (docs/revision-file.md#roles)"
+        );
+    }
     std::vector<Snapshot> snapshots;
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (!heads[i].empty()) {

@@ -10,6 +10,7 @@
 #include "central/schema/revision/notices.hpp"
 #include "central/schema/revision/plan_set.hpp"
 #include "central/schema/revision/rules_table.hpp"
+#include "central/schema/revision/scratch_run.hpp"
 #include "central/schema/revision/step.hpp"
 #include "common/strings.hpp"
 
@@ -29,7 +30,10 @@ class RoundTripRunner {
         options_.connect = scratch_.connect();
         options_.discard_rows = true;
         options_.on_notice = [this](const revision::Notice& notice) {
-            if (notice.severity == "SKIPPED" && !has_item(skipped_, to_string(notice))) {
+            const bool is_undone = notice.severity == revision::undone_severity;
+            undone_ = undone_ || is_undone;
+            if ((is_undone || notice.severity == "SKIPPED") &&
+                !has_item(skipped_, to_string(notice))) {
                 skipped_.push_back(to_string(notice));
             }
         };
@@ -75,6 +79,8 @@ class RoundTripRunner {
 
     [[nodiscard]] const std::vector<std::string>& skipped() const noexcept { return skipped_; }
 
+    [[nodiscard]] bool undone() const noexcept { return undone_; }
+
   private:
     /// A table that the runner makes ahead of its revision is no leftover of either lineage.
     void prepare_early_tables(const revision::PartStep& step) {
@@ -101,6 +107,7 @@ class RoundTripRunner {
     revision::AppliedHeads heads_;
     revision::RunState state_;
     std::vector<std::string> skipped_;
+    bool undone_ = false;
 };
 
 std::vector<revision::PartStep> steps_from_base(
@@ -188,7 +195,8 @@ Verification verify(
         }
     }
     result.skipped = runner.skipped();
-    if (!result.passed) {
+    result.undone = runner.undone();
+    if (!result.passed || result.undone) {
         return result;
     }
     catalog::Parts schema = catalog::split(runner.schema());

@@ -30,12 +30,13 @@ struct SnapshotComparison {
 };
 
 struct Verification {
-    bool passed = true;  ///< No round trip left a difference.
+    bool passed = true;   ///< No round trip left a difference.
+    bool undone = false;  ///< A skipped statement would also have changed the schema.
     int server_major = 0;
     std::vector<std::string> only_applied;      ///< Revisions before `from`.
     std::vector<std::string> not_run;           ///< Revisions after a faulty downgrade.
     std::vector<std::string> skipped;           ///< Statements that would affect the whole server.
-    std::vector<SnapshotComparison> snapshots;  ///< Empty unless `passed`.
+    std::vector<SnapshotComparison> snapshots;  ///< Empty if `undone` or not `passed`.
     std::vector<catalog::Finding> drift;        ///< Differences from those snapshots.
 };
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "central/schema/revision/scratch_run.hpp"
 #include "common/log.hpp"
 
 namespace tapline::revision {
@@ -15,6 +16,11 @@ std::string to_string(const Notice& notice) {
 }
 
 bool NoticeList::add(Notice notice) {
+    // Results depend on these, and a statement has at most one.
+    if (notice.severity == undone_severity) {
+        notices_.push_back(std::move(notice));
+        return true;
+    }
     const bool is_warning = notice.severity == "WARNING";
     std::size_t& count = is_warning ? warnings_ : others_;
     if (count > max_notices) {

@@ -28,7 +28,7 @@ WHERE d.datname = current_database() AND pg_get_userbyid(d.datdba) <> current_us
 )sql";
 // Returns this transaction's writes to the catalogs of the server and to those of databases, and
 // the state of the live databases. A write of the second kind may concern only the scratch
-// database.
+// database. The last column counts the writes to this database's own catalogs.
 constexpr std::string_view shared_writes_sql = R"sql(
 WITH live AS (
     SELECT oid, datname, datdba, datacl, datconnlimit, datallowconn, datistemplate FROM pg_database
@@ -46,7 +46,10 @@ SELECT sum(n) FILTER (WHERE NOT of_database), sum(n) FILTER (WHERE of_database),
     WHERE s.setdatabase = 0 OR s.setdatabase IN (SELECT oid FROM live)
     UNION ALL SELECT c::text FROM pg_shdescription c
     WHERE c.classoid <> 'pg_database'::regclass OR c.objoid IN (SELECT oid FROM live)
-    ORDER BY 1)
+    ORDER BY 1), (
+    SELECT sum(pg_stat_get_xact_tuples_inserted(oid) + pg_stat_get_xact_tuples_updated(oid)
+        + pg_stat_get_xact_tuples_deleted(oid))
+    FROM pg_class WHERE oid < 16384 AND relkind = 'r' AND NOT relisshared)
 FROM writes
 )sql";
 
@@ -100,7 +103,7 @@ void ScratchRun::adopt_owner() {
     object_owner_ = session_.variable(object_owner_variable);
 }
 
-std::string ScratchRun::run(const std::string& sql) {
+Omission ScratchRun::run(const std::string& sql) {
     if (database_ == Database::live) {
         session_.run(sql);
         return {};
@@ -114,19 +117,19 @@ std::string ScratchRun::run(const std::string& sql) {
     const std::string local = unchanged ? sql : without_cluster_wide(sql, roles_);
     if (reach != Reach::unknown) {
         session_.run(local);
-    } else if (!run_confined(local)) {
+    } else if (Omission omission = run_confined(local); !omission.message.empty()) {
         if (rehearsal) {
             refuse_in_rehearsal();
         }
-        return "the whole statement was undone in the scratch database, because it changed roles, "
-               "databases or the server";
+        return omission;
     }
-    return local == sql
-               ? ""
-               : "changes to roles, databases or the server aren't tried in a scratch database";
+    if (local == sql) {
+        return {};
+    }
+    return {"changes to roles, databases or the server aren't tried in a scratch database"};
 }
 
-bool ScratchRun::run_confined(const std::string& sql) {
+Omission ScratchRun::run_confined(const std::string& sql) {
     constexpr pg::Statement shared_writes{"shared_writes", shared_writes_sql};
     const pg::Result before = session_.exec(shared_writes);
     pg::Savepoint savepoint(session_);
@@ -137,10 +140,13 @@ bool ScratchRun::run_confined(const std::string& sql) {
     };
     if (differs(0) || (differs(1) && differs(2))) {
         savepoint.rollback();
-        return false;
+        return {
+            "the whole statement was undone in the scratch database, because it changed roles, "
+            "databases or the server",
+            differs(3) ? undone_severity : "SKIPPED"};
     }
     savepoint.release();
-    return true;
+    return {};
 }
 
 }  // namespace tapline::revision

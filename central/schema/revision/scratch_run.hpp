@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "central/db/pg/session.hpp"
 #include "central/schema/revision/cluster_wide.hpp"
@@ -13,15 +14,23 @@ namespace tapline::revision {
 /// Tells a runner on `scratch` who owns the database `source`, if that is another role.
 void inherit_database_owner(pg::Session& source, pg::ConnectOptions& scratch);
 
+/// The severity of the notice that a scratch database lacks a statement's changes to the schema.
+inline constexpr std::string_view undone_severity = "UNDONE";
+
+struct Omission {
+    std::string message{};  ///< Empty if nothing was left out.
+    std::string_view severity = "SKIPPED";
+};
+
 class ScratchRun {
   public:
     /// Call it outside a transaction. The session must outlive this object.
     ScratchRun(pg::Session& session, const Lineage& lineage);
 
     /// Runs a statement in the caller's transaction, unchanged if the database is live. Returns
-    /// what was left out, or "". Throws Error{refused, "cluster_wide"} if the statement needs a
+    /// what was left out. Throws Error{refused, "cluster_wide"} if the statement needs a
     /// role that is missing, or if a rehearsal would have to leave something out.
-    [[nodiscard]] std::string run(const std::string& sql);
+    [[nodiscard]] Omission run(const std::string& sql);
 
     /// The role that has to get all new objects, as in the live database; may be empty.
     [[nodiscard]] const std::string& object_owner() const noexcept { return object_owner_; }
@@ -30,8 +39,8 @@ class ScratchRun {
     enum class Database { live, schema, rehearsal };
 
     void adopt_owner();
-    /// Returns false, and undoes the statement, if it changed anything outside this database.
-    [[nodiscard]] bool run_confined(const std::string& sql);
+    /// Undoes the statement if it changed anything outside this database.
+    [[nodiscard]] Omission run_confined(const std::string& sql);
 
     pg::Session& session_;
     Database database_ = Database::live;

@@ -146,7 +146,7 @@ void StepRunner::report(int line, std::string_view severity, std::string message
     say("  " + to_string(notice));
     if (options_.on_notice) {
         options_.on_notice(notice);
-    } else if (!options_.say && severity == "SKIPPED") {
+    } else if (!options_.say && (severity == "SKIPPED" || severity == undone_severity)) {
         // Even a quiet run must not hide that its result is incomplete.
         fmt::print(stderr, "{}\n", to_string(notice));
     }
@@ -212,8 +212,9 @@ void StepRunner::run_sql(const Statement& statement) {
         with_notices(statement.line, [&] {
             if (lineage_.name != LineageName::app) {
                 session_.run(statement.text);
-            } else if (auto skipped = state_.scratch->run(statement.text); !skipped.empty()) {
-                report(statement.line, "SKIPPED", std::move(skipped));
+            } else if (auto skipped = state_.scratch->run(statement.text);
+                       !skipped.message.empty()) {
+                report(statement.line, skipped.severity, std::move(skipped.message));
             }
         });
     } catch (const Error& error) {
