@@ -59,6 +59,11 @@ class PullRequest(unittest.TestCase):
         self.assertEqual(self.lint("r003:r001 --dir migrations", 2)["error"]["kind"], "not_ancestor")
         self.assertEqual(self.lint(".", 2)["error"]["kind"], "revision_directory")
 
+    def test_since_refuses_a_lineage_without_files(self):
+        self.revision("r002", "r001", DROP)
+        for lineage in ("tapline", "journal"):
+            self.assertIn("error", self.lint(f"--since main --dir migrations --lineage {lineage}", 2))
+
     def test_a_range_includes_a_merged_branch(self):
         self.revision("left", "r001", WIDEN)
         self.revision("right", "r001", DROP)

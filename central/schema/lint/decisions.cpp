@@ -31,6 +31,12 @@ bool is_decided(std::span<const revision::Token> tokens) {
     return has_sql;
 }
 
+/// Matches the block that autogenerate/files.cpp writes, but not the guards of imports.
+bool is_draft_guard(const revision::Statement& statement) {
+    return statement.text.starts_with("DO $guard$") &&
+           statement.text.find("'this draft has open decisions") != std::string::npos;
+}
+
 }  // namespace
 
 std::vector<Finding> open_decisions(
@@ -54,6 +60,20 @@ std::vector<Finding> open_decisions(
              .message = "the draft is incomplete: DECIDE is still open for " + object,
              .safe_way =
                  "uncomment the proposed SQL, or write your own and delete the DECIDE comment",
+             .open_decision = true}
+        );
+    }
+    const auto guard = std::ranges::find_if(section.statements, is_draft_guard);
+    if (findings.empty() && guard != section.statements.end()) {
+        findings.push_back(
+            {.file = context.file,
+             .line = guard->line,
+             .direction = context.direction,
+             .hazard = Hazard::cannot_be_checked,
+             .severity = Severity::block,
+             .object = "the draft",
+             .message = "the draft is incomplete: its guard is still there, and always fails",
+             .safe_way = "delete the DO $guard$ block once every decision is made",
              .open_decision = true}
         );
     }

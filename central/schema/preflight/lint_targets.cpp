@@ -295,13 +295,10 @@ void TargetLinter::add_directory(const std::string& directory) {
     }
     options_.on_directory(directory);
     const revision::LineageSet set = revision::load_with_journal(selection);
-    if (options_.since) {
-        const ChangedRevisions changes = changed_revisions(selection, *options_.since);
-        for (const EditedRevision& edit : changes.edits) {
-            report_edit(edit);
-        }
-        add_revisions(set, changes.ids);
-        return;
+    const ChangedRevisions changes =
+        options_.since ? changed_revisions(selection, *options_.since) : ChangedRevisions{};
+    for (const EditedRevision& edit : changes.edits) {
+        report_edit(edit);
     }
     revision::IdSet ids;
     for (const revision::DatabaseLineage& part : set) {
@@ -311,7 +308,7 @@ void TargetLinter::add_directory(const std::string& directory) {
             }
         }
     }
-    if (ids.empty()) {
+    if (ids.empty() && changes.edits.empty()) {
         throw Error(
             ErrorKind::usage,
             "revision_directory",
@@ -319,7 +316,7 @@ void TargetLinter::add_directory(const std::string& directory) {
             "check the path and --lineage"
         );
     }
-    add_revisions(set, ids);
+    add_revisions(set, options_.since ? changes.ids : ids);
 }
 
 void TargetLinter::add_target(const std::string& target) {
