@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "central/schema/autogenerate/bounds.hpp"
 #include "central/schema/autogenerate/mentions.hpp"
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/autogenerate/object_sql.hpp"
@@ -58,6 +59,7 @@ Changes::Changes(const Schema& source, const Schema& target, bool may_add_values
             replace(node);
         } else if (!stays) {
             remove(node);
+            keep_partition_rows(node.object);
         } else if (node.kind == Kind::column) {
             change_column(node);
         }
@@ -200,6 +202,26 @@ void Changes::remove(const Node& node) {
         if (!has_item(altered_first, dependent.kind) ||
             from.at(dependent.object).attributes == to.at(dependent.object).attributes) {
             displace(dependent, node);
+        }
+    }
+}
+
+/// If new partitions take over values of a removed one, its rows are routed again. The parent is
+/// recreated for that, because its triggers must not see them as new rows.
+void Changes::keep_partition_rows(const std::string& table) {
+    if (to.has(table) || from.value(table, "partition of").empty()) {
+        return;
+    }
+    const Node parent{Kind::table, from.parents_of(table).at(0)};
+    if (!new_graph.contains(parent)) {
+        return;
+    }
+    for (const Node& link : new_graph.at(parent).dependents) {
+        if (link.kind == Kind::table_link && !from.has(link.object) &&
+            bounds_may_overlap(
+                from.value(table, "partition bound"), to.value(link.object, "partition bound")
+            )) {
+            replace(parent);
         }
     }
 }

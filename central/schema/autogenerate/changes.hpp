@@ -39,6 +39,7 @@ class Changes {
     [[nodiscard]] bool can_alter(const Node& node) const;
     [[nodiscard]] bool is_in_partition_key(const Node& column) const;
     void remove(const Node& node);
+    void keep_partition_rows(const std::string& table);
     void change_column(const Node& column);
     void replace(const Node& node);
     void displace(const Node& node, const Node& cause);

@@ -6,6 +6,8 @@
 
 #include "central/schema/autogenerate/name.hpp"
 #include "central/schema/autogenerate/object_sql.hpp"
+#include "central/schema/autogenerate/options.hpp"
+#include "central/schema/catalog/names.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::draft {
@@ -130,6 +132,42 @@ ContentsSql sequence_contents(
     return {"", advance_sequence_sql(to, object)};
 }
 
+constexpr std::string_view save_triggers =
+    R"sql(-- Keeps tapline's history triggers, if the table has any.
+CREATE TEMPORARY TABLE {0} AS
+SELECT pg_get_triggerdef(t.oid) || format('; ALTER TABLE %s %s TRIGGER %I', tgrelid::regclass,
+    CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS'
+        WHEN 'R' THEN 'ENABLE REPLICA' ELSE 'ENABLE' END, tgname) AS definition
+FROM pg_trigger t JOIN pg_proc p ON p.oid = tgfoid
+WHERE tgrelid = {1}::regclass AND tgparentid = 0
+    AND pronamespace = to_regnamespace('tapline'){2};)sql";
+
+constexpr std::string_view restore_triggers = R"sql(DO $triggers$
+BEGIN
+    EXECUTE (SELECT coalesce(string_agg(definition, '; '), '') FROM {0});
+END
+$triggers$;
+DROP TABLE {0};)sql";
+
+std::vector<std::string> row_fields(const Schema& schema, const std::string& type) {
+    std::vector<std::string> fields = schema.columns_of(type);
+    for (const std::string& definition : split_list(schema.value(type, "attributes"))) {
+        std::string_view rest = definition;
+        fields.push_back(catalog::take_identifier(rest));
+    }
+    return fields;
+}
+
+/// Whether a column that remains has the type, directly or inside another type.
+bool has_stored_values(const Changes& changes, const Node& type) {
+    return std::ranges::any_of(changes.old_graph.at(type).dependents, [&](const Node& user) {
+        if (user.kind == Kind::column) {
+            return changes.to.has(user.object) && changes.from.at(user.object).of != type.object;
+        }
+        return user.kind == Kind::type && has_stored_values(changes, user);
+    });
+}
+
 }  // namespace
 
 ContentsSql contents_sql(const Changes& changes, const Node& created, std::size_t number) {
@@ -140,6 +178,44 @@ ContentsSql contents_sql(const Changes& changes, const Node& created, std::size_
     if (created.kind == Kind::table && changes.dropped.contains(created) &&
         read_word(created.object).kind == "table") {
         return table_contents(changes, created, copy);
+    }
+    return {};
+}
+
+ContentsSql history_triggers_sql(const Changes& changes, const Node& created, std::size_t number) {
+    const Word table = read_word(created.object);
+    if (created.kind != Kind::table || table.kind != "table" ||
+        !changes.dropped.contains(created)) {
+        return {};
+    }
+    // The triggers that the draft knows have steps of their own.
+    std::string exclusions;
+    for (const Node& part : changes.old_graph.at(created).dependents) {
+        if (const Word word = read_word(part.object); word.part_kind == "trigger") {
+            exclusions += " AND tgname <> " + literal(word.part);
+        }
+    }
+    const std::string copy = fmt::format("tapline_saved_{}", number);
+    return {
+        fmt::format(save_triggers, copy, literal(table.sql()), exclusions),
+        fmt::format(restore_triggers, copy)};
+}
+
+std::string moved_field_problem(const Changes& changes, const Node& type) {
+    if (type.kind != Kind::type && type.kind != Kind::table) {
+        return {};
+    }
+    const std::vector<std::string> old = row_fields(changes.from, type.object);
+    const std::vector<std::string> wanted = row_fields(changes.to, type.object);
+    // PostgreSQL itself rejects a value with another number of fields.
+    for (std::size_t i = 0; old.size() == wanted.size() && i < old.size(); ++i) {
+        if (old[i] != wanted[i] && has_item(wanted, old[i]) && has_stored_values(changes, type)) {
+            return fmt::format(
+                "{} changes its position, so stored values would end up in the wrong fields: "
+                "convert the columns of this type by hand",
+                old[i]
+            );
+        }
     }
     return {};
 }

@@ -19,6 +19,15 @@ struct ContentsSql {
     const Changes& changes, const Node& created, std::size_t number
 );
 
+/// Keeps the triggers that the lineage tapline has on a recreated table. They are read when the
+/// revision runs, because they vary between databases. Restore them after all rows.
+[[nodiscard]] ContentsSql history_triggers_sql(
+    const Changes& changes, const Node& created, std::size_t number
+);
+
+/// Why stored values can't be kept while this row type is recreated, or "".
+[[nodiscard]] std::string moved_field_problem(const Changes& changes, const Node& type);
+
 /// Turns a column into plain text, so that it depends on nothing.
 [[nodiscard]] std::string park_sql(const Schema& schema, const std::string& column);
 

@@ -175,16 +175,28 @@ class Planner {
                 inlined.insert(member.object);
             }
         }
-        std::string sql = create_sql(to, object, inlined);
-        if (task.node.kind == Kind::column && inlined.contains(object) &&
-            to.value(object, "not null").empty() && is_blocked(sql)) {
-            return fmt::format(
-                "-- Existing rows stay NULL, because filling them would rewrite the table.\n{}\n{}",
-                create_sql(to, object),
-                link_sql(to, {Kind::default_link, object})
-            );
+        return create_sql(to, object, inlined);
+    }
+
+    /// Sets a new nullable column's default separately if that avoids a rewrite.
+    void defer_default(const Task& task, Step& step) const {
+        const Schema& to = changes_.to;
+        const Node link{Kind::default_link, step.object};
+        if (step.kind != Kind::column || step.action != Action::create ||
+            !task.members.contains(link) || !to.value(step.object, "not null").empty() ||
+            !is_blocked(step.sql)) {
+            return;
         }
-        return sql;
+        step.sql = fmt::format(
+            "-- Existing rows stay NULL, because filling them would rewrite the table.\n{}\n{}",
+            create_sql(to, step.object),
+            link_sql(to, link)
+        );
+        step.note = fmt::format(
+            "{} stays NULL in existing rows, because its default would rewrite the table: backfill "
+            "it if they need a value",
+            step.object
+        );
     }
 
     [[nodiscard]] std::string sql_of(const Task& task) const {
@@ -214,6 +226,8 @@ class Planner {
             decision_for(changes_, task)};
         step.waits_for = task.waits_for;
         const bool drops = task.action == Action::drop;
+        defer_default(task, step);
+        step.problem = drops ? moved_field_problem(changes_, task.node) : "";
         // A drop works whether or not the object's parts exist.
         for (const Node& member : drops ? Nodes{task.node} : task.members) {
             for (const Node& needed :
@@ -253,6 +267,11 @@ class Planner {
                     node.kind == Kind::table ? restores.begin() : restores.end(),
                     {node.object, Kind::contents, Action::create, sql.restore}
                 );
+            }
+            const ContentsSql triggers = history_triggers_sql(changes_, node, saves.size() + 1);
+            if (!triggers.save.empty()) {
+                saves.push_back({node.object, Kind::contents, Action::drop, triggers.save});
+                steps_.push_back({node.object, Kind::contents, Action::create, triggers.restore});
             }
         }
         const auto last = std::find_if(steps_.rbegin(), steps_.rend(), [](const Step& step) {

@@ -17,6 +17,7 @@ struct Step {
     std::string sql{};
     std::string decision{};  ///< What the author has to agree to, if anything.
     std::string problem{};   ///< Why the step can't run, if it can't.
+    std::string note{};      ///< What the author should know, if anything.
     std::string renamed_to{};
     ObjectNames uses{};
     ObjectNames waits_for{};

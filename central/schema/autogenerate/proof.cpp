@@ -22,6 +22,17 @@ std::string remaining_difference(const catalog::Finding& finding) {
     return finding.change == catalog::Change::added ? "it is still missing" : "it still exists";
 }
 
+/// Whether a materialized view is populated is a matter of data, which the trial doesn't compare.
+Schema populated_like(Schema schema, const Schema& target) {
+    for (auto& [name, object] : schema.objects) {
+        object.attributes.erase("populated");
+        if (const std::string value = target.value(name, "populated"); !value.empty()) {
+            object.attributes["populated"] = value;
+        }
+    }
+    return schema;
+}
+
 class Prover {
   public:
     Prover(Chain& chain, Trial& trial) : chain_(chain), trial_(trial) {}
@@ -38,7 +49,7 @@ class Prover {
                 if (!run_section(files[index], section, direction)) {
                     return std::nullopt;
                 }
-                const Schema reached = trial_.read();
+                const Schema reached = populated_like(trial_.read(), section.target);
                 if (correct(section, reached, direction)) {
                     return std::nullopt;
                 }

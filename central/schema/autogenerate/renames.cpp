@@ -77,6 +77,62 @@ std::string rename_sql(const Word& old, const Word& fresh) {
                : fmt::format("{} SET SCHEMA {};", alter, identifier(fresh.schema));
 }
 
+/// The length of the longest common substring of two objects' own names.
+std::size_t name_similarity(const Word& old, const Word& fresh) {
+    const std::string& left = old.part.empty() ? old.name : old.part;
+    const std::string& right = fresh.part.empty() ? fresh.name : fresh.part;
+    std::size_t length = 0;
+    for (std::size_t start = 0; start + length < left.size();) {
+        if (right.find(left.substr(start, length + 1)) == std::string::npos) {
+            ++start;
+        } else {
+            ++length;
+        }
+    }
+    return length;
+}
+
+struct NamePair {
+    std::string removed;
+    std::string added;
+    std::size_t similarity = 0;
+
+    [[nodiscard]] bool competes_with(const NamePair& other) const {
+        return removed == other.removed || added == other.added;
+    }
+
+    /// Names share a few letters by chance, and often a suffix such as "_number".
+    [[nodiscard]] bool clearly_beats(const NamePair& other) const {
+        return similarity >= 3 && similarity >= 2 * other.similarity;
+    }
+};
+
+void name_other_candidates(
+    Rename& rename, const NamePair& best, const std::vector<NamePair>& pairs
+) {
+    ObjectNames others;
+    for (const NamePair& pair : pairs) {
+        const std::string& other = pair.removed == best.removed ? pair.added : pair.removed;
+        if (pair.competes_with(best) && other != best.added) {
+            others.insert(other);
+            if (!best.clearly_beats(pair)) {
+                rename.tied.insert(other);
+            }
+        }
+    }
+    if (!others.empty()) {
+        rename.step.decision += ". Other candidates: " + joined(others);
+    }
+    if (!rename.tied.empty()) {
+        rename.step.problem = fmt::format(
+            "it may have been renamed to {}, but there are other candidates ({}): choose by hand, "
+            "or use --no-renames",
+            best.added,
+            joined(rename.tied)
+        );
+    }
+}
+
 class RenameFinder {
   public:
     RenameFinder(const Schema& from, const Schema& to) : from_(from), to_(to) {}
@@ -113,9 +169,34 @@ class RenameFinder {
     void pair_by(Shape shape) {
         Candidates added = only_in(to_, from_, shape);
         for (const auto& [key, removed] : only_in(from_, to_, shape)) {
+            if (holds_data(node_of(from_, removed.front()))) {
+                pair_by_name(removed, added[key]);
+                continue;
+            }
             for (std::size_t i = 0; i < std::min(removed.size(), added[key].size()); ++i) {
                 add(node_of(from_, removed[i]), added[key][i]);
             }
+        }
+    }
+
+    [[nodiscard]] bool holds_data(const Node& node) const {
+        return node.kind == Kind::column || is_movable(from_, node);
+    }
+
+    void pair_by_name(
+        const std::vector<std::string>& removed, const std::vector<std::string>& added
+    ) {
+        std::vector<NamePair> pairs;
+        for (const std::string& old : removed) {
+            for (const std::string& fresh : added) {
+                pairs.push_back({old, fresh, name_similarity(read_word(old), read_word(fresh))});
+            }
+        }
+        while (!pairs.empty()) {
+            const NamePair best = *std::ranges::max_element(pairs, {}, &NamePair::similarity);
+            add(node_of(from_, best.removed), best.added);
+            name_other_candidates(renames_.back(), best, pairs);
+            std::erase_if(pairs, [&](const NamePair& pair) { return pair.competes_with(best); });
         }
     }
 
@@ -133,7 +214,7 @@ class RenameFinder {
         step.renamed_to = target;
         const std::string& container = from_.at(node.object).of;
         step.uses = {container, from_.at(container).of};
-        if (node.kind == Kind::column || is_movable(from_, node)) {
+        if (holds_data(node)) {
             step.decision = fmt::format(
                 "the wanted schema has {} instead: decide whether this is a rename, which keeps "
                 "the data but breaks clients that use the old name",

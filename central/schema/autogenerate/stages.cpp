@@ -217,6 +217,15 @@ Chain plan_chain(
     for (auto rename = renamed.renames.rbegin(); rename != renamed.renames.rend(); ++rename) {
         main.upgrade.steps.insert(main.upgrade.steps.begin(), rename->step);
         main.downgrade.steps.emplace_back(rename->step).sql = rename->undo_sql;
+        main.downgrade.steps.back().problem.clear();
+    }
+    // No candidate of an ambiguous rename is dropped or created until the author has chosen.
+    for (const Rename& rename : renamed.renames) {
+        for (Step& step : main.upgrade.steps) {
+            if (rename.tied.contains(step.object) || rename.tied.contains(step.renamed_to)) {
+                step.uses.insert(rename.step.object);
+            }
+        }
     }
     chain.push_back(plan_stage(Stage::indexes, after_main, after_indexes, known));
     chain.push_back(plan_stage(Stage::keys, after_indexes, after_keys, known));
