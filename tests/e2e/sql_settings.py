@@ -191,7 +191,8 @@ class Settling(unittest.TestCase):
         self.assert_ambiguous("change", "plan", "--title", "zone", "--dir", "m", "--config", "c.toml")
         self.write_revision("next", "start", convert.format(type="timestamp(6)", using=""))
         self.central("upgrade", "--dry-run", *APP)
-        self.write_revision("next", "start", convert.format(type="timestamptz", using="USING sold_at AT TIME ZONE 'UTC'"))
+        self.write_revision("next", "start",
+                            convert.format(type="timestamptz", using="USING sold_at AT TIME ZONE 'UTC'"))
         self.central("upgrade", *APP)
         self.assertTrue(self.cluster.one(f"SELECT sold_at = '{SUMMER}' FROM sales"))
 
