@@ -64,6 +64,14 @@ class DraftDecisions(unittest.TestCase):
         self.assertIn("no privileges", report["revisions"][0]["proposed"][0]["decide"])
         self.assertEqual(self.cluster.rows("SELECT rolname FROM pg_roles WHERE rolname = 'waiter'"), [])
 
+    def test_a_file_is_refused_if_a_table_would_be_undone_together_with_a_role(self):
+        (self.revisions / "start.sql").write_text(START.format("CREATE TABLE mugs (ml int);"))
+        wanted = ("CREATE PROCEDURE install() LANGUAGE plpgsql AS "
+                  "$$ BEGIN CREATE ROLE waiter; CREATE TABLE mugs (ml int); END $$; CALL install();")
+        report = self.central("revision", "-m", "x", "--from", "-", stdin=wanted, code=3)
+        self.assertEqual(report["error"]["kind"], "cluster_wide")
+        self.assertEqual([file.name for file in self.revisions.glob("*.sql")], ["start.sql"])
+
     def test_a_detached_partition_keeps_its_foreign_key_without_a_decision(self):
         before = ("CREATE TABLE kegs (id int PRIMARY KEY);"
                   "CREATE TABLE mugs (keg int PRIMARY KEY REFERENCES kegs) PARTITION BY LIST (keg);"

@@ -107,13 +107,14 @@ Wanted read_wanted_file(
     revision::ScratchRun confined(session, destination.lineage);
     session.run(revision::user_settings_sql(revision::SqlSettings::database));
     for (const revision::Statement& each : section.statements) {
+        revision::Omission omission;
         try {
             if (is_private_server || revision::reach_of(each.text) == revision::Reach::database) {
                 session.run(each.text);
                 continue;
             }
             pg::Transaction transaction(session);
-            (void)confined.run(each.text);
+            omission = confined.run(each.text);
             transaction.commit();
         } catch (const Error& error) {
             throw revision::StatementError(
@@ -125,6 +126,16 @@ Wanted read_wanted_file(
                     "suitable file (add --no-owner --no-privileges if this server lacks the roles)"
                 )
             );
+        }
+        // The draft would drop the objects that this statement creates.
+        if (omission.severity == revision::undone_severity) {
+            const Error error(
+                ErrorKind::refused,
+                "cluster_wide",
+                omission.message,
+                "change roles in a statement of their own (docs/revision-file.md#roles)"
+            );
+            throw revision::StatementError(file.name, each.line, error);
         }
     }
     session.reset_settings();
