@@ -26,12 +26,13 @@ ORDER BY 7 DESC, 1
 
 -- tapline: book
 -- A short_id that the visit has already is left out: it is only what people read.
+-- OFFSET 0 keeps the index lookup: PostgreSQL 18 would otherwise hash all pours if the table was small when planned.
 INSERT INTO pours (pour_id, client_tx_id, guest_id, card_uid, tap_id, keg_id, volume_ml,
     amount_charged, price_per_ml_at_pour, poured_at, visit_id, sync_status, short_id, is_manual_reconcile)
 SELECT i.pour_id, i.client_tx_id, i.guest_id, i.card_uid, i.tap_id, i.keg_id, i.volume_ml,
     i.amount, i.price_per_ml, i.poured_at, i.visit_id, 'synced',
     CASE WHEN i.twin = 1 AND NOT EXISTS (
-        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id) THEN i.short_id END, false
+        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id OFFSET 0) THEN i.short_id END, false
 FROM (SELECT u.*, row_number() OVER (PARTITION BY u.visit_id, u.short_id ORDER BY u.client_tx_id COLLATE "C") AS twin
     FROM unnest($1::uuid[], $2::text[], $3::uuid[], $4::text[], $5::int[], $6::uuid[], $7::int[], $8::numeric[],
         $9::numeric[], $10::timestamptz[], $11::uuid[], $12::text[], $13::int[])
@@ -46,7 +47,7 @@ UPDATE pours AS p SET client_tx_id = i.client_tx_id, guest_id = i.guest_id, card
     volume_ml = i.volume_ml, amount_charged = i.amount, price_per_ml_at_pour = i.price_per_ml, poured_at = i.poured_at,
     sync_status = 'synced',
     short_id = CASE WHEN i.twin = 1 AND NOT EXISTS (
-        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id) THEN i.short_id END
+        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id OFFSET 0) THEN i.short_id END
 FROM (SELECT u.*, row_number() OVER (PARTITION BY u.visit_id, u.short_id ORDER BY u.client_tx_id COLLATE "C") AS twin
     FROM unnest($1::uuid[], $2::text[], $3::uuid[], $4::text[], $5::int[], $6::uuid[], $7::int[], $8::numeric[],
         $9::numeric[], $10::timestamptz[], $11::uuid[], $12::text[], $13::int[])
