@@ -167,6 +167,10 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
         };
         try {
             const pg::Result found = session.query(fit_sql, table);
+            if (found.empty()) {
+                // From PostgreSQL 16 on, to_regclass() doesn't reject a malformed name.
+                session.query("SELECT parse_ident($1)", table);
+            }
             if (found.empty() || !found[0].boolean(0)) {
                 refuse(
                     found.empty() ? "doesn't exist" : "isn't a table with a primary key",
@@ -174,7 +178,8 @@ void check_carry(pg::Session& session, const std::vector<std::string>& tables) {
                 );
             }
         } catch (const Error& error) {
-            if (error.sqlstate() != "42602") {  // invalid_name
+            // invalid_name, invalid_parameter_value
+            if (error.sqlstate() != "42602" && error.sqlstate() != "22023") {
                 throw;
             }
             refuse(
