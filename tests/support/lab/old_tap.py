@@ -99,10 +99,11 @@ def sync_for_ever(journal, release, round_s, first_done, wake):
 
 def publish(known, phase, card_present, reason_code=None):
     if path := known.get("DISPLAY_RUNTIME_PATH"):
-        with open(path + ".new", "w", encoding="utf-8") as file:
+        temporary = f"{path}.{os.getpid()}"  # Some tests run two taps with one display file.
+        with open(temporary, "w", encoding="utf-8") as file:
             json.dump({"schema_version": 1, "tap_id": 1, "phase": phase, "reason_code": reason_code,
                        "card_present": card_present, "updated_at": datetime.now(timezone.utc).isoformat()}, file)
-        os.replace(path + ".new", path)
+        os.replace(temporary, path)
 
 
 def serve_guest(journal, known, wake):
