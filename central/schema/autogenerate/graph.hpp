@@ -41,6 +41,7 @@ struct Node {
     Kind kind = Kind::other;
     std::string object;
 
+    // NOLINTNEXTLINE(modernize-use-nullptr): the generated comparison is with a literal 0.
     std::strong_ordering operator<=>(const Node&) const = default;
     [[nodiscard]] bool is_link() const noexcept;
 };
