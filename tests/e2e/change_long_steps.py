@@ -118,7 +118,7 @@ BEGIN RAISE LOG 'workers: %', current_setting('max_parallel_maintenance_workers'
         slow = FILL.format("guests", "guest_id").replace("rows=10 pause=150ms", "rows=1 pause=500ms")
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", ASK + slow, "ALTER TABLE guests DROP COLUMN held;"))
         change = self.approved()
-        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "revision.live_statement:3"})[0], -9)
         self.stage.cluster.rows("UPDATE beverages SET name = name || ' (new)'")
         code, said, errors = self.verb("change", "recover", "--confirm", WORD)
         self.assertEqual(code, 3, (said, errors))

@@ -263,7 +263,7 @@ class WaysBack(ChangeCase):
         self.settings(self.SETTINGS + 'freeze_role = "till"\n')
         self.good("backup", "take")
         self.refused("role_not_frozen", "change", "plan", "--title", "test", "--dir", self.files)
-        sql("ALTER ROLE keeper CREATEROLE")
+        sql("ALTER ROLE keeper CREATEROLE; GRANT till TO keeper WITH ADMIN OPTION")
         self.prepared()
         sql("ALTER ROLE keeper NOCREATEROLE")
         shut, = [gate for gate in self.run_it()[1]["gates"] if not gate["open"]]

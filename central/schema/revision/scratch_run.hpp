@@ -32,6 +32,8 @@ class ScratchRun {
     /// role that is missing, or if a rehearsal would have to leave something out.
     [[nodiscard]] Omission run(const std::string& sql);
 
+    [[nodiscard]] bool is_live() const noexcept { return database_ == Database::live; }
+
     /// The role that has to get all new objects, as in the live database; may be empty.
     [[nodiscard]] const std::string& object_owner() const noexcept { return object_owner_; }
 

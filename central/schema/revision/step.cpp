@@ -88,6 +88,10 @@ void StepRunner::say(const std::string& line) const {
 
 void StepRunner::tell(std::size_t index, bool executed) const {
     test_stop_at("revision.statement");
+    // A check may replay the revisions in a scratch database first. This point doesn't count those.
+    if (state_.scratch && state_.scratch->is_live()) {
+        test_stop_at("revision.live_statement");
+    }
     if (options_.progress) {
         options_.progress({revision_, step_.direction, index, section_.statements.size(), executed}
         );

@@ -24,7 +24,8 @@ const char* const columns_sql =
     "WHERE a.attrelid = $1::regclass AND a.attnum > 0 AND NOT a.attisdropped";
 const char* const constraints_sql =
     "SELECT coalesce(json_agg(json_build_array(conname, pg_get_constraintdef(oid)) "
-    "ORDER BY conname COLLATE \"C\"), '[]') FROM pg_constraint WHERE conrelid = $1::regclass";
+    "ORDER BY conname COLLATE \"C\"), '[]') FROM pg_constraint WHERE conrelid = $1::regclass "
+    "AND contype <> 'n'";
 const char* const indexes_sql =
     "SELECT coalesce(json_agg(json_build_array(i.indexrelid::regclass::text, "
     "pg_get_indexdef(i.indexrelid)) ORDER BY i.indexrelid::regclass::text COLLATE \"C\"), '[]') "
