@@ -263,7 +263,7 @@ class WaysBack(ChangeCase):
         self.settings(self.SETTINGS + 'freeze_role = "till"\n')
         self.good("backup", "take")
         self.refused("role_not_frozen", "change", "plan", "--title", "test", "--dir", self.files)
-        sql("ALTER ROLE keeper CREATEROLE")
+        sql("ALTER ROLE keeper CREATEROLE; GRANT till TO keeper WITH ADMIN OPTION")
         self.prepared()
         sql("ALTER ROLE keeper NOCREATEROLE")
         shut, = [gate for gate in self.run_it()[1]["gates"] if not gate["open"]]
@@ -294,7 +294,8 @@ class WaysBack(ChangeCase):
         code, said, _ = self.verb("change", "rehearse")
         self.assertEqual((code, said["passed"]), (1, False))
         self.assertIn("only a trial", said["error"])
-        self.assertEqual(self.refused("cluster_wide", "verify-migrations", "--lineage", "app", "--dir", self.files)["kind"], "cluster_wide")
+        _, said, errors = self.verb("verify-migrations", "--lineage", "app", "--dir", self.files)
+        self.assertIn("aren't tried in a scratch database", f"{said}{errors}")
         self.assertEqual(self.stage.cluster.rows("SELECT datacl::text, datconnlimit FROM pg_database ORDER BY datname"), before)
 
 

@@ -1,16 +1,19 @@
 #include "central/schema/catalog/expectation.hpp"
 
 #include <algorithm>
+#include <functional>
 #include <future>
 
 #include <fmt/format.h>
 
 #include "central/schema/catalog/maintenance.hpp"
+#include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/recognise.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
+#include "central/schema/revision/scratch_run.hpp"
 #include "common/error.hpp"
 #include "common/revision/errors.hpp"
 
@@ -49,12 +52,30 @@ std::vector<Expected> read_snapshots(
     return expected;
 }
 
-}  // namespace
+constexpr std::string_view can_replay_sql = R"sql(
+SELECT (rolsuper OR rolcreatedb) AND current_setting('transaction_read_only') = 'off'
+FROM pg_roles WHERE rolname = current_user
+)sql";
 
-Catalog build_expected(
+/// A snapshot may have been made under other settings than the database has. If that could explain
+/// a difference, the revisions decide, provided that this role can run them.
+bool snapshot_applies(const Snapshot& snapshot, const Catalog& live, const CheckOptions& options) {
+    if (!snapshot.is_for(live.server_major)) {
+        return false;
+    }
+    if (snapshot.lineage == to_string(LineageName::tapline) ||
+        !may_depend_on_settings(compare(snapshot.catalog, live, options.accepted))) {
+        return true;
+    }
+    pg::Session session(options.connect);
+    return session.is_pooled() || !session.run(can_replay_sql)[0].boolean(0);
+}
+
+Catalog replay_revisions(
     const revision::LineageSet& set,
     const revision::AppliedHeads& heads,
-    const pg::ConnectOptions& server
+    const pg::ConnectOptions& server,
+    const std::function<void(const revision::Notice&)>& on_notice
 ) {
     pg::Session live(server);
     const bool own_tables = revision::has_own_tables(live);
@@ -73,7 +94,7 @@ Catalog build_expected(
         const revision::LineageSet app = revision::load_lineages({std::nullopt, LineageName::app});
         revision::Runner(app, {.connect = scratch.connect()}).upgrade("heads");
     }
-    revision::Runner runner(set, {.connect = scratch.connect()});
+    revision::Runner runner(set, {.connect = scratch.connect(), .on_notice = on_notice});
     for (std::size_t i = 0; i < set.size(); ++i) {
         for (const std::string& id : heads[i]) {
             if (!beside_own_tables(i)) {
@@ -84,6 +105,16 @@ Catalog build_expected(
     return read_catalog(runner.session());
 }
 
+}  // namespace
+
+Catalog build_expected(
+    const revision::LineageSet& set,
+    const revision::AppliedHeads& heads,
+    const pg::ConnectOptions& server
+) {
+    return replay_revisions(set, heads, server, {});
+}
+
 std::vector<Snapshot> make_snapshots(
     const revision::LineageSet& set, const pg::ConnectOptions& server
 ) {
@@ -91,7 +122,24 @@ std::vector<Snapshot> make_snapshots(
     for (const revision::DatabaseLineage& one : set) {
         heads.push_back(one.lineage.heads());
     }
-    Parts parts = split(build_expected(set, heads, server));
+    std::string undone;
+    const auto on_notice = [&](const revision::Notice& notice) {
+        if (notice.severity == revision::undone_severity) {
+            undone = to_string(notice);
+        }
+        if (notice.severity == revision::undone_severity || notice.severity == "SKIPPED") {
+            fmt::print(stderr, "{}\n", to_string(notice));
+        }
+    };
+    Parts parts = split(replay_revisions(set, heads, server, on_notice));
+    if (!undone.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "cluster_wide",
+            "the snapshot would lack changes to the schema: " + undone,
+            "change roles in a statement of their own (docs/revision-file.md#roles)"
+        );
+    }
     std::vector<Snapshot> snapshots;
     for (std::size_t i = 0; i < set.size(); ++i) {
         if (!heads[i].empty()) {
@@ -143,7 +191,7 @@ std::vector<Finding> check_database(const revision::LineageSet& set, const Check
     std::optional<Parts> built;
     std::vector<Finding> findings;
     for (auto& [name, snapshot] : reading.get()) {
-        if (!snapshot || !snapshot->is_for(live.app.server_major)) {
+        if (!snapshot || !snapshot_applies(*snapshot, live.of(name), options)) {
             if (!built) {
                 built = split(build_expected(set, heads, options.connect));
             }

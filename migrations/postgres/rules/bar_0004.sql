@@ -14,8 +14,8 @@
 -- overwrites it. The newest come first. What was booked by hand is looked for in all visits of the card:
 -- where a pour's time isn't known, its visit may be an earlier one.
 SELECT p.pour_id, p.visit_id, p.tap_id, p.is_manual_reconcile, coalesce(p.short_id, ''),
-    (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at) * 1000000)::bigint,
-    (extract(epoch FROM greatest(p.created_at, coalesce(v.lock_set_at, now()))) * 1000000)::bigint
+    (p.price_per_ml_at_pour * 100000)::bigint, (extract(epoch FROM p.created_at::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM greatest(p.created_at, coalesce(v.lock_set_at, now()))::timestamptz) * 1000000)::bigint
 FROM pours p JOIN visits v ON v.visit_id = p.visit_id
 WHERE p.visit_id = ANY($1::uuid[]) AND p.sync_status = 'pending_sync' AND NOT p.is_manual_reconcile
 UNION ALL
@@ -26,12 +26,13 @@ ORDER BY 7 DESC, 1
 
 -- tapline: book
 -- A short_id that the visit has already is left out: it is only what people read.
+-- OFFSET 0 keeps the index lookup: PostgreSQL 18 would otherwise hash all pours if the table was small when planned.
 INSERT INTO pours (pour_id, client_tx_id, guest_id, card_uid, tap_id, keg_id, volume_ml,
     amount_charged, price_per_ml_at_pour, poured_at, visit_id, sync_status, short_id, is_manual_reconcile)
 SELECT i.pour_id, i.client_tx_id, i.guest_id, i.card_uid, i.tap_id, i.keg_id, i.volume_ml,
     i.amount, i.price_per_ml, i.poured_at, i.visit_id, 'synced',
     CASE WHEN i.twin = 1 AND NOT EXISTS (
-        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id) THEN i.short_id END, false
+        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id OFFSET 0) THEN i.short_id END, false
 FROM (SELECT u.*, row_number() OVER (PARTITION BY u.visit_id, u.short_id ORDER BY u.client_tx_id COLLATE "C") AS twin
     FROM unnest($1::uuid[], $2::text[], $3::uuid[], $4::text[], $5::int[], $6::uuid[], $7::int[], $8::numeric[],
         $9::numeric[], $10::timestamptz[], $11::uuid[], $12::text[], $13::int[])
@@ -46,7 +47,7 @@ UPDATE pours AS p SET client_tx_id = i.client_tx_id, guest_id = i.guest_id, card
     volume_ml = i.volume_ml, amount_charged = i.amount, price_per_ml_at_pour = i.price_per_ml, poured_at = i.poured_at,
     sync_status = 'synced',
     short_id = CASE WHEN i.twin = 1 AND NOT EXISTS (
-        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id) THEN i.short_id END
+        SELECT FROM pours o WHERE o.visit_id = i.visit_id AND o.short_id = i.short_id OFFSET 0) THEN i.short_id END
 FROM (SELECT u.*, row_number() OVER (PARTITION BY u.visit_id, u.short_id ORDER BY u.client_tx_id COLLATE "C") AS twin
     FROM unnest($1::uuid[], $2::text[], $3::uuid[], $4::text[], $5::int[], $6::uuid[], $7::int[], $8::numeric[],
         $9::numeric[], $10::timestamptz[], $11::uuid[], $12::text[], $13::int[])
@@ -87,8 +88,8 @@ SELECT e.visit_id, e.tap_id FROM ended e
 -- Uses: pours SELECT (visit_id, tap_id, card_uid, sync_status, created_at)
 -- Uses: visits SELECT (visit_id, card_uid, status, active_tap_id, lock_set_at)
 SELECT a.visit_id, a.tap_id, (array_agg(a.card_uid ORDER BY a.locked_at NULLS FIRST))[1],
-    (extract(epoch FROM coalesce(min(a.created_at), max(a.locked_at))) * 1000000)::bigint,
-    (extract(epoch FROM max(a.locked_at)) * 1000000)::bigint
+    (extract(epoch FROM coalesce(min(a.created_at), max(a.locked_at))::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM max(a.locked_at)::timestamptz) * 1000000)::bigint
 FROM (
     SELECT p.visit_id, p.tap_id, p.card_uid, p.created_at, NULL::timestamptz AS locked_at FROM pours p
     WHERE p.sync_status = 'pending_sync' AND p.tap_id = ANY($1::int[])
@@ -103,8 +104,8 @@ GROUP BY a.visit_id, a.tap_id HAVING count(a.visit_id) > 0
 -- Uses: pours SELECT (pour_id, client_tx_id, visit_id, tap_id, short_id, volume_ml, is_manual_reconcile, created_at, poured_at)
 -- Uses: visits SELECT (visit_id, card_uid, opened_at)
 SELECT p.pour_id, p.visit_id, coalesce(o.card_uid, ''), p.tap_id, coalesce(p.short_id, ''), p.volume_ml,
-    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END) * 1000000)::bigint,
-    (extract(epoch FROM p.poured_at) * 1000000)::bigint,
+    (extract(epoch FROM CASE WHEN p.client_tx_id LIKE 'manual-reconcile:%' THEN o.opened_at ELSE p.created_at END::timestamptz) * 1000000)::bigint,
+    (extract(epoch FROM p.poured_at::timestamptz) * 1000000)::bigint,
     p.client_tx_id NOT LIKE 'pending-sync:%' AND p.client_tx_id NOT LIKE 'manual-reconcile:%'
 FROM pours p JOIN visits o ON o.visit_id = p.visit_id
 WHERE p.pour_id = ANY($1::uuid[]) AND p.is_manual_reconcile
