@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
+#include "central/ops/plan/checkout.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -14,6 +15,10 @@ namespace tapline::cli {
 void ChangeOptions::add_to(Command& verb, bool with_id) {
     if (with_id) {
         verb.add_option("change", id, "an id from `change list`; default: the newest");
+        verb.add_option(
+                "--revisions", revisions, "the revision files, if they are in another checkout now"
+        )
+            ->type_name("DIR");
     }
     verb.add_option("--changes", directory, "the directory of the change records")
         ->type_name("DIR")
@@ -35,11 +40,14 @@ change::Record ChangeOptions::record(const Context& context, change::Record::Tru
         );
     }
     const auto connect = [&context] { return context.connect_options(); };
-    return {
+    change::Record opened(
         where,
         id.empty() ? change::default_change_id(connect, where) : id,
-        change::change_author(),
-        trust};
+        change::change_author(context.settings().change),
+        trust
+    );
+    change::locate_revisions(opened, revisions);
+    return opened;
 }
 
 change::ChangeContext ChangeOptions::site(const Context& context) const {

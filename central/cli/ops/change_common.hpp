@@ -8,6 +8,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/stages.hpp"
+#include "central/ops/plan/author.hpp"
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/held_taps.hpp"
@@ -21,6 +22,7 @@ using change::Json;
 struct ChangeOptions {
     std::string id;  ///< empty: the newest change
     std::string directory;
+    std::string revisions;  ///< empty: see change::locate_revisions()
     std::string confirm;
     BackupOptions backups;
 
@@ -38,6 +40,7 @@ struct ChangeOptions {
 void add_hold_options(Command& verb, change::HoldTimes& times);
 
 /// Into the family `change`.
+void add_change_apply(Command& family, Context& context);
 void add_change_plan(Command& family, Context& context);
 void add_change_rehearse(Command& family, Context& context);
 void add_change_run(Command& family, Context& context);

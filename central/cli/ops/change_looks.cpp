@@ -45,11 +45,13 @@ std::string too_few_people(const Context& context, const change::Change& found) 
 
 void approve_change(const Context& context, const LookOptions& options) {
     const change::Lock lock(
-        options.common.changes(context), "approve", change::change_author().who
+        options.common.changes(context),
+        "approve",
+        change::change_author(context.settings().change).who
     );
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record);
-    const change::Author me = change::change_author();
+    const change::Author me = change::change_author(context.settings().change);
     change::check_approval(found, options.role, me.who, context.settings().change);
     std::cerr << change::review_text(record, found);
     change::approve(record, found, options.role);
@@ -70,7 +72,9 @@ void approve_change(const Context& context, const LookOptions& options) {
 
 void abandon(const Context& context, const LookOptions& options) {
     const change::Lock lock(
-        options.common.changes(context), "abandon", change::change_author().who
+        options.common.changes(context),
+        "abandon",
+        change::change_author(context.settings().change).who
     );
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record);
@@ -85,7 +89,11 @@ void abandon(const Context& context, const LookOptions& options) {
 }
 
 void remind(const Context& context, const LookOptions& options) {
-    const change::Lock lock(options.common.changes(context), "remind", change::change_author().who);
+    const change::Lock lock(
+        options.common.changes(context),
+        "remind",
+        change::change_author(context.settings().change).who
+    );
     if (options.common.id.empty() &&
         change::list_changes(options.common.changes(context)).empty()) {
         return;

@@ -168,6 +168,7 @@ change::Settings read_change(ConfigFile& file) {
     change.directory = file.text("change.dir").value_or(change.directory);
     change.one_person = file.boolean("change.one_person").value_or(false);
     change.people = file.integer("change.people", 1, 4).value_or(change.people);
+    change.ci_users = file.texts("change.ci_users");
     change.contacts = file.texts("change.contacts");
     std::erase_if(change.contacts, [](const std::string& contact) {
         return contact.find_first_not_of(" \t") == std::string::npos;

@@ -212,4 +212,12 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
     return change;
 }
 
+Change fold(const Record& record) {
+    Change change = fold(record.id(), record.events());
+    if (change.plan && !change.plan->files.empty() && !record.revisions().empty()) {
+        change.plan->files = record.revisions();
+    }
+    return change;
+}
+
 }  // namespace tapline::change

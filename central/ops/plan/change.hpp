@@ -99,8 +99,7 @@ struct Change {
 
 [[nodiscard]] Change fold(const std::string& id, const std::vector<Event>& events);
 
-[[nodiscard]] inline Change fold(const Record& record) {
-    return fold(record.id(), record.events());
-}
+/// Also applies Record::use_revisions(), unless the plan uses the built-in revisions.
+[[nodiscard]] Change fold(const Record& record);
 
 }  // namespace tapline::change

@@ -57,7 +57,7 @@ struct Event {
     std::int64_t n = 0;
     std::string at;     ///< ISO 8601, UTC
     std::string who;    ///< "anna@pi-shop"
-    std::string from;   ///< the address of the terminal; empty: this machine
+    std::string from;   ///< the address of the terminal or CI job; empty: this machine
     std::string event;  ///< the kind as stored, so that an unknown one can still be shown
     Json data;
     std::map<std::string, std::string> files;  ///< name -> SHA-256, hex

@@ -315,6 +315,13 @@ Record::Record(const fs::path& directory, const std::string& id, Author author, 
     last_hash_ = std::move(reading.last_hash);
 }
 
+void Record::use_revisions(const std::string& directory) {
+    // Whoever reads the files reports a wrong path.
+    std::error_code error;
+    const fs::path resolved = fs::canonical(directory, error);
+    revisions_ = error ? directory : resolved.string();
+}
+
 const Event& Record::add(
     EventKind kind, Json data, const std::map<std::string, std::string>& files
 ) {

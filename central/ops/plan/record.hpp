@@ -95,6 +95,12 @@ class Record {
 
     [[nodiscard]] std::filesystem::path directory() const { return root_ / id_; }
 
+    /// Makes fold() replace the plan's directory of revision files. It isn't stored, and the files
+    /// must still match the plan's digests. "" returns to the planned directory.
+    void use_revisions(const std::string& directory);
+
+    [[nodiscard]] const std::string& revisions() const noexcept { return revisions_; }
+
     /// Durable when it returns; with the Lock only. files: texts to keep beside it, written before.
     const Event& add(
         EventKind kind, Json data, const std::map<std::string, std::string>& files = {}
@@ -112,6 +118,7 @@ class Record {
     std::filesystem::path root_;
     std::string id_;
     Author author_;
+    std::string revisions_;
     std::string last_hash_;
     std::map<std::string, std::string> ends_;  ///< of the changes before it, for its first line
     std::size_t whole_bytes_ = 0;  ///< of events; what a power cut left behind that is cut off

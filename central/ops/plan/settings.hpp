@@ -34,6 +34,7 @@ struct Settings {
     std::string directory = default_directory;
     bool one_person = false;            ///< the author may review: the team is one person
     std::int64_t people = 1;            ///< at least so many have to hold the four roles
+    std::vector<std::string> ci_users;  ///< system users that may name a person in TAPLINE_ACTOR
     std::vector<std::string> contacts;  ///< whom to call at night
     std::vector<std::string> smoke;     ///< SELECTs that must give true afterwards
     /// Tables of which a restore takes along what was added since the backup.
