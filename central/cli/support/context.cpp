@@ -183,6 +183,9 @@ change::Settings read_change(ConfigFile& file) {
         file.integer("change.rehearsal_age_h", 1, most_hours).value_or(change.rehearsal_age_h);
     change.growth_percent =
         file.integer("change.growth_percent", 0, 1'000).value_or(change.growth_percent);
+    change.lock_limit_ms =
+        file.integer("change.lock_limit_ms", 0, 600'000).value_or(change.lock_limit_ms);
+    change.keep_frozen = file.boolean("change.keep_frozen").value_or(false);
     change.freeze_role = file.text("change.freeze_role").value_or("");
     change.app_role = file.text("change.app_role").value_or("");
     change.gateway_role = file.text("change.gateway_role").value_or("");

@@ -47,6 +47,8 @@ enum class EventKind {
     abandoned,
     notice,
     sql_notices,  ///< what PostgreSQL reported while revisions ran
+    paused,       ///< settling waits until the change is resumed or rolled back
+    overridden,   ///< somebody ended that pause by hand
     unknown,      ///< written by a newer release
 };
 

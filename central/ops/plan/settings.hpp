@@ -12,7 +12,17 @@ inline constexpr const char* default_directory = "/var/lib/tapline-central/chang
 
 /// What notices tell of.
 inline constexpr const char* notice_events[] = {
-    "planned", "ahead", "soon", "started", "progress", "watch", "finished", "failed", "recovered"};
+    "planned",
+    "ahead",
+    "soon",
+    "started",
+    "progress",
+    "watch",
+    "finished",
+    "failed",
+    "recovered",
+    "paused",
+    "overridden"};
 
 /// What the watch of a key conversion does about an observation, the mildest first.
 enum class Reaction { none, warn, ask, back_phase, back_all };
@@ -46,11 +56,18 @@ struct Settings {
         "public.taps",
         "public.visits",
         "public.transactions",
-        "public.audit_logs"};
+        "public.audit_logs",
+        "public.shifts",
+        "public.shift_reports",
+        "public.lost_cards",
+        "public.non_sale_flows"};
+    /// For steps that lint blocks only for their locks. With 0 they stay blocked.
+    std::int64_t lock_limit_ms = 2'000;
     std::int64_t backup_age_h = 24;
     std::int64_t rehearsal_age_h = 72;
     std::int64_t growth_percent = 25;          ///< of a table since the rehearsal
     std::string freeze_role;                   ///< read-only during the hold
+    bool keep_frozen = false;                  ///< also for as long as settling is paused
     std::string app_role;                      ///< gets its grants anew afterwards
     std::string gateway_role;                  ///< the same
     std::string page_role;                     ///< the same
