@@ -124,6 +124,23 @@ class RestoreSequence {
         }
     }
 
+    void preview() {
+        restore_beside();
+        end_hold(at_copy(), std::nullopt);
+        CopyAtWork uncommitted(at_copy());
+        pg::Session failed(connect_);
+        const pg::Transaction snapshot(
+            failed,
+            fmt::format(
+                "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; {} {}",
+                pg::without_time_outs,
+                exact_text_sql
+            )
+        );
+        carry(failed, uncommitted.session);
+        losses_.check_restored(failed, uncommitted.session, carrier_->reasons());
+    }
+
   private:
     [[nodiscard]] pg::ConnectOptions at_copy() const {
         pg::ConnectOptions options = connect_;
@@ -338,6 +355,12 @@ void drop_copy(pg::Session& session, const std::string& copy) {
     if (!drop.empty()) {
         session.run(drop[0].text(0));
     }
+}
+
+void preview_restore(
+    const ChangeContext& context, const RestoreOptions& options, Record& record, Losses& losses
+) {
+    RestoreSequence(context, options, record, losses).preview();
 }
 
 Restored restore_in_place(

@@ -31,6 +31,12 @@ Restored restore_in_place(
     const ChangeContext& context, const RestoreOptions& options, Record& record, Losses& losses
 );
 
+/// Lets `losses` compare a restored copy with one snapshot of the live database, without a hold.
+/// The copy is kept for the rollback.
+void preview_restore(
+    const ChangeContext& context, const RestoreOptions& options, Record& record, Losses& losses
+);
+
 /// Where the change's own run put its backup; empty: nowhere that is still there.
 [[nodiscard]] std::filesystem::path backups_of(const Record& record);
 
