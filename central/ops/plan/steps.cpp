@@ -48,6 +48,23 @@ void for_each_lineage_to_downgrade(
     }
 }
 
+bool has_edited_files(
+    pg::Session& session, const revision::LineageSet& set, const revision::AppliedHeads& heads
+) {
+    revision::Ledger ledger(session);
+    try {
+        for (std::size_t i = 0; i < set.size(); ++i) {
+            revision::check_digests(ledger, set[i], heads[i]);
+        }
+    } catch (const Error& error) {
+        if (error.code() != "digest_changed") {
+            throw;
+        }
+        return true;
+    }
+    return false;
+}
+
 }  // namespace
 
 void downgrade_to(
@@ -119,10 +136,11 @@ void write_stamp(
     if (runner.applied() != plan.rows_before || !half_done_step(runner.session()).empty()) {
         return;
     }
-    // Where the rows stand already it is for what it accepts, which only a stamp can write.
+    // A stamp of the current revision still accepts schema differences and edited files.
     const bool stands = plan.rows_before == plan.begins_at;
     const bool takes_over = !plan.keeps_alembic && revision::keeps_alembic(runner.session());
-    if (stands && plan.accept.empty() && !takes_over) {
+    if (stands && plan.accept.empty() && !takes_over &&
+        !has_edited_files(runner.session(), set, plan.rows_before)) {
         return;
     }
     preflight::Parity parity;
