@@ -150,12 +150,14 @@ class Gates(ChangeCase):
 
     @begins_with(ChangeCase.is_backed_up)
     def test_lint_stops_what_would_stop_the_bar(self):
+        self.settings(self.SETTINGS + "lock_limit_ms = 1\n")
         self.commit(aaaa=HAZARD)
         self.approved()
         self.only("lint")
 
     @only_long("change_gates.lint_stops_what_would_stop_the_bar")
     def test_lint_also_stops_a_change_that_begins_with_a_stamp(self):
+        self.settings(self.SETTINGS + "lock_limit_ms = 0\n")
         self.commit(aaaa=HAZARD)
         self.stage.cluster.rows("DELETE FROM alembic_version")
         self.prepared("--stamp", "0001_m1_baseline")
@@ -187,6 +189,7 @@ class Gates(ChangeCase):
         self.assertEqual(self.verb("current", "--dir", self.files)[1]["current"], ["aaaa", "t0008_rules"])
 
     def test_an_allow_that_no_approver_has_seen_opens_no_gate(self):
+        self.settings(self.SETTINGS + "lock_limit_ms = 0\n")
         update = "UPDATE beverages SET name = name;"
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", update, "SELECT 1;"))
         self.prepared()

@@ -179,7 +179,7 @@ class Guidance(ChangeCase):
 
     @begins_with(ChangeCase.is_backed_up)
     def test_approvers_see_blocking_lint_and_a_lack_of_people_before_the_night(self):
-        self.settings(self.SETTINGS + "people = 3\n")
+        self.settings(self.SETTINGS + "people = 3\nlock_limit_ms = 0\n")
         self.commit(aaaa=NOTE.replace("ADD COLUMN note text", "ALTER COLUMN initial_volume_ml TYPE bigint"))
         self.approved()
         self.shown_everywhere("lint block: ", "change abandon")

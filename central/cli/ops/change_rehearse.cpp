@@ -71,8 +71,12 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
         "next: tapline-central change approve {} --as reviewer (operator, incident-owner)\n",
         found.id
     );
-    if (result.passed && change::is_blocked_by_lint(plan)) {
-        advice = fmt::format("next: {}\n", change::blocked_advice);
+    if (result.passed && change::is_blocked_by_lint(plan, result)) {
+        advice.clear();
+        for (const std::string& violation : change::lock_limit_violations(plan, result)) {
+            advice += violation + "\n";
+        }
+        advice += fmt::format("next: {}\n", change::blocked_advice);
     } else if (!result.passed) {
         // A change that has started can't be abandoned.
         advice = fmt::format(

@@ -66,6 +66,19 @@ std::string few(const std::vector<std::string>& lines) {
     return first_few(lines, shown_tables, "; ");
 }
 
+hours age_of_backup(const std::string& id) {
+    const auto begun = backup::begun_at(id);
+    return begun ? std::chrono::duration_cast<hours>(system_clock().now_utc() - *begun)
+                 : hours::max();
+}
+
+bool is_planned_under_lock_limit(const Plan& plan, const lint::Finding& finding) {
+    return std::ranges::any_of(plan.findings, [&finding](const Json& planned) {
+        return planned.contains(limited_step_key) && planned.value("file", "") == finding.file &&
+               lint::parse_hazard(planned.value("hazard", "")) == finding.hazard;
+    });
+}
+
 /// step: of preflight::dry_run_json.
 void add_tables_that_vacuum_blocks(const Json& step, pg::ArrayBuilder& tables) {
     for (const Json& statement : step.at("statements")) {
@@ -300,6 +313,16 @@ class GateEvaluator {
                 "no rehearsal has passed",
                 "run `change rehearse " + change.id + "`"};
         }
+        if (plan_.lock_limit_ms > 0 &&
+            age_of_backup(change.rehearsal->backup) >= hours(settings_.backup_age_h)) {
+            return {
+                "rehearsal",
+                false,
+                fmt::format(
+                    "its locks were measured on a backup older than {} h", settings_.backup_age_h
+                ),
+                "take a backup and rehearse again"};
+        }
         const pg::Result age = session_.query(
             "SELECT extract(epoch FROM now() - $1::timestamptz)::bigint / 3600", change.rehearsed_at
         );
@@ -363,10 +386,7 @@ class GateEvaluator {
             return {"backup", false, "a backup is being taken now", "wait for it to finish"};
         }
         const auto found = backups_.newest_verified(plan_.cluster, plan_.database);
-        const auto begun = found ? backup::begun_at(found->id) : std::nullopt;
-        const auto age = begun
-                             ? std::chrono::duration_cast<hours>(system_clock().now_utc() - *begun)
-                             : hours::max();
+        const hours age = found ? age_of_backup(found->id) : hours::max();
         const bool young = age < hours(settings_.backup_age_h);
         return {
             "backup",
@@ -388,7 +408,8 @@ class GateEvaluator {
             steps ? preflight::upgrade_findings(input_.set, heads, *steps) : lint::Report{};
         std::vector<std::string> blocking;
         for (const lint::Finding& each : report.findings) {
-            if (each.severity == lint::Severity::block) {
+            if (each.severity == lint::Severity::block &&
+                !is_planned_under_lock_limit(plan_, each)) {
                 blocking.push_back(fmt::format("{} line {}: {}", each.file, each.line, each.message)
                 );
             }
@@ -401,6 +422,9 @@ class GateEvaluator {
                 "an `allow` line was added after the change was planned, so nobody has approved it",
                 "run `change abandon --reason WHY`, and plan again"};
         }
+        if (blocking.empty() && plan_.lock_limit_ms > 0) {
+            return lock_limit();
+        }
         return {
             "lint",
             blocking.empty(),
@@ -408,6 +432,27 @@ class GateEvaluator {
                 ? fmt::format("{}, nothing blocks", counted(report.findings.size(), "note"))
                 : few(blocking),
             "use the safe form that `lint REVISION --dir DIR` shows, then plan again"};
+    }
+
+    /// The gate `lint` for a plan whose blocking findings concern only locks.
+    [[nodiscard]] Gate lock_limit() const {
+        if (const auto on = begun("lint")) {
+            return *on;
+        }
+        if (!input_.change.rehearsal) {
+            return {"lint", false, "no rehearsal has measured the locks", "rehearse first"};
+        }
+        const auto violations = lock_limit_violations(plan_, *input_.change.rehearsal);
+        return {
+            "lint",
+            violations.empty(),
+            violations.empty()
+                ? fmt::format(
+                      "the rehearsal stayed below the lock limit of {} ms", plan_.lock_limit_ms
+                  )
+                : few(violations),
+            "change that, or use the safe form that `lint REVISION --dir DIR` shows; then plan "
+            "again"};
     }
 
     Gate drift() {

@@ -12,6 +12,7 @@
 #include "central/db/sql/text.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/take.hpp"
+#include "central/ops/change/lock_limit.hpp"
 #include "central/ops/change/long_steps.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/rollback/carrier.hpp"
@@ -412,6 +413,11 @@ Planned make_plan(
     made.statements = describe_statements(session, set, plan.begins_at, steps);
     plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))
                         .at("findings");
+    for (const auto& step : steps) {
+        place_under_lock_limit(
+            set[step.part].lineage.at(step.step.id), settings.lock_limit_ms, plan
+        );
+    }
     plan.blockers = preflight::blockers_of(session, set, steps);
     plan.database_bytes = session.run("SELECT pg_database_size(current_database())")[0].integer(0);
     check_roles(session, settings);

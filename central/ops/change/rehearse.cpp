@@ -8,6 +8,7 @@
 #include "central/ingest/offline/replay.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/plan/steps.hpp"
+#include "central/ops/rollback/external_write_tracker.hpp"
 #include "central/schema/rekey/status.hpp"
 #include "central/schema/revision/fleet_gate.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -98,6 +99,19 @@ revision::RunReport upgrade_copy(const RehearsedCopy& copy) {
     return runner.upgrade(copy.plan.target);
 }
 
+/// The run also reads checksums while a step holds its locks, and that counts against the limit.
+revision::RunReport measure_upgrade(RehearsedCopy copy) {
+    if (copy.plan.lock_limit_ms == 0) {
+        return upgrade_copy(copy);
+    }
+    pg::Session catalog(copy.run.connect);
+    ExternalWriteTracker tracker(copy.plan.writes, read_columns(catalog), {});
+    copy.run.inside = [&tracker](pg::Session& session, const std::string& step, bool done) {
+        tracker.inside(session, step, done);
+    };
+    return upgrade_copy(copy);
+}
+
 /// Down to where the change begins and up again: what a downgrade loses is seen in the rows.
 /// -> why not; empty: it is proven
 std::string verify_downgrade(const RehearsedCopy& copy, const Before& before) {
@@ -159,7 +173,7 @@ Rehearsal rehearse(const RehearsedCopy& copy) {
     Rehearsal result;
     write_stamp(copy.plan, copy.set, copy.run);
     const Before before{bar_sums(copy), settling_rules(copy.run.connect)};
-    const revision::RunReport report = upgrade_copy(copy);
+    const revision::RunReport report = measure_upgrade(copy);
     for (const auto& step : report.steps) {
         result.steps.push_back({step.id, step.duration.count()});
     }

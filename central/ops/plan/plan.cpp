@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
+#include "central/schema/lint/hazard.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/row_hash.hpp"
@@ -77,6 +80,9 @@ std::string digest_of(const Plan& plan) {
     if (plan.keeps_alembic) {
         what["keeps_alembic"] = true;
     }
+    if (plan.lock_limit_ms > 0) {
+        what["lock_limit_ms"] = plan.lock_limit_ms;
+    }
     return to_hex(sha256(exact_json_text(what)));
 }
 
@@ -85,10 +91,48 @@ bool is_outside_hold(const Plan& plan, const std::string& step, std::size_t stat
     return open != plan.outside_hold.end() && open->second.contains(statement);
 }
 
-bool is_blocked_by_lint(const Plan& plan) {
-    return std::ranges::any_of(plan.findings, [](const Json& finding) {
-        return finding.value("severity", "") == "block";
+bool is_under_lock_limit(const Plan& plan, const std::string& step) {
+    return std::ranges::any_of(plan.findings, [&step](const Json& finding) {
+        return finding.value(limited_step_key, "") == step;
     });
+}
+
+std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal& rehearsal) {
+    std::vector<std::string> violations;
+    for (const TimedStep& step : rehearsal.steps) {
+        if (step.ms >= plan.lock_limit_ms && is_under_lock_limit(plan, step.id)) {
+            violations.push_back(fmt::format(
+                "{} took {} ms in the rehearsal, and lock_limit_ms is {}",
+                step.id,
+                step.ms,
+                plan.lock_limit_ms
+            ));
+        }
+    }
+    // Lint can't tell whether an UPDATE or a USING clause destroys values. A downgrade that brings
+    // every row back shows that it doesn't.
+    for (const Json& finding : plan.findings) {
+        const auto hazard = lint::parse_hazard(finding.value("hazard", ""));
+        if (!rehearsal.downgrade_proven && finding.contains(limited_step_key) &&
+            (hazard == lint::Hazard::table_rewrite || hazard == lint::Hazard::whole_table_write)) {
+            violations.push_back(fmt::format(
+                "{} line {} writes rows and no downgrade is proven, so it needs `-- tapline: allow "
+                "{}: REASON`",
+                finding.value("file", ""),
+                finding.value("line", 0),
+                lint::to_string(*hazard)
+            ));
+        }
+    }
+    return violations;
+}
+
+bool is_blocked_by_lint(const Plan& plan, const std::optional<Rehearsal>& rehearsal) {
+    const auto blocks = [](const Json& finding) {
+        return finding.value("severity", "") == "block" && !finding.contains(limited_step_key);
+    };
+    return std::ranges::any_of(plan.findings, blocks) ||
+           (rehearsal && !lock_limit_violations(plan, *rehearsal).empty());
 }
 
 bool brings_tapline(const Plan& plan) {
@@ -117,6 +161,11 @@ void to_json(Json& json, const Plan& plan) {
         json["format"] = newest_plan_format;
         json["keeps_alembic"] = true;
     }
+    // Earlier releases ignore this. They can read and roll back the change, but lint and the digest
+    // stop them from running it.
+    if (plan.lock_limit_ms > 0) {
+        json["lock_limit_ms"] = plan.lock_limit_ms;
+    }
     if (!plan.conversion.empty()) {
         json["conversion"] = plan.conversion;
     }
@@ -133,6 +182,7 @@ void from_json(const Json& json, Plan& plan) {
     }
     always_stored::from_json(json, plan);
     take(json, "keeps_alembic", plan.keeps_alembic);
+    take(json, "lock_limit_ms", plan.lock_limit_ms);
     take(json, "conversion", plan.conversion);
     take(json, "backup_outside_hold", plan.backup_outside_hold);
     take(json, "outside_hold", plan.outside_hold);

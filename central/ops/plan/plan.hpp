@@ -70,7 +70,11 @@ struct Plan {
     std::string heads_text;                 ///< where it begins, as a backup's manifest has it
     std::string digest;
     std::string conversion;  ///< "rekey1" if all steps are its generated phases (phases.hpp)
+    std::int64_t lock_limit_ms = 0;  ///< 0: no step is under the lock limit (lock_limit.hpp)
 };
+
+/// A blocking finding that the lock limit covers has this member, with the id of its step.
+inline constexpr const char* limited_step_key = "limited_step";
 
 /// SHA-256 over database, stamp, where it begins and the steps: what is run later is this or
 /// nothing.
@@ -84,7 +88,7 @@ struct Plan {
     const Plan& plan, const std::string& step, std::size_t statement
 );
 
-[[nodiscard]] bool is_blocked_by_lint(const Plan& plan);
+[[nodiscard]] bool is_under_lock_limit(const Plan& plan, const std::string& step);
 
 /// Whether the change creates the schema tapline. A downgrade would drop the receipts, so such a
 /// change is always rolled back by a restore.
@@ -119,6 +123,16 @@ struct Rehearsal {
     std::int64_t restore_ms = 0;
     std::string plan;  ///< its digest
 };
+
+/// Why this rehearsal doesn't permit the steps under the lock limit; empty if it does.
+[[nodiscard]] std::vector<std::string> lock_limit_violations(
+    const Plan& plan, const Rehearsal& rehearsal
+);
+
+/// Findings under the lock limit block only once a rehearsal has shown a violation.
+[[nodiscard]] bool is_blocked_by_lint(
+    const Plan& plan, const std::optional<Rehearsal>& rehearsal = std::nullopt
+);
 
 TAPLINE_JSON_WITH_DEFAULTS(Window, from, until)
 TAPLINE_JSON(TimedStep, id, ms)
