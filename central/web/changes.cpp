@@ -138,7 +138,7 @@ ChangeDetails details_of(const std::string& directory, const ChangeSummary& summ
     details.failure = recovering ? "" : found.failure.message;
     details.next =
         recovering ? "wait: it is being rolled back" : change::next_among(directory, found, cut);
-    details.review = change::review_text(record, found);
+    details.review = change::review_text(record, found, change::ReviewDetail::full);
     details.locks = change::lock_warnings(record);
     details.report = change::report_markdown(found, events, cut, details.next, recovering) +
                      change::review_sections(record, found);

@@ -1,4 +1,6 @@
 // change plan: what would run, on what, and what stands in its way; nothing is changed.
+#include "central/cli/ops/change_plan.hpp"
+
 #include <memory>
 
 #include <fmt/format.h>
@@ -53,7 +55,9 @@ std::string plan_text(
 
 void run_plan(const Context& context, const PlanOptions& options) {
     const std::string directory = options.common.changes(context);
-    const change::Lock lock(directory, "plan", change::change_author().who);
+    const change::Lock lock(
+        directory, "plan", change::change_author(context.settings().change).who
+    );
     const pg::ConnectOptions connect = context.connect_options();
     const change::Settings& settings = context.settings().change;
     const change::Planned planned = change::make_plan(connect, settings, directory, options);
@@ -75,26 +79,33 @@ void run_plan(const Context& context, const PlanOptions& options) {
 
 }  // namespace
 
+void add_plan_options(Command& verb, change::PlanRequest& request) {
+    verb.add_option("--title", request.title, "a short description of the change");
+    verb.add_option("--to", request.target, "the target: an id, a branch label or heads");
+    verb.add_option("--dir,--revisions", request.files, "directory of the revision files")
+        ->type_name("DIR");
+    verb.add_option_function(
+            "--lineage",
+            [&request](const std::string&) { request.keep_alembic = true; },
+            "manage only tapline's schema from now on; the bar keeps its own Alembic"
+    )
+        ->one_of({"tapline"});
+    verb.add_option("--stamp", request.stamp, "first stamp the database with this revision");
+    verb.add_option("--accept", request.accept, "a schema difference to accept, with the reason")
+        ->type_name("OBJECT=REASON");
+    verb.add_option("--from", request.from, "start of the maintenance window; default zone: UTC")
+        ->type_name("TIME");
+    verb.add_option("--until", request.until, "end of the maintenance window")->type_name("TIME");
+}
+
 void add_change_plan(Command& family, Context& context) {
+    add_change_apply(family, context);
     const auto options = std::make_shared<PlanOptions>();
     Command* verb =
         add_verb(family, context, "plan", "record the steps of a change without running them");
     options->common.add_to(*verb, false);
-    verb->add_option("--title", options->title, "a short description of the change")->required();
-    verb->add_option("--to", options->target, "the target: an id, a branch label or heads");
-    verb->add_option("--dir", options->files, "directory of the revision files")->type_name("DIR");
-    verb->add_option_function(
-            "--lineage",
-            [options](const std::string&) { options->keep_alembic = true; },
-            "manage only tapline's schema from now on; the bar keeps its own Alembic"
-    )
-        ->one_of({"tapline"});
-    verb->add_option("--stamp", options->stamp, "first stamp the database with this revision");
-    verb->add_option("--accept", options->accept, "a schema difference to accept, with the reason")
-        ->type_name("OBJECT=REASON");
-    verb->add_option("--from", options->from, "start of the maintenance window; default zone: UTC")
-        ->type_name("TIME");
-    verb->add_option("--until", options->until, "end of the maintenance window")->type_name("TIME");
+    add_plan_options(*verb, *options);
+    verb->require_option("--title");
     verb->footer(
         "Examples:\n  tapline-central change plan --title 'tail volumes'\n"
         "  tapline-central change plan --title 'under revisions' --stamp 0001_m1_baseline\n"

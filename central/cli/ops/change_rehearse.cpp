@@ -57,7 +57,9 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
 }
 
 void run_rehearsal(Context& context, const ChangeOptions& options) {
-    const change::Lock lock(options.changes(context), "rehearse", change::change_author().who);
+    const change::Lock lock(
+        options.changes(context), "rehearse", change::change_author(context.settings().change).who
+    );
     change::Record record = options.record(context);
     const change::Change found = change::fold(record);
     change::refuse_finished_change(found, "rehearsed");

@@ -1,4 +1,6 @@
 // change run: the gates, the typed word, and then the migration.
+#include "central/cli/ops/change_run.hpp"
+
 #include <algorithm>
 #include <iostream>
 #include <memory>
@@ -23,62 +25,37 @@ namespace tapline::cli {
 
 namespace {
 
-struct RunOptions {
+struct RunOptions : MigrationFlags {
     ChangeOptions common;
-    change::MigrateOptions migration;
-    int lock_wait_seconds = 120;
-    std::string watch;  ///< "10m"; empty: none
     bool gates_only = false;
-
-    /// Throws Error{usage, "time"} for what isn't one.
-    [[nodiscard]] change::MigrateOptions read() const {
-        change::MigrateOptions all = migration;
-        all.lock_wait = std::chrono::seconds(lock_wait_seconds);
-        if (!watch.empty()) {
-            all.watch = read_duration(watch, std::chrono::seconds(5), std::chrono::hours(24 * 7));
-        }
-        return all;
-    }
 };
 
-/// What would be noticed only behind the steps.
-void check_options(const change::Change& found, const RunOptions& options) {
-    const std::vector<std::string>& smoke = found.planned().settings.smoke;
-    for (const std::string& statement : options.migration.despite) {
-        if (!has_item(smoke, statement)) {
-            throw Error(
-                ErrorKind::usage,
-                "unknown_check",
-                fmt::format("{} has no smoke check '{}'", found.id, printable(statement, 200)),
-                smoke.empty() ? "the plan has no smoke checks"
-                              : "the plan has these smoke checks: " + joined(smoke, " | ")
-            );
-        }
-    }
-}
-
 std::string hold_text(
-    const change::Plan& plan, const RunOptions& options, const pg::ConnectOptions& connect
+    const change::Plan& plan,
+    const change::MigrateOptions& options,
+    const pg::ConnectOptions& connect
 ) {
     pg::Session session(connect);
-    const bool converts_online = !plan.conversion.empty() && !options.migration.hold_all &&
+    const bool converts_online = !plan.conversion.empty() && !options.hold_all &&
                                  plan.backup_outside_hold && !plan.outside_hold.empty() &&
                                  plan.kept_in_hold.empty();
     return !change::has_holds(session) || converts_online
                ? "without a hold"
                : fmt::format(
                      "with taps on hold for up to {} min (longer if the steps need it)",
-                     options.migration.hold.minutes
+                     options.hold.minutes
                  );
 }
 
 void run_change(Context& context, const RunOptions& options) {
-    change::Lock lock(options.common.changes(context), "run", change::change_author().who);
+    change::Lock lock(
+        options.common.changes(context), "run", change::change_author(context.settings().change).who
+    );
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record);
     change::refuse_finished_change(found, "run");
     const change::MigrateOptions how = options.read();
-    check_options(found, options);
+    check_run_options(found, how);
     const change::Plan& plan = found.planned();
     const revision::LineageSet set = change::files_to_run(plan);
     const change::ChangeContext site = options.common.site(context);
@@ -103,17 +80,7 @@ void run_change(Context& context, const RunOptions& options) {
         return;
     }
     std::cerr << change::gates_text(gates);
-    require_word(
-        plan.database,
-        options.common.confirm,
-        fmt::format(
-            "{}: {} on {}, {}",
-            found.id,
-            counted(plan.steps.size(), "step"),
-            plan.database,
-            hold_text(plan, options, site.connect)
-        )
-    );
+    confirm_run(found, how, site.connect, options.common.confirm);
     const auto [good, final_gates] = change::run_confirmed(site, how, record, set, lock);
     found = change::fold(record);
     context.exit_code = good ? 0 : 5;
@@ -124,24 +91,97 @@ void run_change(Context& context, const RunOptions& options) {
          {"failure", found.failure.message},
          {"backup", found.backup},
          {"gates", change::gates_json(final_gates)}},
-        good ? fmt::format("{} is closed: every step ran, and the checks passed\n", found.id)
-             : fmt::format(
-                   "{} {}: {}\n{}{}taps are served again; next: tapline-central change status "
-                   "{}\n",
-                   found.id,
-                   *site.run.stop ? "was interrupted" : "FAILED",
-                   found.state == change::State::recovered ? "the watch rolled it back"
-                                                           : found.failure.message,
-                   *site.run.stop ? "you stopped the run. The open transaction was rolled back, "
-                                    "and earlier commits stay. `change run` resumes there\n"
-                                  : "",
-                   change::contacts_text(site.settings),
-                   found.id
-               )
+        run_result_text(found, site, "tapline-central change status " + found.id)
     );
 }
 
 }  // namespace
+
+void MigrationFlags::add_to(Command& verb) {
+    add_hold_options(verb, migration.hold);
+    verb.add_option(
+            "--lock-wait", lock_wait_seconds, "how long a statement keeps retrying for a lock"
+    )
+        ->type_name("SECONDS")
+        ->in_range(1, 3'600);
+    verb.add_option("--watch", watch, "monitor this long before the change is closed")
+        ->type_name("10m");
+    verb.add_option(
+            "--despite",
+            migration.despite,
+            "skip this `smoke` query; give its text exactly as in the plan"
+    )
+        ->type_name("STATEMENT");
+    verb.add_flag(
+        "--hold-all",
+        migration.hold_all,
+        "keep taps on hold during the backup and the long statements, too"
+    );
+}
+
+change::MigrateOptions MigrationFlags::read() const {
+    change::MigrateOptions all = migration;
+    all.lock_wait = std::chrono::seconds(lock_wait_seconds);
+    if (!watch.empty()) {
+        all.watch = read_duration(watch, std::chrono::seconds(5), std::chrono::hours(24 * 7));
+    }
+    return all;
+}
+
+void check_run_options(const change::Change& found, const change::MigrateOptions& options) {
+    const std::vector<std::string>& smoke = found.planned().settings.smoke;
+    for (const std::string& statement : options.despite) {
+        if (!has_item(smoke, statement)) {
+            throw Error(
+                ErrorKind::usage,
+                "unknown_check",
+                fmt::format("{} has no smoke check '{}'", found.id, printable(statement, 200)),
+                smoke.empty() ? "the plan has no smoke checks"
+                              : "the plan has these smoke checks: " + joined(smoke, " | ")
+            );
+        }
+    }
+}
+
+void confirm_run(
+    const change::Change& found,
+    const change::MigrateOptions& options,
+    const pg::ConnectOptions& connect,
+    const std::string& word
+) {
+    const change::Plan& plan = found.planned();
+    require_word(
+        plan.database,
+        word,
+        fmt::format(
+            "{}: {} on {}, {}",
+            found.id,
+            counted(plan.steps.size(), "step"),
+            plan.database,
+            hold_text(plan, options, connect)
+        )
+    );
+}
+
+std::string run_result_text(
+    const change::Change& found, const change::ChangeContext& site, const std::string& next
+) {
+    if (found.state == change::State::closed) {
+        return fmt::format("{} is closed: every step ran, and the checks passed\n", found.id);
+    }
+    return fmt::format(
+        "{} {}: {}\n{}{}taps are served again; next: {}\n",
+        found.id,
+        *site.run.stop ? "was interrupted" : "FAILED",
+        found.state == change::State::recovered ? "the watch rolled it back"
+                                                : found.failure.message,
+        *site.run.stop ? "you stopped the run. The open transaction was rolled back, "
+                         "and earlier commits stay. `change run` resumes there\n"
+                       : "",
+        change::contacts_text(site.settings),
+        next
+    );
+}
 
 void add_change_run(Command& family, Context& context) {
     const auto options = std::make_shared<RunOptions>();
@@ -150,28 +190,8 @@ void add_change_run(Command& family, Context& context) {
     );
     options->common.add_to(*verb);
     options->common.backups.add_to(*verb);
-    add_hold_options(*verb, options->migration.hold);
-    verb->add_option(
-            "--lock-wait",
-            options->lock_wait_seconds,
-            "how long a statement keeps retrying for a lock"
-    )
-        ->type_name("SECONDS")
-        ->in_range(1, 3'600);
-    verb->add_option("--watch", options->watch, "monitor this long before the change is closed")
-        ->type_name("10m");
-    verb->add_option(
-            "--despite",
-            options->migration.despite,
-            "skip this `smoke` query; give its text exactly as in the plan"
-    )
-        ->type_name("STATEMENT");
+    options->add_to(*verb);
     add_confirm_option(*verb, options->common.confirm);
-    verb->add_flag(
-        "--hold-all",
-        options->migration.hold_all,
-        "keep taps on hold during the backup and the long statements, too"
-    );
     verb->add_flag("--gates", options->gates_only, "only check the gates");
     verb->footer(
         "The confirmation word is the database's name plus -PROD-OK. It can't come from a variable "

@@ -229,9 +229,6 @@ class SetupCommand {
         change::ChangeContext site = options_.change.site(context_);
         site.named_by = url_.source;
         site.is_service_database = true;
-        // The rehearsal's steps would bury the summary. The real run reports its steps and lock
-        // waits.
-        const auto report = std::exchange(site.run.say, nullptr);
         change::ApplyRequest request;
         request.plan = *database_.change;
         request.plan.accept = options_.accept;
@@ -249,7 +246,6 @@ class SetupCommand {
                     "{} installs tapline's schema and triggers in {}", planned.id, url_.masked
                 )
             );
-            site.run.say = report;
         };
         const change::ApplyResult result = change::apply_change(site, request);
         throw_unless_closed(result);

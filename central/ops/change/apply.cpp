@@ -8,6 +8,7 @@
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
+#include "central/ops/plan/author.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -15,33 +16,19 @@ namespace tapline::change {
 
 namespace {
 
-bool is_same_plan(const Plan& left, const Plan& right) {
-    return left.digest == right.digest && left.heads_text == right.heads_text &&
-           left.environment == right.environment && left.files == right.files &&
-           left.findings == right.findings && left.window.from == right.window.from &&
-           left.window.until == right.window.until;
-}
-
-Record plan_or_resume(const ChangeContext& context, PlanRequest request) {
-    const std::string& directory = context.settings.directory;
-    pg::Session session(context.connect);
-    const std::optional<Change> open = find_open_change(session, directory);
-    if (open && open->planned().title == printable(request.title)) {
-        if (open->state >= State::running) {
-            return {directory, open->id, change_author()};
+/// Change::several_roles() names the others.
+std::string single_roles_text(const Change& change) {
+    std::string text;
+    for (const auto& [role, holder] : change.people) {
+        const std::string person = person_of(holder.who);
+        const auto is_theirs = [&person](const auto& held) {
+            return person_of(held.second.who) == person;
+        };
+        if (std::ranges::count_if(change.people, is_theirs) == 1) {
+            text += fmt::format("{} is {}\n", printable(person), role);
         }
-        request.replaces = open->id;
     }
-    // This refuses if another change is open.
-    const Planned planned = make_plan(context.connect, context.settings, directory, request);
-    if (open) {
-        Record earlier(directory, open->id, change_author());
-        if (is_same_plan(open->planned(), planned.plan)) {
-            return earlier;
-        }
-        earlier.add(EventKind::abandoned, {{"reason", "the plan is out of date and is replaced"}});
-    }
-    return record_plan(context.connect, context.settings, directory, planned);
+    return text;
 }
 
 class ApplySequence {
@@ -49,36 +36,40 @@ class ApplySequence {
     ApplySequence(const ChangeContext& context, const ApplyRequest& request)
         : context_(context),
           request_(request),
-          lock_(context.settings.directory, request.command, change_author().who),
+          who_(change_author(context.settings).who),
+          lock_(context.settings.directory, request.command, who_),
           record_(plan_or_resume(context, request.plan)),
           set_(files_to_run(fold(record_).planned())) {}
 
     ApplyResult run() {
         check_gates();
-        // A backup can take an hour, so obstacles that it can't remove are reported first.
-        if (auto obstacles = failed_except({"backup", "rehearsal", "growth", "roles"});
-            !obstacles.empty()) {
+        // A backup can take an hour, so obstacles that it can't remove are reported first. A change
+        // is rehearsed and approved before its window opens.
+        std::vector<std::string> later{"backup", "rehearsal", "growth", "roles", "window"};
+        if (const Plan plan = fold(record_).planned();
+            plan.lock_limit_ms > 0 && !is_blocked_by_lint(plan)) {
+            later.emplace_back("lint");
+        }
+        if (auto obstacles = failed_except(later); !obstacles.empty()) {
             return {ApplyOutcome::gate_failed, fold(record_), std::move(obstacles)};
         }
-        const bool needs_rehearsal = has_failed("rehearsal") || has_failed("growth");
+        const bool needs_rehearsal =
+            has_failed("rehearsal") || has_failed("growth") || has_failed("lint");
         if (needs_rehearsal || has_failed("backup")) {
             take_verified_backup();
-        }
-        if (needs_rehearsal) {
-            request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
-            if (!rehearse_on_backup(context_, record_, request_.open_scratch_server).passed) {
+            if (needs_rehearsal && !rehearse_quietly()) {
                 return {ApplyOutcome::rehearsal_failed, fold(record_), {}};
             }
+            check_gates();
+        }
+        if (has_failed("roles") && failed_except({"roles", "window"}).empty()) {
+            return {
+                ApplyOutcome::needs_approval, fold(record_), failed_except({"window"}), summary()};
+        }
+        if (!failed_.empty()) {
+            return {ApplyOutcome::gate_failed, fold(record_), failed_};
         }
         const DatabaseLock database_lock(context_.connect);
-        check_gates();
-        if (!failed_.empty()) {
-            const bool only_roles = failed_except({"roles"}).empty();
-            return {
-                only_roles ? ApplyOutcome::needs_approval : ApplyOutcome::gate_failed,
-                fold(record_),
-                failed_};
-        }
         request_.confirm(fold(record_), summary());
         approve_vacant_roles();
         request_.on_stage("running " + record_.id());
@@ -92,7 +83,7 @@ class ApplySequence {
         Change change = fold(record_);
         if (context_.settings.one_person) {
             for (const std::string& role : change.missing_roles()) {
-                change.people[role] = {change_author().who, ""};
+                change.people[role] = {who_, ""};
             }
         }
         return change;
@@ -119,27 +110,45 @@ class ApplySequence {
         request_.on_stage("taking and verifying a backup");
         const backup::Store store(context_.backups);
         const ScratchServer server = request_.open_scratch_server();
-        const std::string who = revision::who();
         const auto manifest =
-            backup::take(store, context_.work, {who, "", "before " + record_.id()});
-        static_cast<void>(
-            backup::verify(store, manifest, context_.work, server.place, context_.restore_jobs, who)
-        );
+            backup::take(store, context_.work, {who_, "", "before " + record_.id()});
+        static_cast<void>(backup::verify(
+            store, manifest, context_.work, server.place, context_.restore_jobs, who_
+        ));
+    }
+
+    /// The rehearsal's steps would bury the summary, but its warnings belong before the prompt.
+    bool rehearse_quietly() {
+        request_.on_stage(fmt::format("rehearsing {} on a copy", record_.id()));
+        ChangeContext quiet = context_;
+        quiet.run.say = nullptr;
+        std::set<std::string> shown;  // The upgrade runs twice.
+        quiet.run.on_notice = [&](const revision::Notice& notice) {
+            if (notice.severity != "NOTICE" && shown.insert(revision::to_string(notice)).second) {
+                request_.on_stage("  " + revision::to_string(notice));
+            }
+        };
+        return rehearse_on_backup(quiet, record_, request_.open_scratch_server).passed;
     }
 
     [[nodiscard]] std::string summary() const {
         const Change change = as_confirmed();
         const Plan& plan = change.planned();
         return fmt::format(
-            "{} \"{}\" {} {} ({})\n{}{}{}every gate is open; the verified backup is in {}\n",
+            "{} \"{}\" {} {} ({})\n{}{}{}{}{}{}the verified backup is in {}\n",
             change.id,
             plan.title,
             change.state < State::running ? "will run on" : "will resume on",
             plan.database,
             plan.environment,
+            change.failure.message.empty()
+                ? ""
+                : "its last run failed: " + change.failure.message + "\n",
             review_text(record_, change),
+            single_roles_text(change),
             window_text(plan),
             contacts_text(context_.settings),
+            failed_.empty() ? "every gate is open; " : "",
             context_.backups.string()
         );
     }
@@ -147,13 +156,14 @@ class ApplySequence {
     void approve_vacant_roles() {
         const Change change = fold(record_);
         for (const std::string& role : change.missing_roles()) {
-            check_approval(change, role, change_author().who, context_.settings);
+            check_approval(change, role, who_, context_.settings);
             approve(record_, change, role);
         }
     }
 
     const ChangeContext& context_;
     const ApplyRequest& request_;
+    std::string who_;
     Lock lock_;
     Record record_;
     revision::LineageSet set_;
@@ -161,19 +171,6 @@ class ApplySequence {
 };
 
 }  // namespace
-
-std::optional<Change> find_open_change(pg::Session& session, const std::string& directory) {
-    const DatabaseIdentity database = identify(session);
-    Plan plan;
-    plan.cluster = database.cluster;
-    plan.database = database.name;
-    for (Change& change : changes_of_database(directory, plan)) {
-        if (!is_over(change.state)) {
-            return std::move(change);
-        }
-    }
-    return std::nullopt;
-}
 
 ApplyResult apply_change(const ChangeContext& context, const ApplyRequest& request) {
     return ApplySequence(context, request).run();

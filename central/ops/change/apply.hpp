@@ -3,14 +3,13 @@
 // interruption.
 #pragma once
 
+#include "central/ops/change/resume.hpp"
 #include "central/ops/change/stages.hpp"
 
 namespace tapline::change {
 
 struct ApplyRequest {
-    /// An open change with the same title is continued. If it hasn't started and would be planned
-    /// differently now, it is abandoned and planned again.
-    PlanRequest plan;
+    PlanRequest plan;  ///< as for plan_or_resume()
     MigrateOptions run;
     std::string command;  ///< the name that `change status` shows for this process
     OpenScratchServer open_scratch_server;
@@ -25,12 +24,8 @@ struct [[nodiscard]] ApplyResult {
     ApplyOutcome outcome = ApplyOutcome::closed;
     Change change;
     std::vector<Gate> failed_gates;
+    std::string summary{};  ///< what there is to approve; only with needs_approval
 };
-
-/// The change of this database that isn't over yet, if there is one.
-[[nodiscard]] std::optional<Change> find_open_change(
-    pg::Session& session, const std::string& directory
-);
 
 /// Keeps the record in context.settings.directory. With `one_person`, the confirmation also
 /// approves the change in every vacant role. Throws what the stages throw.

@@ -28,6 +28,7 @@
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -96,36 +97,6 @@ std::string read_time(pg::Session& session, const std::string& text) {
         }
     }
     refuse_time(text, "isn't a valid time");
-}
-
-Window read_window(pg::Session& session, const std::string& from, const std::string& until) {
-    Window window{read_time(session, from), read_time(session, until)};
-    // "22.12.26" is a day of 2022; 'yesterday' is a way to say now.
-    const pg::Result past = session.query(
-        "SELECT coalesce(nullif($1, '')::timestamptz < now() - interval '7 days', false)",
-        window.from
-    );
-    if (past[0].boolean(0)) {
-        refuse_time(from, fmt::format("is {}, which is in the past", window.from).c_str());
-    }
-    const pg::Result never = session.query(
-        "SELECT coalesce(nullif($2, '')::timestamptz <= "
-        "greatest(now(), nullif($1, '')::timestamptz), false)",
-        window.from,
-        window.until
-    );
-    if (never[0].boolean(0)) {
-        throw Error(
-            ErrorKind::usage,
-            "window",
-            fmt::format(
-                "the maintenance window ends at {}, which is in the past or not after its start",
-                window.until
-            ),
-            "--until must be later than --from and in the future"
-        );
-    }
-    return window;
 }
 
 /// A wrong name would fail the change in the night, with its steps done.
@@ -365,7 +336,46 @@ std::string plan_sql(const LineageSet& set, const std::vector<revision::PartStep
     return text;
 }
 
+std::string default_title(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
+    std::vector<std::string> messages;
+    for (const auto& step : steps) {
+        const auto& file = set[step.part].lineage.at(step.step.id);
+        messages.push_back(file.message.empty() ? file.id : file.message);
+    }
+    return messages.empty() ? "record the current schema" : first_few(messages, 2, "; ");
+}
+
 }  // namespace
+
+Window read_window(pg::Session& session, const std::string& from, const std::string& until) {
+    Window window{read_time(session, from), read_time(session, until)};
+    // "22.12.26" is a day of 2022; 'yesterday' is a way to say now.
+    const pg::Result past = session.query(
+        "SELECT coalesce(nullif($1, '')::timestamptz < now() - interval '7 days', false)",
+        window.from
+    );
+    if (past[0].boolean(0)) {
+        refuse_time(from, fmt::format("is {}, which is in the past", window.from).c_str());
+    }
+    const pg::Result never = session.query(
+        "SELECT coalesce(nullif($2, '')::timestamptz <= "
+        "greatest(now(), nullif($1, '')::timestamptz), false)",
+        window.from,
+        window.until
+    );
+    if (never[0].boolean(0)) {
+        throw Error(
+            ErrorKind::usage,
+            "window",
+            fmt::format(
+                "the maintenance window ends at {}, which is in the past or not after its start",
+                window.until
+            ),
+            "--until must be later than --from and in the future"
+        );
+    }
+    return window;
+}
 
 Planned make_plan(
     const pg::ConnectOptions& connect,
@@ -375,7 +385,6 @@ Planned make_plan(
 ) {
     Planned made;
     Plan& plan = made.plan;
-    plan.title = printable(request.title);
     if (!request.files.empty()) {
         plan.files = std::filesystem::weakly_canonical(request.files).string();
     }
@@ -406,6 +415,7 @@ Planned make_plan(
             "nothing was planned"
         );
     }
+    plan.title = printable(request.title.empty() ? default_title(set, steps) : request.title);
     refuse_templates(set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
     preflight::refuse_ambiguous_zones(session, set, steps);

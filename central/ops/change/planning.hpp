@@ -11,7 +11,7 @@ namespace tapline::change {
 
 /// As its author asks for it.
 struct PlanRequest {
-    std::string title;
+    std::string title;  ///< empty: the revisions' messages
     std::string target = "heads";
     std::string files;  ///< directory; empty: the built-in revisions
     std::vector<std::string> stamp;
@@ -27,6 +27,11 @@ struct Planned {
     Json statements;  ///< as preflight::dry_run_json has them
     std::string sql;
 };
+
+/// Throws Error{usage} for an unreadable time, or a window that is over.
+[[nodiscard]] Window read_window(
+    pg::Session& session, const std::string& from, const std::string& until
+);
 
 /// directory: of the changes; call it with their Lock. Throws Error{refused} for what could never
 /// run, and Error{usage} for what can't be read.

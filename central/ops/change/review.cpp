@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/plan/legacy_record.hpp"
+#include "common/counted.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
@@ -18,6 +19,10 @@
 namespace tapline::change {
 
 namespace {
+
+constexpr std::size_t max_summary_step_lines = 40;
+constexpr std::size_t shortened_step_lines = 12;
+constexpr std::size_t max_summary_repeats = 3;
 
 /// Returns null if the record lacks the statements.
 Json read_planned_steps(const Record& record) {
@@ -101,6 +106,61 @@ std::string statements_text(const Json& statements, const Plan& plan, const std:
     return text + locks_text(together);
 }
 
+/// A step that doesn't fit on a screen shows its beginning and all of its locks.
+std::string step_summary(const Json& statements, const Plan& plan, const std::string& step) {
+    std::string text = statements_text(statements, plan, step);
+    std::vector<std::string> lines = split_at(text, '\n');
+    if (lines.size() <= max_summary_step_lines) {
+        return text;
+    }
+    LockWarnings locks;
+    for (const Json& statement : statements) {
+        add_locks(statement, locks);
+    }
+    lines.resize(shortened_step_lines);
+    return fmt::format(
+        "{}\n  … ({} in all; `change report` shows the SQL)\n{}",
+        joined(lines, "\n"),
+        counted(statements.size(), "statement"),
+        locks_text(locks)
+    );
+}
+
+std::string conversion_summary(const Record& record) {
+    const std::set<std::string> tables = lock_warnings(record).unusable;
+    std::string text = "  `rekey write` generated these phases; `change report` shows the SQL\n";
+    if (!tables.empty()) {
+        text += fmt::format(
+            "    at times nobody can use {}\n", first_few({tables.begin(), tables.end()}, 8)
+        );
+    }
+    return text;
+}
+
+struct ReviewNote {
+    std::string kind;
+    std::string text;
+};
+
+/// In a summary, the first note of a frequent kind stands for the others.
+std::string review_notes_text(const std::vector<ReviewNote>& notes, ReviewDetail detail) {
+    std::map<std::string, std::size_t> counts;
+    for (const ReviewNote& note : notes) {
+        ++counts[note.kind];
+    }
+    std::set<std::string> shown;
+    std::string text;
+    for (const ReviewNote& note : notes) {
+        const std::size_t count = counts.at(note.kind);
+        if (detail == ReviewDetail::full || count <= max_summary_repeats) {
+            text += note.text + "\n";
+        } else if (shown.insert(note.kind).second) {
+            text += fmt::format("{} (and {} more like this)\n", note.text, count - 1);
+        }
+    }
+    return text;
+}
+
 /// Returns the hazards that the author told lint to ignore, with the reasons.
 std::vector<std::string> lint_allowances(const Record& record, const Json& steps) {
     std::vector<std::string> allowances;
@@ -139,7 +199,7 @@ std::string stamp_text(const Plan& plan) {
     return text;
 }
 
-std::string grants_and_lint_text(const Plan& plan) {
+std::string planned_grants_text(const Plan& plan) {
     std::string text;
     for (const std::string& role :
          {plan.settings.app_role, plan.settings.gateway_role, plan.settings.page_role}) {
@@ -147,16 +207,40 @@ std::string grants_and_lint_text(const Plan& plan) {
                     ? ""
                     : fmt::format("afterwards, the role {} gets its grants\n", printable(role));
     }
+    return text;
+}
+
+std::vector<ReviewNote> review_notes(
+    const Record& record, const Change& change, const Json& steps
+) {
+    const Plan& plan = change.planned();
+    std::vector<ReviewNote> notes;
     for (const Json& finding : plan.findings) {
-        text += fmt::format(
-            "lint {}: {} line {}: {}\n",
-            finding.at("severity").get<std::string>(),
-            finding.at("file").get<std::string>(),
-            finding.at("line").get<int>(),
-            finding.at("message").get<std::string>()
+        const std::string level =
+            finding.contains(limited_step_key) ? "lock" : finding.at("severity").get<std::string>();
+        notes.push_back(
+            {level + " " + finding.value("hazard", ""),
+             fmt::format(
+                 "lint {}: {} line {}: {}",
+                 level,
+                 finding.at("file").get<std::string>(),
+                 finding.at("line").get<int>(),
+                 finding.at("message").get<std::string>()
+             )}
         );
     }
-    return text;
+    if (change.rehearsal) {
+        for (const std::string& violation : lock_limit_violations(plan, *change.rehearsal)) {
+            notes.push_back({"lock limit", "lint block: " + violation});
+        }
+    }
+    for (const std::string& line : plan.kept_in_hold) {
+        notes.push_back({"hold", printable(line)});
+    }
+    for (const std::string& allowance : lint_allowances(record, steps)) {
+        notes.push_back({allowance, "lint was silenced: " + printable(allowance)});
+    }
+    return notes;
 }
 
 std::string rollback_text(const Change& change) {
@@ -192,14 +276,15 @@ std::string fenced_section(const char* title, const char* language, const std::s
 
 }  // namespace
 
-std::string review_text(const Record& record, const Change& change) {
+std::string review_text(const Record& record, const Change& change, ReviewDetail detail) {
     const Json steps = read_planned_steps(record);
     if (steps.is_null()) {
         return {};
     }
     const auto times = rehearsed_ms(change);
-    std::string text = stamp_text(change.planned());
-    if (change.planned().keeps_alembic) {
+    const Plan& plan = change.planned();
+    std::string text = stamp_text(plan);
+    if (plan.keeps_alembic) {
         text += "the bar's tables and alembic_version are left to the bar's own Alembic\n";
     }
     std::vector<std::string> own;
@@ -215,7 +300,20 @@ std::string review_text(const Record& record, const Change& change) {
             continue;
         }
         text += fmt::format("{}{}\n", id, took);
-        text += statements_text(step.at("statements"), change.planned(), id);
+        if (detail == ReviewDetail::full) {
+            text += statements_text(step.at("statements"), plan, id);
+        } else if (plan.conversion.empty()) {
+            text += step_summary(step.at("statements"), plan, id);
+        }
+        if (is_under_lock_limit(plan, id)) {
+            text += fmt::format(
+                "    the run rolls this step back if it takes {} ms (lock_limit_ms)\n",
+                plan.lock_limit_ms
+            );
+        }
+    }
+    if (detail == ReviewDetail::summary && !plan.conversion.empty()) {
+        text += conversion_summary(record);
     }
     if (!own.empty()) {
         text += fmt::format(
@@ -225,18 +323,15 @@ std::string review_text(const Record& record, const Change& change) {
             change.rehearsal ? fmt::format(", {} ms in the rehearsal", own_ms) : ""
         );
     }
-    text += grants_and_lint_text(change.planned());
-    for (const std::string& line : change.planned().kept_in_hold) {
-        text += printable(line) + "\n";
-    }
-    for (const std::string& allowance : lint_allowances(record, steps)) {
-        text += fmt::format("lint was silenced: {}\n", printable(allowance));
-    }
+    text +=
+        planned_grants_text(plan) + review_notes_text(review_notes(record, change, steps), detail);
     return text + rollback_text(change) + change.several_roles();
 }
 
 std::string review_sections(const Record& record, const Change& change) {
-    return fenced_section("Locks and rollback", "", review_text(record, change)) +
+    return fenced_section(
+               "Locks and rollback", "", review_text(record, change, ReviewDetail::full)
+           ) +
            fenced_section("SQL", "sql", read_record_file(record.directory() / "plan.sql"));
 }
 

@@ -8,11 +8,15 @@
 
 namespace tapline::change {
 
-/// Of one that hasn't run. Empty where its record lacks the statements. Revisions of tapline's own
-/// are one line each.
-[[nodiscard]] std::string review_text(const Record& record, const Change& change);
+/// A summary shortens long steps, generated phases and repeated findings.
+enum class ReviewDetail { summary, full };
 
-/// The same and the whole SQL as it was planned, in Markdown for the report.
+/// Empty if the record lacks the statements. tapline's own revisions share one line.
+[[nodiscard]] std::string review_text(
+    const Record& record, const Change& change, ReviewDetail detail = ReviewDetail::summary
+);
+
+/// The full review and the whole SQL as it was planned, in Markdown for the report.
 [[nodiscard]] std::string review_sections(const Record& record, const Change& change);
 
 /// Returns the warnings of all steps except tapline's own.

@@ -51,7 +51,12 @@ void record_sql_notices(
     Record& record, revision::RunOptions& run, const std::function<void()>& work
 ) {
     const auto notices = std::make_shared<CollectedNotices>();
-    run.on_notice = [notices](const revision::Notice& notice) { notices->add(notice); };
+    run.on_notice = [notices, next = run.on_notice](const revision::Notice& notice) {
+        notices->add(notice);
+        if (next) {
+            next(notice);
+        }
+    };
     try {
         work();
     } catch (const Error&) {

@@ -6,6 +6,7 @@
 #include "central/ops/change/notice.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/sql_notices.hpp"
+#include "central/ops/plan/author.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
@@ -20,7 +21,7 @@ Record record_plan(
     const std::string& directory,
     const Planned& planned
 ) {
-    Record record = Record::begin(directory, change_author());
+    Record record = Record::begin(directory, change_author(settings));
     record.add(
         EventKind::planned,
         planned.plan,
@@ -77,6 +78,9 @@ Rehearsal rehearse_on_backup(
         result.error = strip_error_detail(error.what());
         if (result.error != error.what()) {
             context.report_error(Error(error.kind(), error.code(), error.what(), ""));
+        }
+        if (error.code() == "digest_changed") {
+            result.error += "; restore it, or accept it with --stamp and the current revision";
         }
     }
     for (const auto& [name, sum] : manifest.tables) {

@@ -32,6 +32,7 @@ struct PlannedStep {
 struct Window {
     std::string from;
     std::string until;
+    bool operator==(const Window&) const = default;
 };
 
 /// Of the table [change] when it was planned: what people approve is what runs.

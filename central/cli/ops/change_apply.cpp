@@ -1,0 +1,169 @@
+// change apply: every stage of a change in one command.
+#include <iostream>
+#include <memory>
+
+#include <fmt/format.h>
+
+#include "central/cli/ops/change_plan.hpp"
+#include "central/cli/ops/change_run.hpp"
+#include "central/ops/change/apply.hpp"
+#include "common/error.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+struct ApplyOptions {
+    ChangeOptions common;
+    change::PlanRequest plan;
+    MigrationFlags run;
+};
+
+struct ApplyReport {
+    const char* outcome = "";
+    int exit_code = 0;
+    std::string text;
+};
+
+std::string approvals_text(const change::ApplyResult& result, const change::Settings& settings) {
+    const std::string& id = result.change.id;
+    const std::vector<std::string> missing = result.change.missing_roles();
+    std::string text =
+        fmt::format("\n{}\n{} is rehearsed and needs approval:\n", result.summary, id);
+    if (missing.empty() || settings.one_person) {
+        text += change::gates_text(result.failed_gates);  // too few people hold the roles
+    } else {
+        for (const std::string& role : missing) {
+            text += fmt::format("  tapline-central change approve {} --as {}\n", id, role);
+        }
+    }
+    return text + "then repeat this command\n";
+}
+
+std::string advice_after_failure(const change::Change& failed) {
+    if (change::is_over(failed.state)) {
+        return "tapline-central change status " + failed.id;
+    }
+    return fmt::format(
+        "`tapline-central change undo` rolls it back; or fix the cause and repeat this command{}",
+        failed.failure.code == change::FailureCode::post_checks
+            ? " (--despite 'STATEMENT' skips a failing smoke check)"
+            : ""
+    );
+}
+
+ApplyReport describe_result(const change::ApplyResult& result, const change::ChangeContext& site) {
+    const change::Change& found = result.change;
+    switch (result.outcome) {
+        case change::ApplyOutcome::closed:
+            break;
+        case change::ApplyOutcome::gate_failed:
+            return {
+                "gate_failed",
+                3,
+                fmt::format(
+                    "{}{} can't run yet; nothing was changed. Fix this and repeat the command\n",
+                    change::gates_text(result.failed_gates),
+                    found.id
+                )};
+        case change::ApplyOutcome::rehearsal_failed:
+            return {
+                "rehearsal_failed",
+                1,
+                fmt::format(
+                    "the rehearsal of {} FAILED: {}\nnothing was changed; fix the revision or the "
+                    "data, and repeat this command\n",
+                    found.id,
+                    found.rehearsal_failure
+                )};
+        case change::ApplyOutcome::needs_approval:
+            return {"needs_approval", 3, approvals_text(result, site.settings)};
+        case change::ApplyOutcome::run_failed:
+            return {"run_failed", 5, run_result_text(found, site, advice_after_failure(found))};
+    }
+    return {"closed", 0, run_result_text(found, site, "")};
+}
+
+void apply_and_report(Context& context, const ApplyOptions& options) {
+    change::ChangeContext site = options.common.site(context);
+    site.settings.directory = options.common.changes(context);
+    change::ApplyRequest request;
+    request.plan = options.plan;
+    request.run = options.run.read();
+    request.command = "apply";
+    request.open_scratch_server = options.common.scratch_server(context);
+    request.on_stage = site.run.say;
+    request.confirm = [&](const change::Change& planned, const std::string& summary) {
+        check_run_options(planned, request.run);
+        // The prompt goes to stderr, and nobody may be asked without seeing this.
+        std::cerr << '\n' << summary << '\n';
+        confirm_run(planned, request.run, site.connect, options.common.confirm);
+    };
+    const change::ApplyResult result = change::apply_change(site, request);
+    const change::Change& found = result.change;
+    const ApplyReport report = describe_result(result, site);
+    const bool failed_on_copy = result.outcome == change::ApplyOutcome::rehearsal_failed;
+    context.exit_code = report.exit_code;
+    if (context.json && report.exit_code != 0) {
+        std::cerr << report.text;
+    }
+    print(
+        context,
+        {{"change", found.id},
+         {"state", change::to_string(found.state)},
+         {"outcome", report.outcome},
+         {"gates", change::gates_json(result.failed_gates)},
+         {"missing_roles", found.missing_roles()},
+         {"failure", failed_on_copy ? found.rehearsal_failure : found.failure.message},
+         {"backup", found.backup},
+         {"record", (std::filesystem::path(site.settings.directory) / found.id).string()}},
+        report.text
+    );
+}
+
+/// Repeating the command is always right, also if it was killed just after it closed the change.
+void run_apply(Context& context, const ApplyOptions& options) {
+    try {
+        apply_and_report(context, options);
+    } catch (const Error& error) {
+        if (error.code() != "nothing_to_do") {
+            throw;
+        }
+        print(
+            context,
+            {{"change", nullptr}, {"outcome", "nothing_to_do"}},
+            fmt::format(
+                "nothing to do: {}{}\n",
+                error.what(),
+                options.plan.files.empty() ? "; --dir names revisions of your own" : ""
+            )
+        );
+    }
+}
+
+}  // namespace
+
+void add_change_apply(Command& family, Context& context) {
+    const auto options = std::make_shared<ApplyOptions>();
+    options->plan.target.clear();  // An open change keeps its target unless --to is given.
+    Command* verb = add_verb(
+        family, context, "apply", "plan, back up, rehearse, confirm, run and verify a change"
+    );
+    options->common.add_to(*verb, false);
+    add_plan_options(*verb, options->plan);
+    options->run.add_to(*verb);
+    BackupOptions& backups = options->common.backups;
+    verb->add_option("--backups", backups.directory, "the backup directory")->type_name("DIR");
+    verb->add_option("--scratch-url", backups.scratch_url, "another server on which to rehearse")
+        ->type_name("URL");
+    add_confirm_option(*verb, options->common.confirm);
+    verb->footer(
+        "Repeat the command to continue after approvals, a failure or an interruption.\n"
+        "Examples:\n"
+        "  tapline-central change apply --dir migrations\n"
+        "  tapline-central change apply --dir migrations --confirm bar-PROD-OK"
+    );
+    verb->callback([&context, options] { run_apply(context, *options); });
+}
+
+}  // namespace tapline::cli
