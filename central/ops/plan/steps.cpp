@@ -81,7 +81,7 @@ void downgrade_to(
 DowngradeTrialResult try_downgrade(
     pg::Session& session,
     const Plan& plan,
-    const revision::AppliedHeads& before,
+    std::size_t min_steps,
     const revision::RunOptions& options,
     const std::function<void(const std::string& step)>& after
 ) {
@@ -94,7 +94,7 @@ DowngradeTrialResult try_downgrade(
     std::vector<Downgrade> steps;
     for_each_lineage_to_downgrade(
         plan,
-        before,
+        plan.begins_at,
         options,
         [&steps](revision::Runner& runner, const auto& set, const auto& target) {
             for (const auto& one : runner.preview(revision::Direction::downgrade, target).steps) {
@@ -106,7 +106,7 @@ DowngradeTrialResult try_downgrade(
             }
         }
     );
-    if (steps.size() < 2) {
+    if (steps.size() < min_steps) {
         return {steps.size(), false};
     }
     const std::string lock_timeout(session.run("SHOW lock_timeout")[0].text(0));

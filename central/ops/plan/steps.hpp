@@ -26,15 +26,25 @@ struct DowngradeTrialResult {
 
 /// The same steps in the session's transaction, for the caller to roll back: what one of several
 /// would refuse is known before the first one is done. after: called with each step's id. Ends
-/// before a step that can't be in a transaction, and doesn't begin where there is one only, which
-/// refuses for itself.
+/// before a step that can't be in a transaction, and tries nothing if there are fewer than
+/// `min_steps`: a single step refuses for itself.
 DowngradeTrialResult try_downgrade(
     pg::Session& session,
     const Plan& plan,
-    const revision::AppliedHeads& before,
+    std::size_t min_steps,
     const revision::RunOptions& options,
     const std::function<void(const std::string& step)>& after
 );
+
+inline DowngradeTrialResult try_downgrade(
+    pg::Session& session,
+    const Plan& plan,
+    const revision::AppliedHeads& /*before*/,
+    const revision::RunOptions& options,
+    const std::function<void(const std::string& step)>& after
+) {
+    return try_downgrade(session, plan, 2, options, after);
+}
 
 /// Throws Error{refused, "plan_changed"}: files or database aren't what was planned.
 [[noreturn]] void refuse_other_plan(const Change& change);
