@@ -437,7 +437,8 @@ Planned make_plan(
         settings.freeze_role,
         settings.app_role,
         settings.gateway_role,
-        settings.page_role};
+        settings.page_role,
+        settings.keep_frozen};
     plan.writes = written_tables(session, made.statements);
     place_long_steps(session, set, steps, made.statements, plan);
     place_phases(set, steps, plan);

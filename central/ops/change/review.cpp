@@ -199,8 +199,16 @@ std::string stamp_text(const Plan& plan) {
     return text;
 }
 
-std::string planned_grants_text(const Plan& plan) {
+std::string database_roles_text(const Plan& plan) {
     std::string text;
+    if (!plan.settings.freeze_role.empty()) {
+        text = fmt::format(
+            "{} is read-only during a hold; after a failure, {}\n",
+            printable(plan.settings.freeze_role),
+            plan.settings.keep_frozen ? "until the change is resumed or undone"
+                                      : "at most until --hold has elapsed"
+        );
+    }
     for (const std::string& role :
          {plan.settings.app_role, plan.settings.gateway_role, plan.settings.page_role}) {
         text += role.empty()
@@ -324,7 +332,7 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
         );
     }
     text +=
-        planned_grants_text(plan) + review_notes_text(review_notes(record, change, steps), detail);
+        database_roles_text(plan) + review_notes_text(review_notes(record, change, steps), detail);
     return text + rollback_text(change) + change.several_roles();
 }
 

@@ -13,7 +13,9 @@ namespace tapline::change {
 
 // The digest of a plan depends on the order of these members.
 TAPLINE_JSON_WITH_DEFAULTS(PlannedStep, lineage, id, digest)
-TAPLINE_JSON_WITH_DEFAULTS(PlannedSettings, smoke, freeze_role, app_role, gateway_role, page_role)
+TAPLINE_JSON_WITH_DEFAULTS(
+    PlannedSettings, smoke, freeze_role, app_role, gateway_role, page_role, keep_frozen
+)
 TAPLINE_JSON_WITH_DEFAULTS(ReplayedPours, revision, rows, settled, quarantined, refused, broken)
 
 namespace always_stored {
@@ -56,11 +58,14 @@ void take(const Json& json, const char* key, Value& value) {
     }
 }
 
-/// Omits an empty page_role, so that plans from before that setting keep their digests.
+/// Omits newer settings that are unused, so that plans from before them keep their digests.
 Json settings_json(const PlannedSettings& settings) {
     Json json = settings;
     if (settings.page_role.empty()) {
         json.erase("page_role");
+    }
+    if (!settings.keep_frozen) {
+        json.erase("keep_frozen");
     }
     return json;
 }

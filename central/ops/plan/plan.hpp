@@ -42,6 +42,7 @@ struct PlannedSettings {
     std::string app_role;
     std::string gateway_role;
     std::string page_role{};
+    bool keep_frozen = false;
 };
 
 struct Plan {
