@@ -1,11 +1,11 @@
 #include "central/db/pg/row_copy.hpp"
 
 #include <algorithm>
-#include <map>
 #include <set>
 
 #include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -17,10 +17,34 @@ namespace {
 // $1 the table
 constexpr std::string_view columns_sql = R"sql(
 SELECT quote_ident(a.attname), format_type(a.atttypid, a.atttypmod), coalesce(a.attnum = ANY(k.conkey), false),
-    CASE WHEN t.typcategory <> 'N' THEN '' WHEN t.typname ~ '^int[248]$' THEN 'integer' ELSE t.typname END
+    CASE WHEN t.typcategory <> 'N' THEN '' WHEN t.typname ~ '^int[248]$' THEN 'integer' ELSE t.typname END, t.typcategory,
+    CASE WHEN t.typname ~ '^int[248]$' THEN 'integer' WHEN t.typname IN ('text', 'varchar') THEN 'text'
+        WHEN t.typname = 'numeric' THEN 'numeric ' || (a.atttypmod & 65535) ELSE '' END,
+    CASE WHEN t.typlen > 0 THEN t.typlen WHEN a.atttypmod < 0 THEN 2147483647 ELSE a.atttypmod END
 FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid LEFT JOIN pg_constraint k ON k.conrelid = a.attrelid AND k.contype = 'p'
 WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = ''
 ORDER BY a.attnum
+)sql";
+
+struct CopiedColumn {
+    std::string name;
+    std::string type;
+    bool is_key = false;
+    std::string number;
+    std::string category;
+    std::string family;  ///< its types differ only in their width; may be empty
+    std::int64_t width = 0;
+
+    [[nodiscard]] bool is_wider_than(const CopiedColumn& other) const {
+        return !family.empty() && family == other.family && width >= other.width;
+    }
+};
+
+// $1 the table, $2 quoted columns
+constexpr std::string_view unique_index_sql = R"sql(
+SELECT FROM pg_index i WHERE i.indrelid = to_regclass($1) AND i.indisunique AND i.indisvalid AND i.indpred IS NULL
+    AND i.indexprs IS NULL AND NOT EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = i.indrelid
+        AND a.attnum = ANY (i.indkey[0:i.indnkeyatts - 1]) AND NOT (a.attnotnull AND quote_ident(a.attname) = ANY ($2::text[])))
 )sql";
 constexpr std::string_view triggers_sql = R"sql(
 SELECT format('ALTER TABLE ONLY %I.%I DISABLE TRIGGER %I;', n.nspname, c.relname, t.tgname),
@@ -66,13 +90,6 @@ std::string written_since(std::string_view what, const SharedTable& table) {
         what,
         table.name
     );
-}
-
-/// PostgreSQL, Appendix A: data exceptions, integrity constraints, a view's check, a trigger's
-/// RAISE.
-bool breaks_a_rule(const Error& error) {
-    const std::string state_class = error.sqlstate().substr(0, 2);
-    return state_class == "22" || state_class == "23" || state_class == "44" || state_class == "P0";
 }
 
 ArrayBuilder array_of_texts(std::span<const std::string> texts) {
@@ -128,41 +145,84 @@ std::string reason_for(Session& to, const std::string& insert, const std::string
     return "a conflicting row already exists";
 }
 
+/// Sets the table's key to the primary key among `keyed`, unless `other` can't be compared with it.
+bool take_key(
+    SharedTable& table,
+    const std::vector<CopiedColumn>& keyed,
+    const std::vector<CopiedColumn>& other
+) {
+    std::vector<std::string> key, types;
+    for (const CopiedColumn& column : keyed) {
+        if (!column.is_key) {
+            continue;
+        }
+        const auto same = std::ranges::find(other, column.name, &CopiedColumn::name);
+        if (same == other.end() || same->category != column.category) {
+            return false;
+        }
+        key.push_back(column.name);
+        types.push_back(same->is_wider_than(column) ? same->type : column.type);
+    }
+    table.key = std::move(key);
+    table.key_types = std::move(types);
+    return !table.key.empty();
+}
+
+/// $1 rows as JSON
+std::string update_sql(const SharedTable& table, std::string_view set, std::string_view where) {
+    std::string same;
+    for (const std::string& column : table.key) {
+        same += fmt::format("t.{0} = r.{0} AND ", column);
+    }
+    return fmt::format(
+        "UPDATE {0} AS t SET {1} FROM unnest($1::text[]) AS given(j), "
+        "json_populate_record(NULL::{0}, given.j::json) AS r WHERE {2} {3} RETURNING 1",
+        table.name,
+        set,
+        same,
+        where
+    );
+}
+
 }  // namespace
 
+/// PostgreSQL, Appendix A: data exceptions, integrity constraints, a view's check, a trigger's
+/// RAISE.
+bool breaks_a_rule(const Error& error) {
+    const std::string state_class = error.sqlstate().substr(0, 2);
+    return state_class == "22" || state_class == "23" || state_class == "44" || state_class == "P0";
+}
+
 SharedTable shared_table(Session& from, Session& to, const std::string& name) {
-    const Result known = from.query(columns_sql, name);
-
-    struct Type {
-        std::string_view name;
-        std::string_view number;
-    };
-
-    std::map<std::string_view, Type> ours;
-    for (const Row row : known) {
-        ours[row.text(0)] = {row.text(1), row.text(3)};
-    }
+    const auto ours = decode_all<CopiedColumn>(from.query(columns_sql, name));
+    const auto theirs = decode_all<CopiedColumn>(to.query(columns_sql, name));
     SharedTable table;
     table.name = name;
-    for (const Row theirs : to.query(columns_sql, name)) {
-        const auto same = ours.find(theirs.text(0));
+    for (const CopiedColumn& column : theirs) {
+        const auto same = std::ranges::find(ours, column.name, &CopiedColumn::name);
         if (same == ours.end()) {
             continue;
         }
-        const std::string column(theirs.text(0));
-        table.columns.push_back(column);
-        if (same->second.name != theirs.text(1)) {
-            table.retyped.push_back(column);
-        }
-        if (!theirs.text(3).empty()) {
-            table.numbers.push_back(column);
-            if (same->second.number != theirs.text(3)) {
-                table.remade.push_back(column);
+        table.columns.push_back(column.name);
+        if (same->type != column.type) {
+            table.retyped.push_back(column.name);
+            if (!same->is_wider_than(column)) {
+                table.converted.push_back(column.name);
             }
         }
-        if (theirs.boolean(2)) {
-            table.key.push_back(column);
-            table.key_types.emplace_back(theirs.text(1));
+        if (!column.number.empty()) {
+            table.numbers.push_back(column.name);
+            if (same->number != column.number) {
+                table.remade.push_back(column.name);
+            }
+        }
+    }
+    // The contract of a key conversion drops one of two keys.
+    if (!take_key(table, theirs, ours) && take_key(table, ours, theirs)) {
+        ArrayBuilder key = array_of_texts(table.key);
+        if (to.query(unique_index_sql, name, key).empty()) {
+            table.key.clear();
+            table.key_types.clear();
         }
     }
     return table;
@@ -267,18 +327,7 @@ std::int64_t update_rows(
     if (table.key.empty()) {
         return 0;
     }
-    std::string same;
-    for (const std::string& column : table.key) {
-        same += fmt::format("t.{0} = r.{0} AND ", column);
-    }
-    const std::string update = fmt::format(
-        "UPDATE {0} AS t SET {1} FROM unnest($1::text[]) AS given(j), "
-        "json_populate_record(NULL::{0}, given.j::json) AS r WHERE {2} {3} RETURNING 1",
-        table.name,
-        set,
-        same,
-        where
-    );
+    const std::string update = update_sql(table, set, where);
     Params params;
     params.add(since);
     const std::string rows = written_since("to_json(t.*)::text", table);
@@ -288,6 +337,37 @@ std::int64_t update_rows(
             static_cast<std::int64_t>(insert_what_fits(to, update, first_column(page)).size());
     });
     return updated;
+}
+
+void sync_columns(
+    Session& from,
+    Session& to,
+    const SharedTable& table,
+    const std::vector<std::string>& columns,
+    const std::optional<std::string>& since
+) {
+    if (columns.empty() || table.key.empty()) {
+        return;
+    }
+    // Some types, such as json, have no equality.
+    const std::string values = fmt::format("ROW(r.{})", joined(columns, ", r."));
+    const std::string update = update_sql(
+        table,
+        fmt::format("({}) = {}", joined(columns), values),
+        fmt::format("to_jsonb(ROW(t.{})) <> to_jsonb({})", joined(columns, ", t."), values)
+    );
+    // The values of other columns may no longer fit their old types.
+    const std::string row = fmt::format(
+        "(SELECT to_json(r.*)::text FROM (SELECT t.{}, t.{}) AS r)",
+        joined(table.key, ", t."),
+        joined(columns, ", t.")
+    );
+    Params params;
+    params.add(since);
+    read_pages(from, written_since(row, table), params, [&](const Result& page) {
+        ArrayBuilder rows = array_of_texts(first_column(page));
+        to.query(update, rows);
+    });
 }
 
 std::string silence_triggers(Session& session) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "common/error.hpp"
 
 namespace tapline::pg {
 
@@ -29,7 +30,10 @@ struct SharedTable {
     std::vector<std::string> numbers;    ///< of the columns
     std::vector<std::string> remade;     ///< numbers of another kind in one of them: euros, cents
     std::vector<std::string> retyped;    ///< columns of another type in one of them
-    std::vector<std::string> key;        ///< of the primary key; empty: there is none
+    std::vector<std::string> converted;  ///< those of `retyped` whose type wasn't just widened
+    /// The primary key of `to`, or else that of `from` if it identifies the rows of `to` as well.
+    /// Empty if neither can be compared.
+    std::vector<std::string> key;
     std::vector<std::string> key_types;  ///< in the order of `key`
 };
 
@@ -82,6 +86,19 @@ std::int64_t update_rows(
     std::string_view where,
     const std::optional<std::string>& since = std::nullopt
 );
+
+/// Copies the values of these columns into the rows that both databases have. Unlike update_rows,
+/// it throws PostgreSQL's error if a row doesn't fit.
+void sync_columns(
+    Session& from,
+    Session& to,
+    const SharedTable& table,
+    const std::vector<std::string>& columns,
+    const std::optional<std::string>& since
+);
+
+/// Whether a row's values caused the error.
+[[nodiscard]] bool breaks_a_rule(const Error& error);
 
 /// Triggers have done their work where the rows come from, and would do it twice. None of the
 /// tables that this role owns has one until the transaction ends or the SQL that is returned gives

@@ -39,8 +39,21 @@ FROM pg_attribute WHERE attrelid = to_regclass($1)
     AND CASE WHEN attnum > 0 AND NOT attisdropped AND attrelid = to_regclass($1) THEN pg_get_serial_sequence($1, attname) END IS NOT NULL
 )sql";
 
+// {0} a row's group, {1} the digest of its values, {2} the table; $1 groups
+constexpr std::string_view group_sums_sql =
+    "SELECT {0}, sum(hashtextextended({1}, 0)) FROM ONLY {2} AS t WHERE $1::text[] IS NOT NULL "
+    "GROUP BY 1";
+constexpr std::string_view digest_counts_sql =
+    "SELECT {1}, count(*) FROM ONLY {2} AS t WHERE {0} = ANY($1) GROUP BY 1";
+
 [[noreturn]] void leave_unlisted(const std::string& why) {
     throw Error(ErrorKind::refused, "unlisted", why, "");
+}
+
+void require_listable(std::size_t rows) {
+    if (rows > most_lost_rows) {
+        leave_unlisted(fmt::format("more than {} rows would have to be compared", most_lost_rows));
+    }
 }
 
 /// A list that can't be made must not stand in the way of the rollback.
@@ -97,11 +110,13 @@ Subject RowsAtRisk::subject_in(pg::Session& session) const {
 void RowsAtRisk::describe(pg::Session& session, pg::Session& other) {
     subject_ = subject_in(session);
     table_ = pg::shared_table(session, other, subject_.table);
-    if (table_.key != pg::shared_table(other, other, subject_.table).key) {
-        leave_unlisted("the change has renamed its primary key");
-    }
     if (table_.key.empty() && subject_.kind != Subject::Kind::new_table) {
-        leave_unlisted("the table has no primary key");
+        if (pg::shared_table(other, other, subject_.table).key.empty()) {
+            leave_unlisted("the table has no primary key");
+        }
+        if (subject_.kind != Subject::Kind::table) {
+            leave_unlisted("the change has replaced the primary key; see the rows of its table");
+        }
     }
     depth_ = other.query(depth_sql, table_.name)[0].integer(0);
     sequences_sql_ = other.query(advance_sequences_sql, table_.name)[0].text(0);
@@ -168,9 +183,7 @@ RowsAtRisk::Rows RowsAtRisk::read_of(
         ),
         given
     );
-    if (found.rows() > most_lost_rows) {
-        leave_unlisted(fmt::format("more than {} rows would have to be compared", most_lost_rows));
-    }
+    require_listable(static_cast<std::size_t>(found.rows()));
     Rows rows;
     for (const pg::Row one : found) {
         Row& row = rows[std::string(one.text(0))];
@@ -317,6 +330,40 @@ LostRows RowsAtRisk::compare(const Rows& now, const Rows& then) const {
     return lost;
 }
 
+LostRows RowsAtRisk::unmatched(pg::Session& session, pg::Session& copy) {
+    std::vector<std::string> values;
+    for (const std::string& column : table_.columns) {
+        if (!has_item(table_.converted, column)) {
+            values.push_back("t." + column);
+        }
+    }
+    const std::string digest = fmt::format("md5(ROW({})::text)", joined(values));
+    const auto only_in_failed = [&](const std::string& select, pg::ArrayBuilder& given) {
+        std::map<std::string, std::string> restored;
+        for (const pg::Row row : copy.query(select, given)) {
+            restored.emplace(row.text(0), row.text(1));
+        }
+        pg::ArrayBuilder found;
+        for (const pg::Row row : session.query(select, given)) {
+            if (restored[std::string(row.text(0))] != row.text(1)) {
+                found.text(row.text(0));
+            }
+        }
+        require_listable(found.size());
+        return found;
+    };
+    pg::ArrayBuilder nothing;
+    pg::ArrayBuilder groups =
+        only_in_failed(fmt::format(group_sums_sql, group_of(digest), digest, table_.name), nothing);
+    pg::ArrayBuilder digests = only_in_failed(
+        fmt::format(digest_counts_sql, group_of(digest), digest, table_.name), groups
+    );
+    table_ = pg::shared_table(session, session, table_.name);
+    LostRows lost = compare(read(session, digest + " = ANY($1)", digests), {});
+    lost.doubt = "the change replaced the key, so these new or edited rows need their old keys";
+    return lost;
+}
+
 LostRows RowsAtRisk::dropped(pg::Session& session, bool filled) {
     return listed_if_possible(session, [&] {
         describe(session, session);
@@ -338,6 +385,9 @@ LostRows RowsAtRisk::beside(
     return listed_if_possible(session, [&] {
         const pg::Savepoint only_read(copy);
         describe(session, copy);
+        if (table_.key.empty()) {
+            return unmatched(session, copy);
+        }
         pg::ArrayBuilder groups = differing_groups(session, copy);
         const std::string where = group_of(key_sql()) + " = ANY($1)";
         Rows now = read(session, where, groups);

@@ -74,6 +74,8 @@ class RowsAtRisk {
         pg::ArrayBuilder& given
     ) const;
     [[nodiscard]] pg::ArrayBuilder differing_groups(pg::Session& session, pg::Session& copy) const;
+    /// For a table whose key the change has replaced: the rows whose other values the copy lacks.
+    [[nodiscard]] LostRows unmatched(pg::Session& session, pg::Session& copy);
     [[nodiscard]] LostRows compare(const Rows& now, const Rows& then) const;
     void add_new(LostRows& lost, const std::string& key, const Row& now) const;
     void add_changed(LostRows& lost, const std::string& key, const Row& now, const Row& then) const;
