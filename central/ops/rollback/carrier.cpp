@@ -1,6 +1,7 @@
 #include "central/ops/rollback/carrier.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -10,6 +11,8 @@
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/carry_flows.hpp"
+#include "central/ops/rollback/carry_own_tables.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
@@ -20,6 +23,9 @@ namespace tapline::change {
 namespace {
 
 constexpr const char* visits = "public.visits";
+
+/// The backend edits these rows in its daily work: a shift closes, and a flow grows.
+constexpr std::string_view edited_tables[] = {"public.shifts", flows_table};
 
 // $1 transaction_id
 constexpr std::string_view paid_in_sql =
@@ -99,6 +105,20 @@ void carry_locks(pg::Session& failed, pg::Session& copy, const std::optional<std
                 fmt::format("t.{0} IS DISTINCT FROM r.{0}", column),
                 since
             );
+        }
+    }
+}
+
+void carry_histories(
+    pg::Session& failed, pg::Session& copy, const std::optional<std::string>& since
+) {
+    for (const char* name : histories) {
+        // An older copy lacks some of them.
+        if (has_table(failed, name) && has_table(copy, name)) {
+            static_cast<void>(
+                pg::add_new_rows(failed, copy, pg::shared_table(failed, copy, name), since)
+            );
+            pg::pass_sequences(copy, name);
         }
     }
 }
@@ -195,7 +215,10 @@ std::vector<std::string> Carrier::carry_new_rows(
 ) {
     const pg::SharedTable table = pg::shared_table(failed, copy, name);
     if (table.key.empty()) {
-        reasons_[name] = "rows of a table without a primary key can't be carried over";
+        reasons_[name] =
+            pg::shared_table(copy, copy, name).key.empty()
+                ? "rows of a table without a primary key can't be carried over"
+                : "new rows can't be carried over: the change replaced the table or its key";
         return {};
     }
     if (has_other_numbers(failed, copy, table, is_written(writes_, name))) {
@@ -223,36 +246,48 @@ std::vector<std::string> Carrier::carry_new_rows(
     return added;
 }
 
-std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::Session& copy) {
-    const auto in_both = [&](const char* relation) {
-        return has_table(failed, relation) && has_table(copy, relation);
-    };
-    if (!in_both("tapline.epoch_grant")) {
-        return std::nullopt;
+void Carrier::carry_edits(pg::Session& failed, pg::Session& copy, const std::string& name) {
+    const pg::SharedTable table = pg::shared_table(failed, copy, name);
+    const auto rewritten = by_table(copy, effects_.writes)[name].updated;
+    std::vector<std::string> columns = table.columns;
+    std::erase_if(columns, [&](const std::string& column) {
+        return has_item(table.key, column) || has_item(table.converted, column) ||
+               has_item(rewritten, column);
+    });
+    if (columns.empty() || effects_.may_write_anything) {
+        return;
     }
-    std::string snapshot = pg::snapshot_of(failed);
+    const std::string values = fmt::format("ROW(r.{})", joined(columns, ", r."));
+    const std::int64_t rows = pg::update_rows(
+        failed,
+        copy,
+        table,
+        fmt::format("({}) = {}", joined(columns), values),
+        fmt::format("ROW(t.{})::text <> {}::text", joined(columns, ", t."), values),
+        since_
+    );
+    if (rows > 0) {
+        carried_.set[name] += rows;
+    }
+}
+
+settle::Carried Carrier::carry_standard_tables(pg::Session& failed, pg::Session& copy) {
+    settle::drop_open_pours(copy);
+    if (is_written(writes_, visits)) {
+        carry_locks(failed, copy, since_);
+    } else {
+        // A guest has one open visit: the old one has to end before the next comes along.
+        static_cast<void>(settle::carry_states(failed, copy, visits, since_));
+    }
     settle::TakenOver before;
-    // A table of the bar's own design may have a name that we know, and mean something else.
-    const bool known_tables = !has_own_tables(copy);
-    const auto settled = own_settled_tables(copy);
-    if (known_tables) {
-        settle::drop_open_pours(copy);
-    }
-    if (known_tables && in_both(visits)) {
-        if (is_written(writes_, visits)) {
-            carry_locks(failed, copy, since_);
-        } else {
-            // A guest has one open visit: the old one has to end before the next comes along.
-            static_cast<void>(settle::carry_states(failed, copy, visits, since_));
-        }
-    }
+    FlowDeduction flows(copy);
     for (const std::string& name : in_order(copy, tables_)) {
-        if (settled.contains(name)) {
-            reasons_[name] = "new rows aren't carried over, because their pours are charged again";
-            continue;
+        // Edits come first, because only one shift may be open.
+        if (has_item(edited_tables, name)) {
+            carry_edits(failed, copy, name);
         }
         const std::vector<std::string> added = carry_new_rows(failed, copy, name);
-        if (added.empty() || !known_tables) {
+        if (added.empty()) {
             continue;
         }
         if (name == "public.transactions") {
@@ -264,29 +299,74 @@ std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::
             }
         }
     }
-    for (const char* name : histories) {
-        // An older copy lacks some of them.
-        if (!in_both(name)) {
-            continue;
-        }
-        static_cast<void>(
-            pg::add_new_rows(failed, copy, pg::shared_table(failed, copy, name), since_)
-        );
-        pg::pass_sequences(copy, name);
-    }
-    settle::Carried pours = settle::carry_pours(
-        failed, copy, before, known_tables ? pours_ : settle::Pours::sent_again
-    );
-    values_.carry(failed, copy, since_);
+    carry_histories(failed, copy, since_);
+    settle::Carried pours = settle::carry_pours(failed, copy, before, pours_);
+    flows.deduct(failed, copy, before.kegs);
     for (const char* table : settle::tables_with_states) {
-        const bool there = known_tables && in_both(table);
-        const std::int64_t rows = !there || is_written(writes_, table)
-                                      ? 0
-                                      : settle::carry_states(failed, copy, table, since_);
+        const std::int64_t rows =
+            is_written(writes_, table) ? 0 : settle::carry_states(failed, copy, table, since_);
         if (rows > 0) {
             carried_.set[table] += rows;
         }
     }
+    return pours;
+}
+
+std::optional<settle::Carried> Carrier::try_settled_tables(pg::Session& failed, pg::Session& copy) {
+    const auto before = std::tuple(carried_, reasons_, keys_);
+    try {
+        const pg::Savepoint closes_cursors(failed);
+        pg::Savepoint attempt(copy);
+        const auto tables = plan_own_tables(failed, copy, effects_, live_rules_);
+        for (const OwnTable& table : tables) {
+            if (!table.is_settled) {
+                carry_new_rows(failed, copy, table.shared.name);
+            } else if (const auto rows = insert_all_rows(failed, copy, table, since_); rows > 0) {
+                carried_.added[table.shared.name] += rows;
+            }
+        }
+        for (const OwnTable& table : tables) {
+            pg::sync_columns(failed, copy, table.shared, table.synced, since_);
+        }
+        settle::Carried pours = carry_receipts(failed, copy, since_);
+        attempt.release();
+        return pours;
+    } catch (const Error& error) {
+        if (error.code() != not_carried_code && !pg::breaks_a_rule(error)) {
+            throw;
+        }
+        std::tie(carried_, reasons_, keys_) = before;
+        resend_reason_ = strip_error_detail(error.what());
+        pours_ = settle::Pours::sent_again;
+        return std::nullopt;
+    }
+}
+
+settle::Carried Carrier::carry_own_tables(pg::Session& failed, pg::Session& copy) {
+    const auto pours =
+        pours_ == settle::Pours::taken ? try_settled_tables(failed, copy) : std::nullopt;
+    const auto resent = pours ? std::set<std::string>() : own_settled_tables(copy);
+    for (const std::string& name : resent) {
+        reasons_[name] = "not carried over, because pours are sent again: " + resend_reason_;
+    }
+    for (const std::string& name : in_order(copy, tables_)) {
+        if (!resent.contains(name)) {
+            carry_new_rows(failed, copy, name);
+        }
+    }
+    carry_histories(failed, copy, since_);
+    return pours ? *pours : settle::carry_pours(failed, copy, {}, settle::Pours::sent_again);
+}
+
+std::optional<std::vector<std::string>> Carrier::carry(pg::Session& failed, pg::Session& copy) {
+    if (!has_table(failed, "tapline.epoch_grant") || !has_table(copy, "tapline.epoch_grant")) {
+        return std::nullopt;
+    }
+    std::string snapshot = pg::snapshot_of(failed);
+    // A table of the bar's own design may have a name that we know, and mean something else.
+    settle::Carried pours =
+        has_own_tables(copy) ? carry_own_tables(failed, copy) : carry_standard_tables(failed, copy);
+    values_.carry(failed, copy, since_);
     carried_.any = true;
     carried_.pours += pours.pours;
     carried_.charged_cents += pours.charged_cents;

@@ -1,5 +1,5 @@
 // Carries data added since the backup into the restored database: pours as they were charged, and
-// rows that the bar's programs inserted. Modified rows aren't carried over and count as losses
+// rows that the bar's programs inserted. Most modified rows aren't carried over and count as losses
 // (losses.hpp).
 #pragma once
 
@@ -14,7 +14,13 @@
 #include "central/ops/plan/plan.hpp"
 #include "central/ops/rollback/carry_values.hpp"
 
+namespace tapline::bar {
+struct Rules;
+}
+
 namespace tapline::change {
+
+struct ChangeEffects;
 
 struct CarriedSince {
     bool any = false;  ///< false: nothing comes along, taps send all of it again
@@ -38,8 +44,19 @@ class Carrier {
   public:
     /// tables: of which new rows come along, in any order and spelling; writes: of the plan; pours:
     /// without them, taps send them again and who came along gets back what he paid for them.
-    Carrier(const std::vector<std::string>& tables, const Writes& writes, settle::Pours pours)
-        : tables_(tables), writes_(writes), pours_(pours) {}
+    /// live_rules: the failed database's settling rules, or nullptr.
+    Carrier(
+        const std::vector<std::string>& tables,
+        const Writes& writes,
+        settle::Pours pours,
+        const ChangeEffects& effects,
+        const bar::Rules* live_rules
+    )
+        : tables_(tables),
+          writes_(writes),
+          pours_(pours),
+          effects_(effects),
+          live_rules_(live_rules) {}
 
     /// -> journals that send the pours since the backup again all the same; nullopt: all do, since
     /// the backup is of before they had epochs (t0007)
@@ -58,6 +75,12 @@ class Carrier {
     }
 
   private:
+    settle::Carried carry_standard_tables(pg::Session& failed, pg::Session& copy);
+    settle::Carried carry_own_tables(pg::Session& failed, pg::Session& copy);
+    /// Carries all of a bar's own settled tables, or nothing. In that case `pours_` changes.
+    std::optional<settle::Carried> try_settled_tables(pg::Session& failed, pg::Session& copy);
+    void carry_edits(pg::Session& failed, pg::Session& copy, const std::string& name);
+
     /// Returns the keys of the rows that it added to the copy.
     std::vector<std::string> carry_new_rows(
         pg::Session& failed, pg::Session& copy, const std::string& name
@@ -66,6 +89,9 @@ class Carrier {
     const std::vector<std::string>& tables_;
     const Writes& writes_;
     settle::Pours pours_;
+    const ChangeEffects& effects_;
+    const bar::Rules* live_rules_;
+    std::string resend_reason_ = "--charge-again";
     ValueCarrier values_;
     CarriedSince carried_;
     std::map<std::string, std::string> reasons_;

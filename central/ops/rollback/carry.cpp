@@ -12,6 +12,7 @@
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/sql/effects.hpp"
+#include "central/ingest/settle/decide.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "common/counted.hpp"
@@ -430,6 +431,15 @@ std::string charged_otherwise(pg::Session& failed, pg::Session& copy) {
     const pg::Result kept = copy.run(charged_sql);
     const std::int64_t pours = all[0].integer(0) - kept[0].integer(0);
     const std::int64_t cents = all[0].integer(1) - kept[0].integer(1);
+    // Only the rules know the prices in a bar's own tables, and only a device knows its evidence.
+    if (pours > 0 && has_own_tables(copy)) {
+        return fmt::format(
+            "{}, charged {}, would be sent again; with --charge-again, or if a device has no "
+            "evidence of the first charge, the kegs and prices of the backup apply",
+            counted(pours, "pour"),
+            settle::money_text(cents)
+        );
+    }
     return pours <= 0 || prices_of(failed) == prices_of(copy)
                ? ""
                : fmt::format(
@@ -473,6 +483,26 @@ std::set<std::string> own_settled_tables(pg::Session& session) {
     return tables;
 }
 
+std::set<std::string> tables_with_resent_pours(pg::Session& failed, pg::Session& copy) {
+    const auto differs = [&](const char* table) {
+        return count_rows(failed, table) != count_rows(copy, table);
+    };
+    return has_own_tables(copy) &&
+                   (differs("tapline.receipt") || std::ranges::any_of(adjustment_tables, differs))
+               ? own_settled_tables(copy)
+               : std::set<std::string>();
+}
+
+std::int64_t count_rows(pg::Session& session, const char* table) {
+    return has_table(session, table)
+               ? session.run(fmt::format("SELECT count(*) FROM {}", table))[0].integer(0)
+               : 0;
+}
+
+std::int64_t charged_cents(pg::Session& session) {
+    return session.run(charged_sql)[0].integer(1);
+}
+
 std::int64_t decisions_since(pg::Session& failed, pg::Session& copy) {
     constexpr std::string_view there =
         "SELECT to_regclass('tapline.quarantine_decision') IS NOT NULL";
@@ -483,7 +513,9 @@ std::int64_t decisions_since(pg::Session& failed, pg::Session& copy) {
     return failed.run(count)[0].integer(0) - copy.run(count)[0].integer(0);
 }
 
-void lock_writers_out(pg::Session& session, const Columns& tables) {
+void lock_writers_out(
+    pg::Session& session, const Columns& tables, const std::vector<std::string>& exclusive
+) {
     std::vector<std::string> names;
     for (const auto& [table, columns] : tables) {
         names.push_back(table);
@@ -491,7 +523,10 @@ void lock_writers_out(pg::Session& session, const Columns& tables) {
     if (names.empty()) {
         return;
     }
-    const std::string lock = fmt::format("LOCK TABLE {} IN SHARE MODE", joined(names));
+    std::string lock = fmt::format("LOCK TABLE {} IN SHARE MODE", joined(names));
+    if (!exclusive.empty()) {
+        lock.insert(0, fmt::format("LOCK TABLE {} IN ACCESS EXCLUSIVE MODE; ", joined(exclusive)));
+    }
     constexpr std::string_view patient = "SET LOCAL lock_timeout = '20s'";
     // The bar's programs write tables in an order of their own. Letting go before PostgreSQL looks
     // for deadlocks, after 1 s, lets such a transaction finish instead of failing it or us.

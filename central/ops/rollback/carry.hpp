@@ -74,14 +74,31 @@ struct Subject {
 /// Whether settling goes into tables of the bar's own design, whatever their names.
 [[nodiscard]] bool has_own_tables(pg::Session& session);
 
-/// Those of such tables that the rules' writing statements name. Pours are sent again after a
-/// restore, so newer rows of these would count them twice.
+/// Those of such tables that the rules' writing statements name. If pours are sent again after a
+/// restore, newer rows of these would count them twice.
 [[nodiscard]] std::set<std::string> own_settled_tables(pg::Session& session);
+
+/// The same tables, or none if the copy has every charge of the failed database.
+[[nodiscard]] std::set<std::string> tables_with_resent_pours(
+    pg::Session& failed, pg::Session& copy
+);
+
+/// Besides receipts, the rows of these tables move money or beer.
+inline constexpr const char* adjustment_tables[] = {"tapline.correction", "tapline.write_off"};
+
+/// Returns 0 if the table doesn't exist.
+[[nodiscard]] std::int64_t count_rows(pg::Session& session, const char* table);
+
+/// Returns the sum of all receipts.
+[[nodiscard]] std::int64_t charged_cents(pg::Session& session);
 
 /// What people decided about quarantined pours and the copy doesn't know.
 [[nodiscard]] std::int64_t decisions_since(pg::Session& failed, pg::Session& copy);
 
 /// Nobody else writes into the bar's tables until the session ends or its transaction does.
-void lock_writers_out(pg::Session& session, const Columns& tables);
+/// Readers are kept out of the tables in `exclusive` too.
+void lock_writers_out(
+    pg::Session& session, const Columns& tables, const std::vector<std::string>& exclusive = {}
+);
 
 }  // namespace tapline::change

@@ -19,9 +19,11 @@
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/carry_own_tables.hpp"
 #include "central/ops/rollback/carry_page.hpp"
 #include "central/ops/rollback/carry_rollouts.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
+#include "central/ops/rollback/former_names.hpp"
 #include "central/ops/rollback/lost_decisions.hpp"
 #include "central/ops/rollback/swap.hpp"
 #include "common/error.hpp"
@@ -85,12 +87,12 @@ class RestoreSequence {
           store_(context.backups),
           connect_(pg::at_one_host(context.connect)),
           live_(change_.planned().database),
-          copy_(copy_name(change_)) {
-        carry_anew();
-    }
+          copy_(copy_name(change_)) {}
 
     Restored run() {
         restore_beside();
+        inspect_change();
+        carry_anew();
         pg::ConnectOptions elsewhere = connect_;
         elsewhere.url = pg::with_database(connect_.url, "postgres");
         const std::string& freeze = change_.planned().settings.freeze_role;
@@ -108,7 +110,10 @@ class RestoreSequence {
         }
         end_hold(at_copy(), std::nullopt);
         auto copy = std::make_unique<CopyAtWork>(at_copy());
-        carry_ahead(copy->session);
+        // Renaming locks the bar's programs out, so it has to wait for the hold.
+        if (former_names_.tables().empty()) {
+            carry_ahead(copy->session);
+        }
         if (!hold) {
             hold.emplace(context_.connect, record_, freeze, options_.hold);
         }
@@ -126,9 +131,12 @@ class RestoreSequence {
 
     void preview() {
         restore_beside();
+        inspect_change();
+        carry_anew();
         end_hold(at_copy(), std::nullopt);
         CopyAtWork uncommitted(at_copy());
         pg::Session failed(connect_);
+        const Columns tables = read_columns(failed);
         const pg::Transaction snapshot(
             failed,
             fmt::format(
@@ -137,6 +145,10 @@ class RestoreSequence {
                 exact_text_sql
             )
         );
+        if (!former_names_.tables().empty()) {
+            lock_writers_out(failed, tables, former_names_.tables());
+            former_names_.apply(failed, uncommitted.session);
+        }
         carry(failed, uncommitted.session);
         losses_.check_restored(failed, uncommitted.session, carrier_->reasons());
     }
@@ -178,11 +190,21 @@ class RestoreSequence {
         }
     }
 
+    void inspect_change() {
+        pg::Session failed(connect_);
+        pg::Session copy(at_copy());
+        effects_ = read_effects(copy, record_);
+        former_names_ = FormerNames(failed, copy, effects_);
+        live_rules_ = has_own_tables(copy) ? find_rules(failed) : nullptr;
+    }
+
     void carry_anew() {
         carrier_.emplace(
             context_.settings.carry,
             change_.planned().writes,
-            options_.charge_again ? settle::Pours::sent_again : settle::Pours::taken
+            options_.charge_again ? settle::Pours::sent_again : settle::Pours::taken,
+            effects_,
+            live_rules_
         );
     }
 
@@ -227,7 +249,8 @@ class RestoreSequence {
                 exact_text_sql
             )
         );
-        lock_writers_out(failed, tables);
+        lock_writers_out(failed, tables, former_names_.tables());
+        former_names_.apply(failed, copy->session);
         if (!committed_ && !carrier_->is_still_true(failed, copy->session)) {
             // All of it anew, as if it had only been looked at now.
             copy.reset();
@@ -325,6 +348,9 @@ class RestoreSequence {
     pg::ConnectOptions connect_;
     std::string live_;
     std::string copy_;
+    ChangeEffects effects_;
+    FormerNames former_names_;
+    const bar::Rules* live_rules_ = nullptr;
     std::optional<Carrier> carrier_;
     std::vector<std::string> settings_left_;
     bool committed_ = false;  ///< what came along stays in the copy

@@ -32,7 +32,7 @@ Restored restore_in_place(
 );
 
 /// Lets `losses` compare a restored copy with one snapshot of the live database, without a hold.
-/// The copy is kept for the rollback.
+/// It takes locks only if the change renamed something. The copy is kept for the rollback.
 void preview_restore(
     const ChangeContext& context, const RestoreOptions& options, Record& record, Losses& losses
 );

@@ -1,0 +1,153 @@
+#include "central/ops/rollback/change_effects.hpp"
+
+#include <algorithm>
+
+#include "central/db/pg/texts.hpp"
+#include "central/db/sql/effects.hpp"
+#include "central/db/sql/parse_tree.hpp"
+#include "central/db/sql/text.hpp"
+#include "common/json_text.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+using WriteKind = sql::Write::Kind;
+
+// $1 schema or '', $2 name
+constexpr std::string_view tables_called_sql = R"sql(
+SELECT (pg_identify_object('pg_class'::regclass, coalesce(pg_partition_root(c.oid), c.oid), 0)).identity
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.relkind IN ('r', 'p') AND $1::name IN ('', n.nspname) AND c.relname = $2::name
+    AND n.nspname !~ '^(pg_|tapline(_rekey[0-9]+)?$)'
+)sql";
+
+sql::Name former_table(const std::vector<Rename>& renames, const sql::Name& table) {
+    for (const Rename& rename : renames) {
+        if (rename.column.empty() && table.may_be({rename.table.schema, rename.new_name})) {
+            return rename.table;
+        }
+    }
+    return table;
+}
+
+std::string former_column(
+    const std::vector<Rename>& renames, const sql::Name& table, const std::string& column
+) {
+    for (const Rename& rename : renames) {
+        if (!rename.column.empty() && rename.table.may_be(table) && rename.new_name == column) {
+            return rename.column;
+        }
+    }
+    return column;
+}
+
+void add_rename(ChangeEffects& effects, const sql::Name& table, sql::Node statement) {
+    const std::string type = statement["renameType"].text();
+    Rename rename{table, "", statement["newname"].text()};
+    if (type == "OBJECT_COLUMN") {
+        rename.column = former_column(effects.renames, table, statement["subname"].text());
+        effects.writes.push_back({WriteKind::update, table, {rename.new_name}});
+    } else if (type == "OBJECT_TABLE") {
+        effects.writes.push_back({WriteKind::insert, {table.schema, rename.new_name}});
+    } else {
+        return;
+    }
+    std::erase_if(effects.renames, [&rename](const Rename& earlier) {
+        return earlier.table.may_be(rename.table) && earlier.column == rename.column;
+    });
+    effects.renames.push_back(std::move(rename));
+}
+
+/// Whether the write is an `ALTER c TYPE t USING c::t` of this statement.
+bool only_casts(sql::Node statement, const sql::Write& write) {
+    return std::ranges::any_of(statement["cmds"].items(), [&write](sql::Node command) {
+        const sql::Node value = command["def"]["raw_default"];
+        return value.is("TypeCast") && has_item(write.columns, command["name"].text()) &&
+               value["arg"]["fields"].strings() == write.columns;
+    });
+}
+
+/// "rekey1_contract"
+bool is_conversion_step(std::string_view id) {
+    return take_prefix(id, "rekey") && id.find('_') > 0 &&
+           id.find_first_not_of("0123456789") == id.find('_');
+}
+
+}  // namespace
+
+void ChangeEffects::add(const std::string& statement, const sql::StatementInfo& info) {
+    const sql::Tree tree = sql::Tree::parse(statement);
+    const sql::Node node = tree.statement();
+    may_write_anything |= info.may_write_anything;
+    for (sql::Write write : info.writes) {
+        if (write.kind == WriteKind::alter_type || only_casts(node, write)) {
+            continue;
+        }
+        write.table = former_table(renames, write.table);
+        for (std::string& column : write.columns) {
+            column = former_column(renames, write.table, column);
+        }
+        writes.push_back(std::move(write));
+    }
+    const sql::Name table = former_table(renames, sql::table_name(node["relation"]));
+    if (node.is("RenameStmt")) {
+        add_rename(*this, table, node);
+    } else if (node.is("CreateStmt")) {
+        writes.push_back({WriteKind::insert, table});
+    } else if (node.is("CreateTableAsStmt")) {
+        writes.push_back({WriteKind::insert, sql::table_name(node["into"]["rel"])});
+    }
+    for (const sql::Node command : node["cmds"].items()) {
+        if (command["subtype"].text() == "AT_AddColumn") {
+            writes.push_back({WriteKind::update, table, {command["def"]["colname"].text()}});
+        }
+    }
+}
+
+ChangeEffects read_effects(pg::Session& copy, const Record& record) {
+    ChangeEffects effects;
+    sql::EffectResolver resolver(copy);
+    try {
+        const auto plan =
+            try_parse_json<Json>(read_record_file(record.directory() / "statements.json"));
+        for (const Json& step : plan.at("steps")) {
+            if (step.at("lineage") == "tapline") {
+                continue;
+            }
+            for (const Json& statement : step.at("statements")) {
+                const std::string text = sql::bind_keys(statement.at("text").get<std::string>());
+                sql::StatementInfo info = resolver.resolve(sql::analyze(text));
+                // The dynamic SQL of a key conversion writes no rows.
+                info.may_write_anything &= !is_conversion_step(step.at("id").get<std::string>());
+                effects.add(text, info);
+                resolver.define(text);
+            }
+        }
+    } catch (const Json::exception&) {
+        effects.may_write_anything = true;
+    }
+    return effects;
+}
+
+std::vector<std::string> tables_called(pg::Session& session, const sql::Name& name) {
+    return pg::first_column(session.query(tables_called_sql, name.schema, name.name));
+}
+
+WritesByTable by_table(pg::Session& session, const std::vector<sql::Write>& writes) {
+    WritesByTable tables;
+    for (const sql::Write& write : writes) {
+        for (const std::string& name : tables_called(session, write.table)) {
+            TableWrites& table = tables[name];
+            table.inserts_or_deletes |= write.kind != WriteKind::update;
+            auto& columns = write.kind == WriteKind::update ? table.updated : table.inserted;
+            for (const std::string& column : write.columns) {
+                columns.emplace_back(session.query("SELECT quote_ident($1)", column)[0].text(0));
+            }
+        }
+    }
+    return tables;
+}
+
+}  // namespace tapline::change
