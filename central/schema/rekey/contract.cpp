@@ -11,6 +11,7 @@
 #include "central/schema/rekey/settling.hpp"
 #include "central/schema/rekey/triggers.hpp"
 #include "central/schema/rekey/verify.hpp"
+#include "central/schema/rekey/views.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -19,7 +20,7 @@ namespace tapline::rekey {
 namespace {
 
 // DROP COLUMN would silently take along every index and constraint that has no copy. NOT NULL,
-// which is a constraint from PostgreSQL 18 on, was set on the new column before the promotion.
+// which is a constraint from PostgreSQL 18 on, was set on the new column in dual mode.
 constexpr std::string_view dependents_sql = R"sql(
         SELECT format('%s depends on %s.%s', pg_describe_object(d.classid, d.objid, d.objsubid), m.name, p.old_column)
         FROM {schema}.pair p JOIN {schema}.member m USING (member)
@@ -30,9 +31,12 @@ constexpr std::string_view dependents_sql = R"sql(
         LEFT JOIN pg_constraint k ON d.classid = 'pg_constraint'::regclass AND k.oid = d.objid
         LEFT JOIN pg_trigger g ON d.classid = 'pg_trigger'::regclass AND g.oid = d.objid
         LEFT JOIN pg_attrdef f ON d.classid = 'pg_attrdef'::regclass AND f.oid = d.objid
+        LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid
+        LEFT JOIN pg_class v ON v.oid = r.ev_class
         WHERE (c.relkind = 'S' OR f.adnum = a.attnum OR k.contype = 'n'
+                OR {recreates_views} AND v.relkind = 'v' AND v.relpersistence <> 't'
                 OR coalesce(c.relname, g.tgname) ~ '^[!~]?{name}_') IS NOT TRUE
-            AND NOT EXISTS (SELECT FROM {schema}.twin w JOIN {schema}.member o USING (member)
+            AND NOT EXISTS (SELECT FROM {twins} w JOIN {schema}.member o USING (member)
                 WHERE to_regclass(o.name) = coalesce(i.indrelid, k.conrelid)
                     AND w.old_name = quote_ident(coalesce(c.relname, k.conname))))sql";
 
@@ -97,7 +101,8 @@ SELECT quote_literal(col_description(a.attrelid, a.attnum)), pg_get_expr(f.adbin
     concat('START ', s.seqstart, ' INCREMENT ', s.seqincrement, ' MINVALUE ', s.seqmin, ' CACHE ', s.seqcache,
         ' MAXVALUE ' || nullif(nullif(s.seqmax, 2147483647), 32767), CASE WHEN s.seqcycle THEN ' CYCLE' END),
     (SELECT d.refobjid::regclass FROM pg_depend d JOIN pg_sequence ON seqrelid = d.refobjid
-        WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid LIMIT 1)
+        WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid LIMIT 1),
+    quote_literal(obj_description(s.seqrelid, 'pg_class')), nullif(a.attstattarget, -1), array_to_string(a.attoptions, ', ')
 FROM pg_attribute a LEFT JOIN pg_attrdef f ON f.adrelid = a.attrelid AND f.adnum = a.attnum
 LEFT JOIN pg_sequence s ON s.seqrelid = pg_get_serial_sequence($1, $2)::regclass
 WHERE a.attrelid = $1::text::regclass AND a.attname = $2::text
@@ -111,6 +116,9 @@ struct OldColumn {
     std::string identity;
     std::string sequence_options;
     std::string default_sequence;
+    std::string sequence_comment;
+    std::string statistics_target;
+    std::string options;
 };
 
 // An identity's sequence can't move to another column.
@@ -138,17 +146,20 @@ FROM named o, named n WHERE o.attname = $2::text AND n.attname = $3::text
 std::string blockers_sql(const Conversion& conversion, const ContractTerms& terms) {
     // A bigint takes over the old name, so programs go on. A function may declare an integer.
     return fmt::format(
-        fmt::runtime(std::string(dependents_sql)
-                         .append(functions_sql)
-                         .append(positional_sql)
-                         .append(conversion.is_uuid() ? users_sql : "")
-                         .append(conversion.is_uuid() ? sequences_sql : "")),
-        fmt::arg("positional", positional_pattern),
-        fmt::arg("schema", conversion.schema()),
-        fmt::arg("name", conversion.name),
-        fmt::arg("quiet", terms.quiet.count()),
-        fmt::arg("ignored", text_array(terms.ignored))
-    );
+               fmt::runtime(std::string(dependents_sql)
+                                .append(functions_sql)
+                                .append(positional_sql)
+                                .append(conversion.is_uuid() ? users_sql : "")
+                                .append(conversion.is_uuid() ? sequences_sql : "")),
+               fmt::arg("positional", positional_pattern),
+               fmt::arg("schema", conversion.schema()),
+               fmt::arg("twins", conversion.stored_twins()),
+               fmt::arg("recreates_views", !conversion.is_uuid()),
+               fmt::arg("name", conversion.name),
+               fmt::arg("quiet", terms.quiet.count()),
+               fmt::arg("ignored", text_array(terms.ignored))
+           ) +
+           (conversion.is_uuid() ? "" : "\n        UNION " + view_blockers_sql(conversion));
 }
 
 std::string unpaired_sql(const Conversion& conversion) {
@@ -172,22 +183,39 @@ std::string guard(const std::string& blockers) {
     return "DO " + draft::body_literal(fmt::format(guard_sql, blockers)) + ";\n";
 }
 
+std::string comment_on(const std::string& object, const std::string& comment) {
+    return comment.empty() ? "" : fmt::format("    COMMENT ON {} IS {};\n", object, comment);
+}
+
+std::string copy_column_settings(const Member& member, const Pair& pair, const OldColumn& old) {
+    std::string sql = comment_on("COLUMN " + member.name + "." + pair.new_column, old.comment);
+    if (!old.statistics_target.empty()) {
+        sql +=
+            alter(member, "ALTER " + pair.new_column + " SET STATISTICS " + old.statistics_target);
+    }
+    if (!old.options.empty()) {
+        sql += alter(member, "ALTER " + pair.new_column + " SET (" + old.options + ")");
+    }
+    return sql;
+}
+
 /// A bigint goes on counting where the integer stopped.
 std::string move_default(const Member& member, const Pair& pair, const OldColumn& old) {
     if (!old.identity.empty()) {
         return fmt::format(
-            move_identity_sql,
-            member.name,
-            pair.old_column,
-            pair.new_column,
-            fmt::format(
-                "{} AS IDENTITY (SEQUENCE NAME {} {})",
-                old.identity,
-                old.owned_sequence,
-                old.sequence_options
-            ),
-            draft::literal(old.owned_sequence)
-        );
+                   move_identity_sql,
+                   member.name,
+                   pair.old_column,
+                   pair.new_column,
+                   fmt::format(
+                       "{} AS IDENTITY (SEQUENCE NAME {} {})",
+                       old.identity,
+                       old.owned_sequence,
+                       old.sequence_options
+                   ),
+                   draft::literal(old.owned_sequence)
+               ) +
+               comment_on("SEQUENCE " + old.owned_sequence, old.sequence_comment);
     }
     std::string sql;
     if (!old.default_value.empty()) {
@@ -210,21 +238,19 @@ std::string move_default(const Member& member, const Pair& pair, const OldColumn
 }
 
 std::string replace_column(
-    pg::Session& session, const Conversion& conversion, const Member& member, const Pair& pair
+    pg::Session& session,
+    const Conversion& conversion,
+    const Member& member,
+    const Pair& pair,
+    const OldColumn& old
 ) {
-    const auto old =
-        pg::decode<OldColumn>(session.query(old_column_sql, member.name, bare(pair.old_column))[0]);
     const bool random = conversion.is_uuid() && member.is_key(pair);
     std::string sql = conversion.copy_grants(member, pair);
     sql += alter(
         member,
         "ALTER " + pair.new_column + (random ? " SET DEFAULT gen_random_uuid()" : " DROP DEFAULT")
     );
-    if (!old.comment.empty()) {
-        sql += fmt::format(
-            "    COMMENT ON COLUMN {}.{} IS {};\n", member.name, pair.new_column, old.comment
-        );
-    }
+    sql += copy_column_settings(member, pair, old);
     const std::string drop = alter(member, "DROP " + pair.old_column);
     if (conversion.is_uuid()) {
         return sql + drop;
@@ -237,7 +263,7 @@ std::string replace_column(
 }
 
 /// Programs recognise violations by the constraint's name.
-std::string take_over_name(const Member& member, const Twin& twin) {
+std::string take_over_name(const Conversion& conversion, const Member& member, const Twin& twin) {
     switch (twin.kind) {
         case Twin::Kind::index:
             return fmt::format(
@@ -252,27 +278,65 @@ std::string take_over_name(const Member& member, const Twin& twin) {
         case Twin::Kind::foreign:
             return alter(member, "RENAME CONSTRAINT " + twin.new_name + " TO " + twin.old_name);
         case Twin::Kind::primary:
-            break;
+            return conversion.early_promotion ? ""
+                                              : alter(
+                                                    member,
+                                                    "ADD CONSTRAINT " + twin.old_name +
+                                                        " PRIMARY KEY USING INDEX " + twin.new_name
+                                                );
     }
     return {};
 }
 
+/// Returns the comments and CLUSTER ON of the original, for the copy that has taken its name.
+std::string settings_of_original(const Table& table, const Twin& twin) {
+    const auto among = [&twin](const auto& originals) {
+        for (const auto& original : originals) {
+            if (original.name == twin.old_name && !original.extras.empty()) {
+                return "   " + original.extras + "\n";
+            }
+        }
+        return std::string();
+    };
+    return twin.kind == Twin::Kind::foreign ? among(table.references) : among(table.indexes);
+}
+
+/// Keys and names move in one transaction, so no program sees a key that isn't the primary one.
 std::string drop_old_columns(pg::Session& session, const Conversion& conversion) {
+    const Schema schema = read_schema(session);
+    const RecreatedViews views =
+        conversion.is_uuid() ? RecreatedViews{} : recreate_views(session, conversion);
     const pg::Transaction qualified(session, "SET LOCAL search_path = pg_catalog");
+    Names tables;
+    Names recreated = views.names;
     std::string links, columns, names;
     for (const Member& member : conversion.members) {
+        tables.insert(tables.begin(), member.name);
         links += drop_triggers(conversion, member);
         for (const Twin& twin : member.twins) {
-            links += twin.kind == Twin::Kind::foreign
-                         ? alter(member, "DROP CONSTRAINT " + twin.old_name)
-                         : "";
-            names += take_over_name(member, twin);
+            if (twin.kind == Twin::Kind::foreign) {
+                links += alter(member, "DROP CONSTRAINT " + twin.old_name);
+            } else if (twin.kind == Twin::Kind::primary && !conversion.early_promotion) {
+                columns += alter(member, "DROP CONSTRAINT " + twin.old_name);
+            }
+            names += take_over_name(conversion, member, twin);
+            names += settings_of_original(schema.tables.at(find_table(schema, member.name)), twin);
         }
         for (const Pair& pair : member.pairs) {
-            columns += replace_column(session, conversion, member, pair);
+            const auto old = pg::decode<OldColumn>(
+                session.query(old_column_sql, member.name, bare(pair.old_column))[0]
+            );
+            columns += replace_column(session, conversion, member, pair, old);
+            if (!conversion.is_uuid() && !old.identity.empty()) {
+                recreated.push_back(old.owned_sequence);
+            }
         }
     }
-    return links + columns + names;
+    const Bracket rights = keep_rights(recreated);
+    // A query locks a view before its tables. In the other order, a busy view would never be free.
+    return under_lock(
+        tables, links + columns + names + views.create + rights.after, rights.before + views.drop
+    );
 }
 
 void require_ready(pg::Session& session, const Position& position, const ContractTerms& terms) {
@@ -301,9 +365,14 @@ void require_ready(pg::Session& session, const Position& position, const Contrac
             ErrorKind::refused,
             "old_key_in_use",
             "the old columns are still needed: " + printable(joined(blockers, "; "), 4'000),
-            "nothing was written; switch everything listed to the new columns, and see `rekey "
-            "repair`. Pass --ignore NAME for a program or function that only seems to use an old "
-            "column"
+            fmt::format(
+                "nothing was written; {}, and see `rekey repair`. Pass --ignore NAME for a program "
+                "or function that is listed but won't break",
+                conversion.is_uuid()
+                    ? "switch everything listed to the new columns"
+                    : "keep the old column names, which the bigints take over. Correct the listed "
+                      "functions, drop the other objects until the contract has run"
+            )
         );
     }
 }
@@ -332,10 +401,6 @@ revision::NewRevision contract_of(
 ) {
     require_ready(session, position, terms);
     const Conversion& conversion = position.conversion;
-    Names tables;
-    for (const Member& member : conversion.members) {
-        tables.insert(tables.begin(), member.name);
-    }
     revision::NewRevision contract;
     contract.id = conversion.steps().back();
     contract.message = "drop the integer keys";
@@ -346,8 +411,7 @@ revision::NewRevision contract_of(
     // The rows are read before any lock is taken. The guard for programs comes after that long
     // read, and before the locks, so that a refusal never holds up the bar.
     contract.sql = guard(unpaired_sql(conversion)) + guard(blockers_sql(conversion, terms)) +
-                   under_lock(tables, drop_old_columns(session, conversion)) +
-                   drop_trigger_functions(conversion);
+                   drop_old_columns(session, conversion) + drop_trigger_functions(conversion);
     return contract;
 }
 

@@ -1,6 +1,7 @@
-// The last revision of a conversion, which drops the old columns, and what stands in its way.
+// The last revision of a conversion, which moves the primary keys and drops the old columns, and
+// what stands in its way.
 //
-// It is written when the bar asks for it, so that the bar's own revisions can follow the promotion
+// It is written when the bar asks for it, so that the bar's own revisions can follow the phases
 // and no `upgrade` ends dual mode by accident.
 #pragma once
 

@@ -53,6 +53,12 @@ std::string Conversion::map(int key) const {
     return schema() + "." + clipped_name(fmt::format("map{}_{}", key, bare(member(key).name)));
 }
 
+std::string Conversion::stored_twins() const {
+    return early_promotion
+               ? schema() + ".twin"
+               : fmt::format("(TABLE {0}.twin UNION ALL TABLE {0}.primary_twin)", schema());
+}
+
 std::string Conversion::spare_index(const Member& table) const {
     return clipped_name(fmt::format("{}_old{}_{}", name, table.number, bare(table.name)));
 }
@@ -61,7 +67,7 @@ Names Conversion::steps() const {
     Names ids;
     for (const std::string_view word : stage_words) {
         // The last group has no number, so that `rekey1_promote` means all of them.
-        for (int group = 1; word == "promote" && group < groups(); ++group) {
+        for (int group = 1; early_promotion && word == "promote" && group < groups(); ++group) {
             ids.push_back(fmt::format("{}_promote{}", name, group));
         }
         ids.push_back(fmt::format("{}_{}", name, word));

@@ -30,7 +30,7 @@ struct Twin {
 struct Member {
     int number = 0;  ///< from 1, parents first
     std::string name;
-    int group = 0;  ///< the revision that promotes its primary key, from 1; 0: that key stays
+    int group = 0;  ///< its turn in an early promotion, from 1; 0: its primary key stays
     std::vector<Pair> pairs;
     std::vector<Twin> twins;
     bool has_key = false;  ///< pairs.front() is its own key, not a reference
@@ -46,6 +46,9 @@ struct Conversion {
     std::string name;  ///< "rekey1"
     std::string type;  ///< "uuid" or "bigint"
     std::vector<Member> members;
+    /// The primary keys move in revisions of their own instead of in the contract. From then on a
+    /// query can no longer group by an old key alone.
+    bool early_promotion = false;
 
     [[nodiscard]] bool is_uuid() const { return type == "uuid"; }
 
@@ -55,7 +58,9 @@ struct Conversion {
     [[nodiscard]] const Member& member(int number) const;
     [[nodiscard]] int groups() const;
     [[nodiscard]] std::string map(int key) const;
-    /// Keeps the old primary key unique after the promotion.
+    /// SQL: the stored rows of all twins, for a FROM clause.
+    [[nodiscard]] std::string stored_twins() const;
+    /// Keeps the old primary key unique after an early promotion.
     [[nodiscard]] std::string spare_index(const Member& table) const;
     /// Ids of its revisions in order, the contract last.
     [[nodiscard]] Names steps() const;

@@ -38,6 +38,9 @@ std::string_view reason_to_allow(lint::Hazard hazard, Stage stage) {
     if (contract && (hazard == Hazard::data_loss || hazard == Hazard::breaks_clients)) {
         return "the guard above has checked that the new columns can take over";
     }
+    if (contract && hazard == Hazard::cannot_be_checked) {
+        return "this gives recreated views and sequences their former owners and grants";
+    }
     return {};
 }
 

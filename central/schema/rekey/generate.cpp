@@ -10,7 +10,7 @@
 
 namespace tapline::rekey {
 
-Plan plan_conversion(pg::Session& session, const Schema& schema, const ConversionRequest& request) {
+void require_no_open_conversion(pg::Session& session) {
     const auto last = find_position(session);
     if (last && !last->has_done(Stage::contract)) {
         throw Error(
@@ -20,13 +20,28 @@ Plan plan_conversion(pg::Session& session, const Schema& schema, const Conversio
             "finish it or roll it back first; `tapline-central rekey status` shows its progress"
         );
     }
+}
+
+Plan plan_conversion(pg::Session& session, const Schema& schema, const ConversionRequest& request) {
+    if (request.early_promotion && request.type != "uuid") {
+        throw Error(
+            ErrorKind::usage,
+            "early_promotion",
+            "only a uuid can become the primary key before the contract",
+            "leave out --early-promotion: programs use a bigint under the old column's name"
+        );
+    }
+    require_no_open_conversion(session);
+    const auto last = find_position(session);
     Names wanted;
     for (const std::string& typed : request.tables) {
         wanted.push_back(find_table(schema, typed));
     }
     const std::string prefix = "rekey";
     const int number = last ? std::stoi(last->conversion.name.substr(prefix.size())) + 1 : 1;
-    return make_plan(schema, wanted, request.type, prefix + std::to_string(number));
+    Plan plan = make_plan(schema, wanted, request.type, prefix + std::to_string(number));
+    plan.conversion.early_promotion = request.early_promotion;
+    return plan;
 }
 
 std::vector<revision::NewRevision> first_phases(

@@ -13,9 +13,14 @@ namespace tapline::rekey {
 struct ConversionRequest {
     Names tables;      ///< as typed; none selects every table with an integer key
     std::string type;  ///< "uuid" or "bigint"
+    bool early_promotion = false;
 };
 
-/// Throws Error{refused, "conversion_open"}, and as find_table and make_plan.
+/// Throws Error{refused, "conversion_open"}.
+void require_no_open_conversion(pg::Session& session);
+
+/// Throws Error{usage, "early_promotion"}, and as require_no_open_conversion, find_table and
+/// make_plan.
 [[nodiscard]] Plan plan_conversion(
     pg::Session& session, const Schema& schema, const ConversionRequest& request
 );

@@ -18,8 +18,20 @@ constexpr std::string_view locked_body = R"sql(
 BEGIN
     LOCK TABLE {0} IN SHARE UPDATE EXCLUSIVE MODE;
     SET LOCAL lock_timeout = '20ms';
-    LOCK TABLE {0} IN ACCESS EXCLUSIVE MODE;
+{2}    LOCK TABLE {0} IN ACCESS EXCLUSIVE MODE;
 {1}END )sql";
+
+constexpr std::string_view promotable_body = R"sql(
+DECLARE
+    unfit text := (SELECT string_agg(w.new_name, ', ') FROM {0}.primary_twin w JOIN {0}.member m USING (member)
+        WHERE NOT EXISTS (SELECT FROM pg_index JOIN pg_class c ON c.oid = indexrelid
+            WHERE indrelid = to_regclass(m.name) AND quote_ident(c.relname) = w.new_name AND indisunique AND indisvalid));
+BEGIN
+    IF unfit IS NOT NULL THEN
+        RAISE EXCEPTION 'the indexes for the new primary keys are missing or invalid: %', unfit
+            USING HINT = 'see `tapline-central rekey verify`';
+    END IF;
+END )sql";
 
 // It is NULL. Settling refuses a NOT NULL column that has no default and that its rules don't fill.
 constexpr std::string_view trigger_default = "nullif('set by a trigger', 'set by a trigger')";
@@ -291,7 +303,9 @@ std::string alter(const Member& member, const std::string& action) {
     return fmt::format("    ALTER TABLE {} {};\n", member.name, action);
 }
 
-std::string under_lock(const Names& tables, const std::string& statements) {
+std::string under_lock(
+    const Names& tables, const std::string& statements, const std::string& first
+) {
     if (statements.empty()) {
         return "";
     }
@@ -301,7 +315,8 @@ std::string under_lock(const Names& tables, const std::string& statements) {
             once.push_back(table);
         }
     }
-    return "DO " + draft::body_literal(fmt::format(locked_body, joined(once), statements)) + ";\n";
+    return "DO " + draft::body_literal(fmt::format(locked_body, joined(once), statements, first)) +
+           ";\n";
 }
 
 std::string fill_statement(
@@ -340,25 +355,37 @@ std::vector<revision::NewRevision> phases_of(
     const PhaseWriter writer(plan, schema);
     const Names ids = conversion.steps();
     std::vector<revision::NewRevision> all;
-    const auto add = [&](const std::string& message, revision::Phase phase, const BothWays& sql) {
+    const auto add = [&](const std::string& message,
+                         revision::Phase phase,
+                         const BothWays& sql,
+                         bool in_one_transaction = false) {
         revision::NewRevision next;
         next.id = ids.at(all.size());
         next.message = message;
         next.phase = phase;
         next.sql = fmt::format(
             "-- tapline: upgrade{0}\n{1}\n-- tapline: downgrade{0}\n{2}",
-            all.empty() ? "" : " transaction=off",
+            in_one_transaction ? "" : " transaction=off",
             sql.up,
             sql.down
         );
         all.push_back(std::move(next));
     };
     using revision::Phase;
-    add("prepare " + conversion.type + " keys", Phase::expand, own_schema(conversion, schema));
+    add("prepare " + conversion.type + " keys", Phase::expand, own_schema(conversion, schema), true
+    );
     add("add columns and triggers", Phase::expand, writer.expand());
     add("give every row its new keys", Phase::migrate, writer.fill(paging));
     add("index the new columns", Phase::expand, writer.indexes());
     add("enforce both keys", Phase::expand, writer.dual());
+    if (!conversion.early_promotion) {
+        const std::string check = fmt::format(promotable_body, conversion.schema());
+        add("check the future primary keys",
+            Phase::expand,
+            {"DO " + draft::body_literal(check) + ";\n", ""},
+            true);
+        return all;
+    }
     for (int group = 1; group <= conversion.groups(); ++group) {
         const Member& first = *std::ranges::find(conversion.members, group, &Member::group);
         add("new primary key of " + first.name, Phase::expand, writer.promote(group));

@@ -25,8 +25,11 @@ struct Paging {
 /// An ALTER TABLE as a line of a DO block.
 [[nodiscard]] std::string alter(const Member& member, const std::string& action);
 
-/// A DO block that takes the tables' locks without keeping writers waiting for long.
-[[nodiscard]] std::string under_lock(const Names& tables, const std::string& statements);
+/// A DO block that takes the tables' locks without keeping writers waiting for long. `first` runs
+/// before the tables are locked, with the same limit on waiting.
+[[nodiscard]] std::string under_lock(
+    const Names& tables, const std::string& statements, const std::string& first = {}
+);
 
 /// Gives the rows `t` that match `where` their missing values and entries in the map.
 [[nodiscard]] std::string fill_statement(

@@ -36,6 +36,8 @@ UNION ALL SELECT 'key ' || quote_ident(conname) FROM pg_constraint WHERE conreli
 UNION ALL SELECT 'index ' || quote_ident(relname) FROM pg_index JOIN pg_class c ON c.oid = indexrelid
     WHERE indrelid = to_regclass($1) AND indisvalid
 )sql";
+constexpr std::string_view stored_twins_sql =
+    "SELECT member, old_name, new_name, kind FROM {} w ORDER BY place";
 constexpr std::string_view function_sql =
     "SELECT FROM pg_proc WHERE pronamespace = to_regnamespace($1) AND proname = $2";
 constexpr std::string_view old_uses_sql = R"sql(
@@ -69,6 +71,18 @@ Conversion read_conversion(pg::Session& session, const std::string& name) {
     };
     conversion.type =
         has_item(pg::first_column(rows("type", "conversion")), "bigint") ? "bigint" : "uuid";
+    // Format 1 has no such column.
+    const std::string format =
+        joined(pg::first_column(rows("coalesce(to_jsonb(c) ->> 'format', '1')", "conversion c")));
+    if (format != "1" && format != "2") {
+        throw Error(
+            ErrorKind::refused,
+            "conversion_format",
+            fmt::format("this tapline can't read the format of the conversion {}", name),
+            "use the version of tapline that wrote its revisions, or a later one"
+        );
+    }
+    conversion.early_promotion = format == "1";
     for (const pg::Row row : rows("member, name, promotion, has_key", "member ORDER BY member")) {
         conversion.members.push_back(
             {number(row, 0), sql_name(row, 1), number(row, 2), {}, {}, row.boolean(3)}
@@ -78,7 +92,8 @@ Conversion read_conversion(pg::Session& session, const std::string& name) {
          rows("member, old_column, new_column, key_of", "pair ORDER BY place")) {
         member(row).pairs.push_back({sql_name(row, 1), sql_name(row, 2), number(row, 3)});
     }
-    for (const pg::Row row : rows("member, old_name, new_name, kind", "twin ORDER BY place")) {
+    for (const pg::Row row :
+         session.run(fmt::format(stored_twins_sql, conversion.stored_twins()))) {
         member(row).twins.push_back(
             {static_cast<Twin::Kind>(number(row, 3)), sql_name(row, 1), sql_name(row, 2)}
         );

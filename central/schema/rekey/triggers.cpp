@@ -43,6 +43,16 @@ BEGIN
 END $$;
 )sql";
 
+// A program that knows only format 1 would write a contract that drops the primary keys without
+// replacing them. It refuses to, because it finds no copies of them in `twin`.
+constexpr std::string_view format_2_sql = R"sql(
+-- In format 2 the contract moves the primary keys.
+ALTER TABLE {0}.conversion ADD format int NOT NULL DEFAULT 2;
+CREATE TABLE {0}.primary_twin (LIKE {0}.twin INCLUDING INDEXES);
+INSERT INTO {0}.primary_twin SELECT * FROM {0}.twin WHERE kind = 2;
+DELETE FROM {0}.twin WHERE kind = 2;
+)sql";
+
 constexpr std::string_view old_use_sql = R"sql(
 -- Who uses the old columns. Writers never update or wait for a row here, so they can't block each other.
 CREATE TABLE {schema}.old_use (member int, program text, how text, seen_at timestamptz,
@@ -341,6 +351,10 @@ std::string trigger_name(const Conversion& conversion, std::string_view job) {
 BothWays own_schema(const Conversion& conversion, const Schema& schema) {
     const std::string own = conversion.schema();
     BothWays sql{description_of(conversion), drop_trigger_functions(conversion)};
+    if (!conversion.early_promotion) {
+        sql.up += fmt::format(format_2_sql, own);
+        sql.down += fmt::format("DROP TABLE {}.primary_twin;\n", own);
+    }
     const bool installs = conversion.is_uuid() && schema.ossp_schema.empty();
     if (installs) {
         sql.up += "CREATE EXTENSION \"uuid-ossp\" SCHEMA public;\n";

@@ -49,6 +49,8 @@ TEST_CASE("Rekey.AColumnWithTwoParentsIsRefused") {
 TEST_CASE("Rekey.GoingBackCountsAHalfPhaseAndKeepsTheMaps") {
     Position position{plan_all(tables_with_key(2)).conversion, 6, {}, false};
     CHECK(step_before(position, 1) == "rekey1_dual");
+    CHECK(position.last_whole() == "rekey1_promote");
+    position.conversion.early_promotion = true;
     position.half.emplace();
     CHECK(step_before(position, 1) == "rekey1_promote1");
     CHECK(step_before(position, 99) == "rekey1_map");
