@@ -1,7 +1,7 @@
 tapline_library(tapline_central_cli SMALL
-    SOURCES db/access.cpp db/environment.cpp db/rules.cpp ingest/bars.cpp ingest/controllers.cpp
-        ingest/controllers_forks.cpp ingest/fleet.cpp ingest/hold.cpp ingest/import_pours.cpp ingest/pours.cpp
-        ingest/pours_json.cpp ingest/pours_text.cpp ingest/quarantine.cpp ingest/quarantine_output.cpp
+    SOURCES db/access.cpp db/environment.cpp db/rules.cpp ingest/bars.cpp ingest/change_charges.cpp
+        ingest/controllers.cpp ingest/controllers_forks.cpp ingest/fleet.cpp ingest/hold.cpp ingest/import_pours.cpp
+        ingest/pours.cpp ingest/pours_json.cpp ingest/pours_text.cpp ingest/quarantine.cpp ingest/quarantine_output.cpp
         ingest/reconcile.cpp ingest/reconcile_output.cpp ingest/retention.cpp ingest/rollout.cpp
         ingest/rollout_output.cpp ingest/tls.cpp ops/backup.cpp ops/backup_files.cpp ops/backup_work.cpp
         ops/change_apply.cpp ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp ops/change_recover.cpp

@@ -6,11 +6,13 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/ingest/change_charges.hpp"
 #include "central/cli/ingest/reconcile_output.hpp"
 #include "central/cli/support/context.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -35,6 +37,8 @@ struct ReconcileOptions {
     bool accept = false;
     std::string reason;
     reconcile::KnownPrice price;
+    std::string change_id;
+    std::string changes_directory;
 };
 
 [[noreturn]] void usage(const std::string& what) {
@@ -61,6 +65,9 @@ void check(const ReconcileOptions& options) {
     }
     if (has_price != !price.beverage.empty() || has_price != !price.until.empty()) {
         usage("to give a past price, use --beverage, --price and --until together");
+    }
+    if (!options.change_id.empty() && (!options.correct || has_price)) {
+        usage("--change requires --correct, and can't be combined with --price");
     }
     if (options.tap_id != 0 && options.request.day.empty()) {
         usage("--tap requires --day");
@@ -123,6 +130,30 @@ void correct_prices(Context& context, const ReconcileOptions& options) {
     context.exit_code = pours.empty() || book ? 0 : 1;
 }
 
+void correct_change(Context& context, const ReconcileOptions& options) {
+    const std::string directory = options.changes_directory.empty()
+                                      ? context.settings().change.directory
+                                      : options.changes_directory;
+    const change::Record record(directory, options.change_id, {});
+    pg::Session session(context.connect_options());
+    change::require_planned_database(session, change::fold(record).planned());
+    const auto charges =
+        change::find_change_charges(session, record, parse_id_filter(options.guest));
+    const auto& pours = charges.correctable;
+    const bool book = !pours.empty() && !options.reason.empty();
+    std::string text = change_charges_text(record.id(), charges, options.request.limit);
+    if (book) {
+        reconcile::book_differences(
+            reconcile::Books(session), pours, revision::who(), printable(options.reason, 1'000)
+        );
+        text += fmt::format("booked {}\n", counted(pours.size(), "correction"));
+    } else if (!pours.empty()) {
+        text += "nothing was booked; add --reason 'WHY' to book these corrections\n";
+    }
+    print(context, change_charges_json(charges, book), text);
+    context.exit_code = pours.empty() || book ? 0 : 1;
+}
+
 void accept_repairs(const Context& context, const ReconcileOptions& options) {
     pg::Session session(context.connect_options());
     const auto request = to_request(options);
@@ -142,6 +173,10 @@ void accept_repairs(const Context& context, const ReconcileOptions& options) {
 
 void reconcile_all(Context& context, const ReconcileOptions& options) {
     check(options);
+    if (!options.change_id.empty()) {
+        correct_change(context, options);
+        return;
+    }
     if (options.correct) {
         correct_prices(context, options);
         return;
@@ -183,6 +218,14 @@ void add_reconcile_verb(Command& app, Context& context) {
     verb->add_flag(
         "--correct", options->correct, "find pours not charged at the price in effect when poured"
     );
+    verb->add_option(
+            "--change",
+            options->change_id,
+            "with --correct: find pours at the prices of this rolled-back change"
+    )
+        ->type_name("ID");
+    verb->add_option("--changes", options->changes_directory, "the directory of the change records")
+        ->type_name("DIR");
     verb->add_flag("--accept", options->accept, "accept the differences of a deliberate repair");
     verb->add_option(
             "--reason", options->reason, "with --correct or --accept: book it with this reason"

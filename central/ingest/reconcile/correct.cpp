@@ -51,7 +51,7 @@ kept AS (
     WHERE l.lineage = 'tapline' AND l.revision_id = 't0008_rules' AND l.action = 'upgrade' AND l.outcome = 'done')
 SELECT w.pour_id, w.guest_id, w.guest, w.beverage, to_char(w.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
     w.volume_ml, (w.amount * 100)::bigint, (w.right_amount * 100)::bigint, (w.price * 100)::bigint,
-    w.journal_id, w.epoch, w.seq
+    w.journal_id, w.epoch, w.seq, 0
 FROM (
     SELECT r.pour_id, r.guest_id, g.name AS guest, b.name AS beverage, r.corrected_at AS at,
         r.volume_ml, r.amount, round(r.volume_ml * c.price / 1000, 2) AS right_amount, c.price,
@@ -189,7 +189,7 @@ void book_differences(
         request.amount_cents = pour.right_cents;
         request.who = who;
         request.reason = reason;
-        request.expected_corrections = 0;
+        request.expected_corrections = pour.corrections;
         pours::apply_correction(store, request);
     }
 }

@@ -31,6 +31,7 @@ struct MispricedPour {
     std::int64_t right_cents = 0;
     std::int64_t right_price_cents_per_liter = 0;
     pours::ReceiptId receipt;
+    std::int64_t corrections = 0;  ///< so far
 
     /// What the guest gets back; negative: what he owes.
     [[nodiscard]] std::int64_t difference() const noexcept { return charged_cents - right_cents; }
