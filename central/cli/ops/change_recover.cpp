@@ -1,10 +1,12 @@
-// change recover: the way back, chosen by what the rehearsal proved and what is in the database.
+// change undo and change recover. Both run the same rollback; undo previews it first.
 #include <iostream>
 #include <memory>
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/change_charges.hpp"
 #include "central/cli/ops/change_common.hpp"
+#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
@@ -13,10 +15,14 @@
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/recover.hpp"
 #include "central/ops/change/status_text.hpp"
+#include "central/ops/change/undo.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
+#include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/system/shell.hpp"
 
 namespace tapline::cli {
 
@@ -25,14 +31,12 @@ namespace {
 struct RecoverOptions : change::RollbackRequest {
     ChangeOptions common;
     std::string phases;
+    bool dry_run = false;
 };
 
-std::string outcome_text(
+std::string restore_outcome_text(
     const std::string& database, const std::string& change, const change::Restored& restored
 ) {
-    if (restored.kept.empty()) {
-        return fmt::format("{} is as it was before {}\n", database, change);
-    }
     const change::CarriedSince& carried = restored.carried;
     std::string pours = fmt::format(
         "{} carried over and charged as before ({})",
@@ -115,9 +119,129 @@ void recover_phases(
     );
 }
 
+struct ChargesReport {
+    std::string text;
+    Json json;
+};
+
+/// The rollback is complete, so a failure here is only reported.
+ChargesReport report_charges(
+    const Context& context, const ChangeOptions& options, const change::Record& record
+) {
+    std::string command = "tapline-central reconcile --correct --change " + record.id();
+    if (!options.directory.empty()) {
+        command += " --changes " + in_shell_quotes(options.directory);
+    }
+    if (!context.config_path.empty()) {
+        command += " --config " + in_shell_quotes(context.config_path);
+    }
+    command += fmt::format(" --reason '{} was rolled back'", record.id());
+    try {
+        pg::Session session(context.connect_options());
+        if (!change::has_table(session, "tapline.price_history")) {
+            return {"", nullptr};
+        }
+        constexpr std::int64_t max_guests = 20;
+        const auto charges = change::find_change_charges(session, record, std::nullopt);
+        ChargesReport report{
+            change_charges_text(record.id(), charges, max_guests),
+            change_charges_json(charges, false)};
+        if (!charges.prices.empty()) {
+            report.json["command"] = command;
+            report.text += fmt::format(
+                "taps may still hold pours at these prices; this corrects all that have arrived, "
+                "and is safe to repeat:\nnext: {}\n",
+                command
+            );
+        }
+        return report;
+    } catch (const Error& error) {
+        return {
+            fmt::format("the charges couldn't be checked: {}\n  {}\n", error.what(), error.hint()),
+            {{"unchecked", error.code()}}};
+    }
+}
+
+std::string kept_rights_text(const change::PlannedSettings& settings) {
+    std::string text;
+    if (!settings.app_role.empty() || !settings.gateway_role.empty()) {
+        text += "app_role and gateway_role keep any rights that the change granted\n";
+    }
+    if (!settings.page_role.empty()) {
+        text += "page_role keeps any rights that the change granted\n";
+    }
+    return text;
+}
+
+/// Records and prints the end of a rollback.
+void finish_rollback(
+    const Context& context,
+    const ChangeOptions& options,
+    change::Record& record,
+    const change::RollbackStrategy& choice,
+    const change::Restored& restored
+) {
+    const change::Plan plan = change::fold(record).planned();
+    const auto lost_files = change::lost_files_of(record);
+    const std::int64_t settled = settle_refused(context, record.id());
+    Json recovered{
+        {"way", to_string(choice.way)},
+        {"failed_is_kept_as", restored.kept},
+        {"settings_left", restored.settings_left},
+        {"lost_rows_files", lost_files},
+        {"settled_from_quarantine", settled},
+        {"prices", change::read_prices(context.connect_options())}};
+    const auto prices = change::prices_in(recovered);
+    const std::size_t withdrawn =
+        prices ? change::find_withdrawn_prices(plan, record.events(), *prices).prices.size() : 0;
+    recovered["withdrawn_prices"] = withdrawn;
+    record.add(change::EventKind::recovered, std::move(recovered));
+    change::announce(context.connect_options(), record);
+    change::notify(context.settings().change, record, "recovered", choice.why);
+    std::string text;
+    if (restored.kept.empty()) {
+        text = withdrawn == 0
+                   ? fmt::format("{} is as it was before {}\n", plan.database, record.id())
+                   : fmt::format("{} is rolled back, but pours keep their charges\n", record.id());
+        text += kept_rights_text(plan.settings);
+    } else {
+        text = restore_outcome_text(plan.database, record.id(), restored);
+    }
+    text += change::lost_files_text(record);
+    if (settled > 0) {
+        text += fmt::format("settled {} that the change had refused\n", counted(settled, "pour"));
+    }
+    const ChargesReport charges = report_charges(context, options, record);
+    print(
+        context,
+        {{"change", record.id()},
+         {"way", to_string(choice.way)},
+         {"why", choice.why},
+         {"kept_as", restored.kept},
+         {"carried", change::to_json(restored.carried)},
+         {"settings_left", restored.settings_left},
+         {"lost_rows_files", lost_files},
+         {"settled_from_quarantine", settled},
+         {"charges", charges.json}},
+        text + charges.text
+    );
+}
+
+change::ChangeContext rollback_context(
+    const Context& context, const ChangeOptions& options, const change::Record& record
+) {
+    change::ChangeContext site = options.site(context);
+    // The run may have been given another directory by a flag.
+    if (options.backups.directory.empty()) {
+        const auto recorded = change::backups_of(record);
+        site.backups = recorded.empty() ? site.backups : recorded;
+    }
+    return site;
+}
+
 void recover(const Context& context, const RecoverOptions& options) {
     const std::string directory = options.common.changes(context);
-    change::Lock lock(directory, "recover", change::change_author().who);
+    change::Lock lock(directory, "recover", change::change_author(context.settings().change).who);
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record);
     change::require_recoverable(directory, found, options.phases);
@@ -146,57 +270,138 @@ void recover(const Context& context, const RecoverOptions& options) {
             )
         );
         lock.work_on(record.id());
-        change::ChangeContext site = options.common.site(context);
-        // The run may have been given another directory by a flag.
-        if (choice.way == change::RollbackMethod::restore &&
-            options.common.backups.directory.empty()) {
-            const auto recorded = change::backups_of(record);
-            site.backups = recorded.empty() ? site.backups : recorded;
-        }
+        const auto site = rollback_context(context, options.common, record);
         restored = change::roll_back(site, options, session, record, choice);
     } else {
         restored = change::clean_up_without_rollback(context.connect_options(), record, choice);
     }
-    const auto lost_files = change::lost_files_of(record);
-    const std::int64_t settled = settle_refused(context, found.id);
-    record.add(
-        change::EventKind::recovered,
-        {{"way", way},
-         {"failed_is_kept_as", restored.kept},
-         {"settings_left", restored.settings_left},
-         {"lost_rows_files", lost_files},
-         {"settled_from_quarantine", settled}}
+    finish_rollback(context, options.common, record, choice, restored);
+}
+
+std::string preview_summary(const RecoverOptions& options, const change::RollbackPreview& preview) {
+    if (!preview.losses.empty()) {
+        return "this rollback would lose data in " + joined(preview.losses);
+    }
+    return options.lose.empty() ? "this rollback loses no data"
+                                : "this rollback loses only the data that was accepted";
+}
+
+/// Only a word that is typed after the preview accepts its losses.
+void confirm_undo(
+    const std::string& database,
+    const RecoverOptions& options,
+    const change::RollbackPreview& preview
+) {
+    const std::string& confirm = options.common.confirm;
+    std::string summary = preview_summary(options, preview);
+    if (!preview.losses.empty() && (!confirm.empty() || !runs_at_terminal())) {
+        std::string flags =
+            confirm.empty() ? " --confirm " + in_shell_quotes(word_for(database)) : "";
+        for (const std::string& name : preview.losses) {
+            flags += " --lose " + in_shell_quotes(name);
+        }
+        throw Error(
+            ErrorKind::refused,
+            "would_be_lost",
+            summary,
+            "nothing was rolled back. The rollback saves the listed rows as SQL. To accept the "
+            "loss, repeat the command and add" +
+                flags
+        );
+    }
+    if (!preview.losses.empty()) {
+        summary += ", also what is written there from now on; it saves the listed rows as SQL";
+    }
+    require_word(database, confirm, summary);
+}
+
+void undo_change(const Context& context, RecoverOptions options) {
+    const std::string directory = options.common.changes(context);
+    change::Lock lock(directory, "undo", change::change_author(context.settings().change).who);
+    pg::Session session(context.connect_options());
+    if (options.common.id.empty()) {
+        options.common.id = change::find_change_to_undo(session, directory);
+    }
+    change::Record record = options.common.record(context, change::Record::Trust::any);
+    const change::Change found = change::fold(record);
+    change::require_recoverable(directory, found, "");
+    const change::Plan& plan = found.planned();
+    change::require_planned_database(session, plan);
+    const change::DatabaseLock alone(context.connect_options());
+    change::require_own_heads(session, found);
+    std::cerr << fmt::format("undo {} on {}: {}\n", found.id, plan.database, printable(plan.title));
+    change::continue_interrupted_rollback(found, options);
+    const auto site = rollback_context(context, options.common, record);
+    const auto preview = change::preview_rollback(site, options, session, record);
+    const change::RollbackStrategy& choice = preview.strategy;
+    if (options.dry_run) {
+        change::report_retained_copy(session, change::copy_name(found));
+        return print(
+            context,
+            {{"change", found.id},
+             {"way", to_string(choice.way)},
+             {"why", choice.why},
+             {"losses", preview.losses}},
+            preview_summary(options, preview) + "; nothing was rolled back\n"
+        );
+    }
+    if (choice.way == change::RollbackMethod::nothing) {
+        const auto restored = change::clean_up_without_rollback(site.connect, record, choice);
+        return finish_rollback(context, options.common, record, choice, restored);
+    }
+    try {
+        confirm_undo(plan.database, options, preview);
+    } catch (const Error&) {
+        change::report_retained_copy(session, change::copy_name(found));
+        throw;
+    }
+    options.lose.insert(options.lose.end(), preview.losses.begin(), preview.losses.end());
+    options.shown = preview.shown;
+    lock.work_on(record.id());
+    const auto restored = change::roll_back(site, options, session, record, choice);
+    finish_rollback(context, options.common, record, choice, restored);
+}
+
+void add_rollback_options(Command& verb, RecoverOptions& options) {
+    options.common.add_to(verb);
+    options.common.backups.add_to(verb);
+    add_hold_options(verb, options.hold);
+    add_confirm_option(verb, options.common.confirm);
+    verb.add_flag(
+        "--restore", options.by_restore, "restore the backup even if a downgrade would work"
     );
-    change::announce(context.connect_options(), record);
-    change::notify(context.settings().change, record, "recovered", choice.why);
-    print(
+    verb.add_flag(
+        "--charge-again",
+        options.charge_again,
+        "don't copy newer pours into the restored database; taps resend them, and they are charged "
+        "at the backup's prices"
+    );
+    verb.add_option("--lose", options.lose, "data that you accept to lose, as named in the error")
+        ->type_name("NAME");
+}
+
+void add_undo_command(Command& family, Context& context) {
+    const auto options = std::make_shared<RecoverOptions>();
+    Command* verb = add_verb(
+        family,
         context,
-        {{"change", found.id},
-         {"way", way},
-         {"why", choice.why},
-         {"kept_as", restored.kept},
-         {"carried", change::to_json(restored.carried)},
-         {"settings_left", restored.settings_left},
-         {"lost_rows_files", lost_files},
-         {"settled_from_quarantine", settled}},
-        outcome_text(plan.database, found.id, restored) +
-            (restored.kept.empty() && !(plan.settings.app_role + plan.settings.gateway_role).empty()
-                 ? "app_role and gateway_role keep any rights that the change granted\n"
-                 : "") +
-            (restored.kept.empty() && !plan.settings.page_role.empty()
-                 ? "page_role keeps any rights that the change granted\n"
-                 : "") +
-            change::lost_files_text(record) +
-            (settled == 0
-                 ? ""
-                 : fmt::format("settled {} that the change had refused\n", counted(settled, "pour"))
-            )
+        "undo",
+        "roll back the last change; shows what would be lost before it asks"
     );
+    add_rollback_options(*verb, *options);
+    verb->add_flag("--dry-run", options->dry_run, "only show the method and what would be lost");
+    verb->footer(
+        "It ends by listing the guests who paid a price that the change had set (docs/undo.md).\n"
+        "Example:\n"
+        "  tapline-central change undo"
+    );
+    verb->callback([&context, options] { undo_change(context, *options); });
 }
 
 }  // namespace
 
 void add_change_recover(Command& family, Context& context) {
+    add_undo_command(family, context);
     const auto options = std::make_shared<RecoverOptions>();
     Command* verb = add_verb(
         family,
@@ -205,21 +410,7 @@ void add_change_recover(Command& family, Context& context) {
         "roll back a failed or closed change: by downgrade if the rehearsal showed that to be "
         "safe, otherwise by restoring its backup"
     );
-    options->common.add_to(*verb);
-    options->common.backups.add_to(*verb);
-    add_hold_options(*verb, options->hold);
-    add_confirm_option(*verb, options->common.confirm);
-    verb->add_flag(
-        "--restore", options->by_restore, "restore the backup even if a downgrade would work"
-    );
-    verb->add_flag(
-        "--charge-again",
-        options->charge_again,
-        "don't copy newer pours into the restored database; taps resend them, and they are charged "
-        "at the backup's prices"
-    );
-    verb->add_option("--lose", options->lose, "data that you accept to lose, as named in the error")
-        ->type_name("NAME");
+    add_rollback_options(*verb, *options);
     verb->add_option("--phases", options->phases, "roll back only these phases of a key conversion")
         ->one_of({"current", "current-and-previous"})
         ->excludes("--restore");

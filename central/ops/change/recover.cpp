@@ -8,11 +8,10 @@
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/sql_notices.hpp"
+#include "central/ops/rollback/charges.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
-
-namespace {
 
 void report_retained_copy(pg::Session& session, const std::string& copy) {
     try {
@@ -25,8 +24,6 @@ void report_retained_copy(pg::Session& session, const std::string& copy) {
     }
 }
 
-}  // namespace
-
 Restored roll_back(
     const ChangeContext& context,
     const RollbackRequest& request,
@@ -36,11 +33,10 @@ Restored roll_back(
 ) {
     withdraw_interrupted_restore(context.connect, record);
     const auto option = request.by_restore ? RollbackOption::restore : RollbackOption::none;
-    record.add(
-        EventKind::recovering,
-        RollbackStarted{
-            choice.way, choice.why, option, std::nullopt, request.charge_again, request.lose}
-    );
+    Json started = RollbackStarted{
+        choice.way, choice.why, option, std::nullopt, request.charge_again, request.lose};
+    started["prices"] = read_prices(context.connect);
+    record.add(EventKind::recovering, std::move(started));
     const std::string heads = backup::heads_of(session);
     // A downgrade can undo a part of a half-done step; a failed restore leaves it as it was.
     const std::string half_done =
@@ -49,6 +45,7 @@ Restored roll_back(
     try {
         Restored restored;
         Losses losses(change, record, request.lose);
+        losses.skip_printing(request.shown);
         losses.resume_from(heads);
         if (choice.way == RollbackMethod::downgrade) {
             ChangeContext recorded = context;

@@ -1,6 +1,7 @@
 // Rolls a whole change back. The caller holds the Lock and the DatabaseLock.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,7 @@ struct RollbackRequest {
     bool by_restore = false;
     bool charge_again = false;
     std::vector<std::string> lose;  ///< the losses that the operator accepts
+    std::set<std::string> shown;    ///< the lists of rows that a preview has printed
 };
 
 /// Records the attempt, then downgrades or restores. A failure that changed nothing leaves the
@@ -30,6 +32,9 @@ struct RollbackRequest {
 [[nodiscard]] Restored clean_up_without_rollback(
     const pg::ConnectOptions& connect, Record& record, const RollbackStrategy& choice
 );
+
+/// Tells the operator if a restored copy is left on the server. Never throws an Error.
+void report_retained_copy(pg::Session& session, const std::string& copy);
 
 /// Retries the pours that the rolled-back schema refused, and returns how many left quarantine.
 [[nodiscard]] std::int64_t retry_refused_pours(

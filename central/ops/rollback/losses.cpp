@@ -84,7 +84,9 @@ void Losses::check_before_step(pg::Session& session) {
     }
     const auto base = change_.columns.get<Columns>();
     const Columns columns = read_columns(session);
-    lock_writers_out(session, columns);
+    if (mode_ == Mode::enforce) {
+        lock_writers_out(session, columns);
+    }
     for (const auto& [table, kept] : common(base, columns)) {
         if (kept != base.at(table)) {
             narrowed_.insert(table);
@@ -343,13 +345,56 @@ void Losses::show(const Loss& loss) {
         rows.doubt =
             "the change also wrote to this table, so it may have caused some of these differences";
     }
-    print_lost_lines(lines, loss.name);
+    if (!previewed_.contains(loss.name + confirmation_token(rows))) {
+        print_lost_lines(lines, loss.name);
+    }
     if (!rows.doubt.empty()) {
         std::cerr << fmt::format(
             "  {}: {}; the saved SQL is commented out\n", loss.name, rows.doubt
         );
     }
-    files_.save(fmt::format("{} {}", loss.name, steps_down_), rows, added);
+    if (files_) {
+        files_->save(fmt::format("{} {}", loss.name, steps_down_), rows, added);
+    }
+}
+
+/// Offers the name where a token would be stale again before it can be typed.
+std::string Losses::flag_to_accept(const Loss& loss, const std::string& token) const {
+    std::string by_name = " --lose " + in_shell_quotes(loss.name);
+    if (token.empty() || loss.rows->includes_pours) {
+        return by_name;
+    }
+    std::set<std::string> earlier;
+    std::string stale;
+    for (const Event& event : record_.events()) {
+        if (event.kind() == EventKind::left_behind && event.data.value("name", "") == loss.name) {
+            const std::string listed = event.data.value("listed", "");
+            earlier.insert(listed);
+            stale = has_item(signed_off_, listed) ? listed : stale;
+        }
+    }
+    earlier.erase(token);
+    if (!stale.empty()) {
+        std::cerr << fmt::format(
+            "{} has changed since it was listed; to accept whatever is written there, add{}\n",
+            loss.name,
+            by_name
+        );
+        // One more row may be a single sale. New values in as many rows look like a heartbeat.
+        if (earlier.size() > 1 || stale.starts_with(fmt::format("{}-", loss.rows->lines.size()))) {
+            return by_name;
+        }
+    }
+    return " --lose " + token;
+}
+
+void Losses::collect(const Loss& loss, bool is_accepted) {
+    if (!loss.remark.empty()) {
+        std::cerr << fmt::format("  {}: {}\n", loss.name, printable_message(loss.remark));
+    }
+    if (!is_accepted && !has_item(unaccepted_, loss.name)) {
+        unaccepted_.push_back(loss.name);
+    }
 }
 
 void Losses::refuse(const std::vector<Loss>& lost) {
@@ -360,19 +405,21 @@ void Losses::refuse(const std::vector<Loss>& lost) {
         const std::string word = loss.rows ? confirmation_token(*loss.rows) : "";
         const bool signed_off =
             has_item(signed_off_, loss.name) || (!word.empty() && has_item(signed_off_, word));
+        if (mode_ == Mode::preview) {
+            collect(loss, signed_off);
+            continue;
+        }
         const std::string what =
             loss.remark.empty() ? loss.name : fmt::format("{} ({})", loss.name, loss.remark);
         if (reported_.insert(what).second) {
             record_.add(
                 EventKind::left_behind,
-                {{"what", what}, {"signed_off", signed_off}, {"listed", word}}
+                {{"what", what}, {"signed_off", signed_off}, {"listed", word}, {"name", loss.name}}
             );
         }
         if (!signed_off) {
             refused.push_back(what);
-            // Each new pour would change the word before it can be typed.
-            const bool by_name = word.empty() || loss.rows->includes_pours;
-            flags += " --lose " + (by_name ? in_shell_quotes(loss.name) : word);
+            flags += flag_to_accept(loss, word);
         }
     }
     if (refused.empty()) {

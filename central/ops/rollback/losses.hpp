@@ -17,8 +17,19 @@ namespace tapline::change {
 /// the record what it found.
 class Losses {
   public:
-    Losses(const Change& change, Record& record, const std::vector<std::string>& signed_off)
-        : change_(change), record_(record), signed_off_(signed_off) {
+    /// A preview only prints and collects the losses. It doesn't lock, save, record or refuse.
+    enum class Mode { enforce, preview };
+
+    Losses(
+        const Change& change,
+        Record& record,
+        const std::vector<std::string>& signed_off,
+        Mode mode = Mode::enforce
+    )
+        : change_(change), record_(record), signed_off_(signed_off), mode_(mode) {
+        if (mode == Mode::enforce) {
+            files_.emplace(record);
+        }
         if (!change_.left.is_null()) {
             left_ = change_.left.get<Fingerprint>();
         }
@@ -52,6 +63,14 @@ class Losses {
         pg::Session& failed, pg::Session& copy, const std::map<std::string, std::string>& reasons
     );
 
+    /// The names that a preview has found and `signed_off` doesn't cover.
+    [[nodiscard]] const std::vector<std::string>& unaccepted() const { return unaccepted_; }
+
+    [[nodiscard]] const std::set<std::string>& shown() const { return shown_; }
+
+    /// Takes shown() of a preview. Those rows are printed again only if they have changed.
+    void skip_printing(std::set<std::string> shown) { previewed_ = std::move(shown); }
+
   private:
     struct Loss {
         std::string name;
@@ -62,6 +81,8 @@ class Losses {
     static void add_lost_records(pg::Session& failed, pg::Session& copy, std::vector<Loss>& all);
     void add_lost_requirement(pg::Session& failed, std::vector<Loss>& all) const;
     void add_lost_decisions(const std::vector<LostDecisions>& decisions, std::vector<Loss>& all);
+    [[nodiscard]] std::string flag_to_accept(const Loss& loss, const std::string& token) const;
+    void collect(const Loss& loss, bool is_accepted);
     void refuse(const std::vector<Loss>& lost);
     [[nodiscard]] std::string others_since(const std::string& name) const;
     [[nodiscard]] LostRows dropped(
@@ -78,11 +99,14 @@ class Losses {
     const Change& change_;
     Record& record_;
     const std::vector<std::string>& signed_off_;
+    Mode mode_;
+    std::vector<std::string> unaccepted_;
+    std::set<std::string> previewed_;
     std::set<std::string> narrowed_;  ///< tables that lack a column of before the change
     std::set<std::string> reported_;
     std::map<std::string, RowsAtRisk> before_step_;  ///< of newer_
     std::set<std::string> shown_;
-    LostFiles files_{record_};
+    std::optional<LostFiles> files_;
     bool checked_ = false;
     std::map<std::string, Fingerprint> tried_;  ///< after each step of the trial
     std::string last_tried_;

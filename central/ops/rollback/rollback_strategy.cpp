@@ -44,7 +44,8 @@ void require_files(const Change& change) {
         "other_files",
         fmt::format("the rollback needs a downgrade, but its files can't be used: {}", why),
         fmt::format(
-            "nothing was changed; restore the planned files, or run `tapline-central change "
+            "nothing was changed; name the planned files with --revisions DIR, or run "
+            "`tapline-central change "
             "recover {} --restore`",
             change.id
         )
@@ -258,8 +259,9 @@ void roll_back_by_downgrade(
         pg::Session session(context.connect);
         const pg::Transaction writers_wait(session);
         losses.check_before_step(session);
+        // A single step needs no trial, because it is checked before it commits.
         const DowngradeTrialResult tried =
-            try_downgrade(session, plan, plan.begins_at, run, [&](const std::string& step) {
+            try_downgrade(session, plan, 2, run, [&](const std::string& step) {
                 losses.note_trial(session, step);
             });
         losses.evaluate_trial(session, tried.whole);

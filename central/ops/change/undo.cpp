@@ -1,0 +1,212 @@
+#include "central/ops/change/undo.hpp"
+
+#include <algorithm>
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "central/db/sql/analyze.hpp"
+#include "central/db/sql/text.hpp"
+#include "central/ingest/settle/statements.hpp"
+#include "central/ops/backup/take.hpp"
+#include "central/ops/plan/steps.hpp"
+#include "central/schema/rekey/rollback.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+sql::StatementInfo analyze_downgrades(const Plan& plan) {
+    sql::StatementInfo effects;
+    for (const auto& part : planned_files(plan)) {
+        for (const PlannedStep& step : plan.steps) {
+            if (step.lineage != revision::to_string(part.name)) {
+                continue;
+            }
+            for (const auto& statement : part.lineage.at(step.id).downgrade.statements) {
+                effects.add(sql::analyze(sql::bind_keys(statement.text)));
+            }
+        }
+    }
+    return effects;
+}
+
+/// Returns false if only the dropped data could be listed, and not what the statements alter.
+bool preview_downgrade(const ChangeContext& context, const Plan& plan, Losses& losses) {
+    const sql::StatementInfo effects = analyze_downgrades(plan);
+    const bool writes_rows = !effects.writes.empty() || effects.may_write_anything;
+    pg::Session session(context.connect);
+    losses.resume_from(backup::heads_of(session));
+    // One snapshot is enough to compare rows, but statements that rewrite them see newer ones too.
+    const pg::Transaction never_committed(
+        session,
+        writes_rows ? "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"
+                    : "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ"
+    );
+    const auto pause_settling = [&session] {
+        session.run("SET LOCAL lock_timeout = '5s'");
+        session.query("SELECT pg_advisory_xact_lock($1::bigint)", settle::sql::hold_lock_key);
+    };
+    if (writes_rows) {
+        pause_settling();
+        lock_writers_out(session, read_columns(session));
+    }
+    losses.check_before_step(session);
+    // ROLLBACK doesn't undo setval().
+    if (std::ranges::count(effects.calls, "setval", &sql::Name::name) > 0) {
+        return false;
+    }
+    try {
+        pause_settling();
+        // Give way before PostgreSQL looks for a deadlock, which might end a till's transaction.
+        session.run("SET LOCAL lock_timeout = '500ms'");
+        revision::RunOptions run = context.run;
+        run.discard_rows = true;
+        const auto tried = try_downgrade(session, plan, 1, run, [&](const std::string& step) {
+            losses.note_trial(session, step);
+        });
+        losses.evaluate_trial(session, tried.whole);
+        return tried.whole || !writes_rows;
+    } catch (const Error& error) {
+        // lock_not_available and transaction_rollback
+        if (error.sqlstate() != "55P03" && !error.sqlstate().starts_with("40")) {
+            throw;
+        }
+        return false;
+    }
+}
+
+std::vector<std::string> preview_conversion(pg::Session& session, const Plan& plan) {
+    const rekey::Conversion conversion = rekey::position_of(session).conversion;
+    const bool drops_maps =
+        std::ranges::count(plan.steps, conversion.steps().front(), &PlannedStep::id) > 0;
+    const std::int64_t keys = drops_maps ? rekey::chosen_keys(session, conversion) : 0;
+    if (keys == 0) {
+        return {};
+    }
+    std::cerr << fmt::format(
+        "  {}: {} that programs chose would be lost; their rows stay\n",
+        conversion.schema(),
+        counted(keys, "uuid")
+    );
+    return {conversion.schema()};
+}
+
+RollbackPreview preview_strategy(
+    const ChangeContext& context,
+    const RollbackRequest& request,
+    Record& record,
+    const RollbackStrategy& strategy
+) {
+    const Change change = fold(record);
+    std::cerr << fmt::format("method: {} ({})\n", to_string(strategy.way), strategy.why);
+    if (strategy.way == RollbackMethod::nothing) {
+        return {strategy};
+    }
+    Losses losses(change, record, request.lose, Losses::Mode::preview);
+    pg::Session session(context.connect);
+    if (strategy.way == RollbackMethod::restore) {
+        losses.resume_from(backup::heads_of(session));
+        preview_restore(context, {request.hold, request.charge_again}, record, losses);
+    } else if (!change.planned().conversion.empty()) {
+        auto names = preview_conversion(session, change.planned());
+        std::erase_if(names, [&](const auto& name) { return has_item(request.lose, name); });
+        return {strategy, names};
+    } else if (!preview_downgrade(context, change.planned(), losses)) {
+        std::cerr << "the downgrade couldn't be tried beforehand; it stops if it would lose more\n";
+    }
+    return {strategy, losses.unaccepted(), losses.shown()};
+}
+
+/// data_exception, integrity_constraint_violation, and a revision's own guard
+bool is_caused_by_rows(const Error& error) {
+    const std::string& state = error.sqlstate();
+    return state.starts_with("22") || state.starts_with("23") || state == "55006" ||
+           state == "P0001";
+}
+
+}  // namespace
+
+std::string find_change_to_undo(pg::Session& session, const std::string& directory) {
+    const DatabaseIdentity here = identify(session);
+    Plan database;
+    database.cluster = here.cluster;
+    database.database = here.name;
+    std::string applied;
+    std::string undone;
+    bool is_open = false;
+    for (const Change& change : changes_of_database(directory, database)) {
+        if (change.state == State::recovered) {
+            undone = change.id;
+        } else if (change.state >= State::running && change.state < State::recovered) {
+            applied = change.id;
+            is_open = change.state != State::closed;
+            undone.clear();
+        }
+    }
+    if (!applied.empty() && (undone.empty() || is_open)) {
+        return applied;
+    }
+    throw Error(
+        ErrorKind::refused,
+        "wrong_state",
+        undone.empty() ? fmt::format("no change in {} has run on {}", directory, here.name)
+                       : fmt::format("the last change, {}, is rolled back already", undone),
+        applied.empty()
+            ? "`tapline-central change list` shows all changes"
+            : fmt::format(
+                  "to roll back an earlier one too, name it: `tapline-central change undo {}`",
+                  applied
+              )
+    );
+}
+
+void continue_interrupted_rollback(const Change& change, RollbackRequest& request) {
+    const auto& begun = change.unfinished_rollback();
+    if (!begun) {
+        return;
+    }
+    if (begun->option == RollbackOption::current_phase ||
+        begun->option == RollbackOption::two_phases) {
+        std::cerr << fmt::format(
+            "this rolls back the whole change; `change recover {} {}` would only finish the "
+            "interrupted rollback\n",
+            change.id,
+            to_cli_flags(begun->option)
+        );
+    }
+    // What was accepted for a downgrade doesn't cover the losses of a restore.
+    if (request.by_restore && begun->way != RollbackMethod::restore) {
+        return;
+    }
+    request.by_restore = begun->way == RollbackMethod::restore;
+    request.charge_again = request.charge_again || begun->charge_again;
+    request.lose.insert(request.lose.end(), begun->lose.begin(), begun->lose.end());
+}
+
+RollbackPreview preview_rollback(
+    const ChangeContext& context,
+    const RollbackRequest& request,
+    pg::Session& session,
+    Record& record
+) {
+    RollbackStrategy strategy = choose_rollback_strategy(session, record, request.by_restore);
+    try {
+        return preview_strategy(context, request, record, strategy);
+    } catch (const Error& error) {
+        if (strategy.way != RollbackMethod::downgrade || !is_caused_by_rows(error)) {
+            throw;
+        }
+        // The message may quote a guest's data, so it stays out of the recorded reason.
+        std::cerr << fmt::format("  {}\n", printable(strip_error_detail(error.what())));
+    }
+    strategy = choose_rollback_strategy(session, record, true);
+    strategy.why = "the downgrade fails on rows that were written since the rehearsal";
+    return preview_strategy(context, request, record, strategy);
+}
+
+}  // namespace tapline::change
