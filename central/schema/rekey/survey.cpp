@@ -39,25 +39,35 @@ bool is_declared(const Table& table, const Column& column) {
            });
 }
 
-std::optional<Remark> by_name(
-    const Conversion& conversion, const std::string& table, const Column& column
-) {
-    const std::string name = bare(column.name);
-    std::optional<Remark> found;
-    // taps.tap_id is the table's own number.
-    if (name.ends_with("_id") && bare(table) != name.substr(0, name.size() - 3) + "s") {
-        found = {"id_without_key", table, column.name + " has no foreign key"};
-    }
-    for (const Member& member : conversion.members) {
-        const std::string key = bare(member.pairs[0].old_column);
-        if (member.name == table && key == name) {
-            return std::nullopt;
+/// Spells "buyerId", "BuyerID" and buyer_ids alike, as buyer_id.
+std::string normalized_name(const std::string& identifier) {
+    std::string name;
+    for (const char c : bare(identifier)) {
+        if (c >= 'A' && c <= 'Z' && !name.empty() && name.back() >= 'a' && name.back() <= 'z') {
+            name += '_';
         }
-        if (member.has_key && key != "id" && (name == key || name.ends_with("_" + key))) {
-            found = {"same_name", table, column.name + " is named like the key of " + member.name};
-        }
+        name += c;
     }
-    return found;
+    name = lower_case(name);
+    if (name.ends_with("_ids")) {
+        name.pop_back();
+    }
+    return name;
+}
+
+/// Whether the column is `guest`, `guestid` or `guest_id` and the table `guest` or `guests`.
+bool is_named_after(const std::string& column, const std::string& table) {
+    std::string singular = normalized_name(table);
+    if (singular.ends_with('s')) {
+        singular.pop_back();
+    }
+    return column == singular || column == singular + "id" || column == singular + "_id";
+}
+
+/// Whether the column can hold the old keys, but not the new ones.
+bool holds_only_old_keys(const Column& column, const Conversion& conversion) {
+    const Column element{column.name, column.type.substr(0, column.type.find('['))};
+    return element.is_integer() && element.type != conversion.type;
 }
 
 void by_values(
@@ -125,6 +135,34 @@ std::string sample_work(const Table& table, const Conversion& conversion, const 
 
 }  // namespace
 
+std::optional<Remark> reference_by_name(
+    const Conversion& conversion, const std::string& table, const Column& column
+) {
+    if (!holds_only_old_keys(column, conversion)) {
+        return std::nullopt;
+    }
+    const std::string name = normalized_name(column.name);
+    std::optional<Remark> found;
+    // taps.tap_id is the table's own number.
+    if (name.ends_with("_id") && !is_named_after(name, table)) {
+        found = {"id_without_key", table, column.name + " has no foreign key"};
+    }
+    for (const Member& member : conversion.members) {
+        if (member.name == table && has_item(member.old_columns(), column.name)) {
+            return std::nullopt;
+        }
+        if (!member.has_key) {
+            continue;
+        }
+        const std::string key = normalized_name(member.pairs[0].old_column);
+        if (is_named_after(name, member.name) ||
+            (key != "id" && (name == key || name.ends_with("_" + key)))) {
+            found = {"same_name", table, column.name + " is named like the key of " + member.name};
+        }
+    }
+    return found;
+}
+
 std::vector<Remark> soft_references(
     pg::Session& session, const Schema& schema, const Conversion& conversion
 ) {
@@ -140,8 +178,7 @@ std::vector<Remark> soft_references(
             if (conversion.members.empty() || is_declared(table, column)) {
                 continue;
             }
-            const auto named = by_name(conversion, name, column);
-            if (column.is_integer() && named) {
+            if (const auto named = reference_by_name(conversion, name, column)) {
                 found.push_back(*named);
             }
             if (!conversion.is_uuid() || !has_item(text_types, column.type)) {

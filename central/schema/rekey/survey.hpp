@@ -11,6 +11,11 @@ namespace tapline::rekey {
 
 inline constexpr int max_sampled_columns = 500;
 
+/// Returns a remark if the column's name and type suggest that it holds a converted key. Pure.
+[[nodiscard]] std::optional<Remark> reference_by_name(
+    const Conversion& conversion, const std::string& table, const Column& column
+);
+
 /// Columns that may hold a converted key although no foreign key says so.
 [[nodiscard]] std::vector<Remark> soft_references(
     pg::Session& session, const Schema& schema, const Conversion& conversion
