@@ -14,6 +14,7 @@ namespace tapline::cli {
 struct RekeyOutput {
     nlohmann::ordered_json json = nlohmann::ordered_json::object();
     std::string text;
+    bool verbose = false;  ///< the text of a plan has every detail; the JSON always has
 
     /// The text gets the heading only if the list isn't empty.
     void add_remarks(
@@ -21,6 +22,15 @@ struct RekeyOutput {
     );
     void add_command(const char* key, const char* purpose, const std::string& words);
     void add_plan(pg::Session& session, const rekey::Schema& schema, const rekey::Plan& plan);
+    /// Adds everything that will block the conversion or break because of it.
+    void add_hazards(
+        pg::Session& session,
+        const rekey::Conversion& conversion,
+        rekey::Method method,
+        const rekey::Names& ignored = {}
+    );
+    /// Adds only what will block the contract.
+    void add_blockers(pg::Session& session, const rekey::Conversion& conversion);
     void add_tables(pg::Session& session, const rekey::Position& position);
     void add_old_uses(pg::Session& session, const rekey::Position& position);
 };

@@ -14,6 +14,27 @@ namespace {
 
 using ColumnId = std::pair<std::string, std::string>;  ///< table and column
 
+constexpr std::string_view framework_prefixes[] = {
+    "django_", "active_storage_", "action_text_", "knex_migrations", "__drizzle_"};
+constexpr std::string_view framework_names[] = {
+    "auth_group",
+    "auth_group_permissions",
+    "auth_permission",
+    "auth_user",
+    "auth_user_groups",
+    "auth_user_user_permissions",
+    "databasechangeloglock",
+    "flyway_schema_history",
+    "goose_db_version",
+    "migrations",
+    "mikro_orm_migrations",
+    "pgmigrations",
+    "phinxlog",
+    "schema_migrations",
+    "schema_version",
+    "south_migrationhistory",
+    "_sqlx_migrations"};
+
 std::string new_column_name(const Table& table, const std::string& column, bool uuid) {
     const std::string name = bare(column);
     const std::string suffix = uuid ? "_uuid" : "_big";
@@ -96,6 +117,10 @@ class Planner {
             if (named) {
                 refuse("no_integer_key", "the table has no integer primary key to convert");
             }
+            return;
+        }
+        if (!named && is_framework_table(name)) {
+            plan_.framework_tables.push_back(name);
             return;
         }
         if (!table.obstacle.empty()) {
@@ -303,7 +328,7 @@ class Planner {
                     member,
                     fmt::format(
                         "{0} will act before {1} and may then refuse a delete or update; create "
-                        "{0} again directly after the promotion",
+                        "{0} again as soon as the primary key has moved",
                         other.name,
                         key.name
                     )
@@ -329,13 +354,6 @@ class Planner {
                 "unvalidated_check",
                 member,
                 "the fill will fail at any row that violates " + check + "; validate it first"
-            );
-        }
-        for (const std::string& function : table.whole_row_functions) {
-            note(
-                "whole_row",
-                member,
-                "the function " + function + " may fail as soon as the table has more columns"
             );
         }
         if (table.is_published) {
@@ -404,6 +422,14 @@ class Planner {
 };
 
 }  // namespace
+
+bool is_framework_table(const std::string& name) {
+    const std::string table = bare(name);
+    return has_item(framework_names, table) ||
+           std::ranges::any_of(framework_prefixes, [&table](std::string_view prefix) {
+               return table.starts_with(prefix);
+           });
+}
 
 Plan make_plan(
     const Schema& schema, const Names& wanted, const std::string& type, const std::string& name

@@ -56,7 +56,7 @@ SELECT a.attrelid::regclass, quote_ident(a.attname), format_type(a.atttypid, NUL
                     WHERE r.prrelid = a.attrelid AND a.attnum = ANY (i.indkey)
                         AND coalesce(to_jsonb(r) ->> 'prattrs', to_jsonb(r) ->> 'prqual') IS NOT NULL)
                 THEN 'is in the primary key of a table that is published with a column list or a row filter, '
-                    'so every UPDATE would fail after the promotion; publish the whole table'
+                    'so every UPDATE would fail once the primary key has moved; publish the whole table'
             WHEN a.attname ~ '[[:cntrl:]]' THEN 'has a control character in its name' END,
         (SELECT min(format('is in the UPDATE OF list of the trigger %I, which would miss writes to the new column; '
             'give the trigger a WHEN condition instead', tgname)) FROM pg_trigger WHERE tgrelid = a.attrelid AND a.attnum = ANY (tgattr)),
@@ -69,11 +69,8 @@ SELECT a.attrelid::regclass, quote_ident(a.attname), format_type(a.atttypid, NUL
                 WHEN k.contype = 'f' AND NOT k.convalidated
                     THEN format('is in the foreign key %I, which has to be validated first', k.conname)
                 WHEN 'd' IN (k.confdeltype, k.confupdtype) THEN format('is in the foreign key %I, whose action SET DEFAULT isn''t supported', k.conname)
-                WHEN k.contype IN ('p', 'u') AND k.condeferrable THEN format('is in the deferrable key %I, which can''t be converted', k.conname)
-                ELSE 'is in a primary key that the GROUP BY of ' || pg_describe_object(d.classid, d.objid, 0)
-                    || ' relies on; add all selected columns to that GROUP BY' END)
-            FROM pg_constraint k LEFT JOIN pg_depend d
-                ON d.refclassid = 'pg_constraint'::regclass AND d.refobjid = k.oid AND d.deptype = 'n'
+                WHEN k.contype IN ('p', 'u') AND k.condeferrable THEN format('is in the deferrable key %I, which can''t be converted', k.conname) END)
+            FROM pg_constraint k
             WHERE k.conrelid = a.attrelid AND a.attnum = ANY (k.conkey)))
 FROM pg_attribute a WHERE a.attrelid = ANY ($1::regclass[]) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum
 )sql";
@@ -125,12 +122,10 @@ WHERE conrelid = ANY ($1::regclass[]) AND contype IN ('c', 'n') AND NOT convalid
     AND NOT to_jsonb(k) @> '{"conenforced": false}' ORDER BY conname
 )sql";
 
-// Triggers that insert NEW.* or OLD.*, and functions that build the table's row from a list.
-constexpr std::string_view whole_row_functions_sql = R"sql(
-SELECT g.tgrelid::regclass, p.oid::regproc::text FROM pg_trigger g JOIN pg_proc p ON p.oid = g.tgfoid
-WHERE g.tgrelid = ANY ($1::regclass[]) AND p.prosrc ~* '\minsert\M[^;]*(\mselect|\mvalues\s*\(|,)\s*\(?(new|old)\)?\.\*'
-UNION SELECT c.oid::regclass, p.oid::regproc::text FROM pg_class c JOIN pg_proc p ON p.prorettype = c.reltype
-WHERE c.oid = ANY ($1::regclass[]) AND p.prosrc !~* '(\mselect\s+|\mreturning\s+|\.)\*' ORDER BY 2
+constexpr std::string_view grouped_by_sql = R"sql(
+SELECT DISTINCT k.conrelid::regclass, pg_describe_object(d.classid, d.objid, 0)
+FROM pg_constraint k JOIN pg_depend d ON d.refclassid = 'pg_constraint'::regclass AND d.refobjid = k.oid AND d.deptype = 'n'
+WHERE k.conrelid = ANY ($1::regclass[]) AND k.contype = 'p' ORDER BY 2
 )sql";
 
 constexpr std::string_view ossp_sql =
@@ -206,8 +201,8 @@ void read_parts(pg::Session& session, pg::ArrayBuilder& names, Schema& schema) {
     for (const pg::Row row : session.query(unproven_checks_sql, names)) {
         table(row).unproven_checks.push_back(text(row, 1));
     }
-    for (const pg::Row row : session.query(whole_row_functions_sql, names)) {
-        table(row).whole_row_functions.push_back(text(row, 1));
+    for (const pg::Row row : session.query(grouped_by_sql, names)) {
+        table(row).grouped_by.push_back(text(row, 1));
     }
 }
 

@@ -58,8 +58,7 @@ struct Table {
     Names update_triggers;  ///< definitions of those that the fill has to silence
     Names loud_triggers;    ///< names of those that it can't
     Names unproven_checks;  ///< check constraints that are NOT VALID
-    /// Functions whose text seems to rely on the number of its columns.
-    Names whole_row_functions;
+    Names grouped_by;       ///< descriptions of the views whose GROUP BY relies on the primary key
 
     /// Both give nullptr if there is none.
     [[nodiscard]] const Column* column(const std::string& name) const;
