@@ -1,1 +1,3 @@
-tapline_library(tapline_hold SOURCES buffer.cpp hold.cpp owner.cpp LINK tapline_pg)
+tapline_library(tapline_hold
+    SOURCES buffer.cpp hold.cpp owner.cpp temporary_prices.cpp
+    LINK tapline_pg)

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <map>
 #include <thread>
-#include <tuple>
 
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
 #include "central/ingest/hold/buffer.hpp"
+#include "central/ingest/hold/temporary_prices.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -17,12 +17,26 @@ namespace tapline::hold {
 
 namespace {
 
+// A pause ends as long after the start of 9999 as its deadline is after opened_at, or on the last
+// day of that year if it has no deadline. with_pause_terms() fills in {paused} and {deadline}.
+constexpr std::string_view paused_term = "coalesce(h.ends_at >= '9999-01-01Z', false)";
+constexpr std::string_view deadline_term =
+    "CASE WHEN h.ends_at < '9999-01-01Z' THEN h.ends_at "
+    "ELSE h.opened_at + (nullif(h.ends_at, '9999-12-31Z') - '9999-01-01Z') END";
+constexpr std::string_view pause_sql =
+    "UPDATE tapline.hold h SET ends_at = CASE WHEN $2::boolean THEN '9999-12-31Z' "
+    "WHEN {paused} THEN h.ends_at ELSE timestamptz '9999-01-01Z' + (h.ends_at - h.opened_at) END "
+    "WHERE closed_at IS NULL AND ends_at > clock_timestamp() AND reason = $1";
+constexpr std::string_view peek_sql =
+    "SELECT h.reason, {paused}, coalesce({deadline} <= clock_timestamp(), false) "
+    "FROM tapline.hold h WHERE h.closed_at IS NULL";
 constexpr std::string_view find_sql =
     "SELECT h.hold_id, h.reason, h.opened_by, "
     "to_char(h.opened_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"'), "
     "to_char(h.ends_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"'), "
     "coalesce(ceil(extract(epoch FROM h.ends_at - clock_timestamp()))::bigint, 0), "
-    "h.drained_at IS NOT NULL, h.frozen_role, "
+    "h.drained_at IS NOT NULL, CASE WHEN h.thawed_at IS NULL THEN h.frozen_role END, {paused}, "
+    "to_char({deadline} AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"'), "
     "h.ends_at IS NOT NULL AND h.ends_at <= clock_timestamp() "
     "FROM tapline.hold h WHERE h.closed_at IS NULL FOR UPDATE";
 constexpr std::string_view insert_sql =
@@ -37,13 +51,15 @@ constexpr std::string_view insert_sql =
 constexpr std::string_view drained_sql =
     "UPDATE tapline.hold SET drained_at = clock_timestamp() WHERE closed_at IS NULL";
 constexpr std::string_view prolong_sql =
-    "UPDATE tapline.hold SET ends_at = clock_timestamp() + make_interval(secs => $2::integer) "
+    "UPDATE tapline.hold h "
+    "SET ends_at = ends_at + (clock_timestamp() + make_interval(secs => $2::integer) - {deadline}) "
     "WHERE closed_at IS NULL AND ends_at > clock_timestamp() "
-    "AND ends_at < clock_timestamp() + make_interval(secs => $1::integer)";
+    "AND {deadline} < clock_timestamp() + make_interval(secs => $1::integer)";
 constexpr std::string_view take_over_sql =
-    "UPDATE tapline.hold SET ends_at = clock_timestamp() + make_interval(secs => $2::integer), "
-    "spread_s = coalesce($3::integer, spread_s) "
-    "WHERE closed_at IS NULL AND ends_at > clock_timestamp() AND reason = $1";
+    "UPDATE tapline.hold h SET ends_at = ends_at + "
+    "coalesce(clock_timestamp() + make_interval(secs => $2::integer) - {deadline}, '0'), "
+    "spread_s = coalesce($3::integer, spread_s), thawed_at = NULL "
+    "WHERE closed_at IS NULL AND ends_at > clock_timestamp() AND reason = $1 RETURNING hold_id";
 constexpr std::string_view frozen_now_sql =
     "SELECT h.frozen_role, h.frozen_before FROM tapline.hold h "
     "JOIN pg_roles r ON r.rolname = h.frozen_role WHERE h.closed_at IS NULL";
@@ -53,7 +69,7 @@ constexpr std::string_view close_sql =
 constexpr std::string_view frozen_sql =
     "SELECT h.hold_id, h.frozen_role, h.frozen_before FROM tapline.hold h "
     "WHERE h.frozen_role IS NOT NULL AND h.thawed_at IS NULL "
-    "AND (h.closed_at IS NOT NULL OR h.ends_at <= clock_timestamp()) FOR UPDATE";
+    "AND (h.closed_at IS NOT NULL OR {deadline} <= clock_timestamp()) FOR UPDATE";
 constexpr std::string_view thawed_sql =
     "UPDATE tapline.hold SET thawed_at = clock_timestamp() WHERE hold_id = $1";
 // -> may be frozen, sessions here. A role that central serves with is our own, too.
@@ -89,6 +105,12 @@ WHERE c.status NOT IN ('retired', 'revoked') AND ($1::text[] IS NULL OR c.name =
 AND (to_jsonb(j) ->> 'retired_at' IS NULL OR j.reported_at > (to_jsonb(j) ->> 'retired_at')::timestamptz)
 ORDER BY j.controller, j.journal_id
 )sql";
+
+std::string with_pause_terms(std::string_view sql) {
+    return fmt::format(
+        fmt::runtime(sql), fmt::arg("paused", paused_term), fmt::arg("deadline", deadline_term)
+    );
+}
 
 std::string quoted(pg::Session& session, const std::string& name) {
     return std::string(session.query("SELECT quote_ident($1)", name)[0].text(0));
@@ -134,6 +156,8 @@ HoldRow decode_hold(const pg::Row& row) {
         hold.left_seconds,
         hold.drained,
         hold.frozen_role,
+        hold.paused,
+        hold.deadline,
         result.expired
     );
     const DecodedReason decoded = decode_reason(hold.reason);
@@ -145,7 +169,7 @@ HoldRow decode_hold(const pg::Row& row) {
 /// Gives back what holds that are over have frozen: these roles.
 std::vector<std::string> thaw(pg::Session& session) {
     std::vector<std::string> roles;
-    for (const pg::Row row : session.run(frozen_sql)) {
+    for (const pg::Row row : session.run(with_pause_terms(frozen_sql))) {
         const std::int64_t id = row.integer(0);
         const std::string role(row.text(1));
         // A role that is gone has nothing to give back.
@@ -158,6 +182,16 @@ std::vector<std::string> thaw(pg::Session& session) {
     return roles;
 }
 
+/// A session that began during the freeze would stay read-only for as long as a pool keeps it.
+/// Call this after the COMMIT, so that the next session can write.
+void end_frozen_sessions(pg::Session& session, const std::vector<std::string>& thawed) {
+    for (const std::string& role : thawed) {
+        if (session.query(may_end_sql, role)[0].boolean(0)) {
+            session.query(end_sessions_sql, role);
+        }
+    }
+}
+
 struct Tidied {
     std::optional<Hold> open;
     std::optional<Hold> ended;        ///< its time was over
@@ -167,7 +201,7 @@ struct Tidied {
 /// Closes a hold whose time is over. In the caller's transaction.
 Tidied tidy(pg::Session& session) {
     Tidied tidied;
-    const pg::Result rows = session.run(find_sql);
+    const pg::Result rows = session.run(with_pause_terms(find_sql));
     if (!rows.empty()) {
         const auto [hold, expired] = decode_hold(rows[0]);
         if (expired) {
@@ -178,6 +212,9 @@ Tidied tidy(pg::Session& session) {
         }
     }
     tidied.thawed = thaw(session);
+    if (tidied.open && has_item(tidied.thawed, tidied.open->frozen_role)) {
+        tidied.open->frozen_role.clear();
+    }
     return tidied;
 }
 
@@ -365,7 +402,8 @@ Hold open(pg::Session& session, const OpenOptions& options) {
     {
         // Two that open at once see each other; settling only reads.
         pg::Transaction transaction(session, "LOCK TABLE tapline.hold IN SHARE ROW EXCLUSIVE MODE");
-        if (const auto there = tidy(session).open) {
+        const Tidied tidied = tidy(session);
+        if (const auto& there = tidied.open) {
             throw Error(
                 ErrorKind::refused,
                 "hold_open",
@@ -390,6 +428,7 @@ Hold open(pg::Session& session, const OpenOptions& options) {
             session.run(freeze_statement(session, options.freeze_role, "on"));
         }
         transaction.commit();
+        end_frozen_sessions(session, tidied.thawed);
     }
     return await_quiet(session, options.freeze_role);
 }
@@ -397,10 +436,33 @@ Hold open(pg::Session& session, const OpenOptions& options) {
 std::optional<Hold> take_over(pg::Session& session, const OpenOptions& options) {
     const std::int64_t length_s = options.length.count();
     const std::string reason = encode_reason(options.owner, options.reason);
-    if (session.query(take_over_sql, reason, length_s, spread_s(options)).affected() == 0) {
+    pg::Transaction transaction(session);
+    const pg::Result taken =
+        session.query(with_pause_terms(take_over_sql), reason, length_s, spread_s(options));
+    if (taken.empty()) {
         return std::nullopt;
     }
+    for (const pg::Row frozen : session.run(frozen_now_sql)) {
+        session.run(freeze_statement(session, std::string(frozen.text(0)), "on"));
+    }
+    // A restore copies the price history, and never closes this hold.
+    void_temporary_prices(session, taken[0].integer(0));
+    transaction.commit();
     return await_quiet(session, options.freeze_role);
+}
+
+bool pause(pg::Session& session, const Owner& owner, bool keep_frozen) {
+    const std::string sql = with_pause_terms(pause_sql);
+    return session.query(sql, encode_reason(owner), keep_frozen).affected() > 0;
+}
+
+std::optional<Summary> peek(pg::Session& session) {
+    const pg::Result rows = session.run(with_pause_terms(peek_sql));
+    if (rows.empty()) {
+        return std::nullopt;
+    }
+    const DecodedReason decoded = decode_reason(std::string(rows[0].text(0)));
+    return Summary{decoded.owner, decoded.reason, rows[0].boolean(1), rows[0].boolean(2)};
 }
 
 std::string thaw_statement(pg::Session& session) {
@@ -413,8 +475,10 @@ std::string thaw_statement(pg::Session& session) {
 
 std::optional<Hold> current(pg::Session& session) {
     pg::Transaction transaction(session);
-    std::optional<Hold> open = tidy(session).open;
+    const Tidied tidied = tidy(session);
     transaction.commit();
+    end_frozen_sessions(session, tidied.thawed);
+    std::optional<Hold> open = tidied.open;
     if (open && !open->drained && session.run(take_lock_sql)[0].boolean(0)) {
         session.run(drained_sql);
         session.run(drop_lock_sql);
@@ -429,8 +493,9 @@ std::optional<DecodedReason> current_reason(pg::Session& session) {
 }
 
 bool prolong(pg::Session& session, std::chrono::seconds least, std::chrono::seconds more) {
-    return session.query(prolong_sql, std::int64_t{least.count()}, std::int64_t{more.count()})
-               .affected() > 0;
+    const std::string sql = with_pause_terms(prolong_sql);
+    return session.query(sql, std::int64_t{least.count()}, std::int64_t{more.count()}).affected() >
+           0;
 }
 
 std::vector<Keeper> keepers(pg::Session& session) {
@@ -450,11 +515,17 @@ Hold close(pg::Session& session, const std::string& who) {
     const Tidied tidied = tidy(session);
     if (!tidied.open) {
         transaction.commit();  // with what tidy has given back
+        end_frozen_sessions(session, tidied.thawed);
         throw no_hold(tidied);
     }
+    if (tidied.open->owner.change_id) {
+        void_temporary_prices(session, tidied.open->id);
+    }
     session.query(close_sql, tidied.open->id, who);
-    std::ignore = thaw(session);
+    const auto thawed = thaw(session);
     transaction.commit();
+    end_frozen_sessions(session, tidied.thawed);
+    end_frozen_sessions(session, thawed);
     return *tidied.open;
 }
 

@@ -2,6 +2,9 @@
 // Every settling transaction checks for it after taking the hold's advisory lock in shared mode, so
 // acquiring that lock exclusively proves that no instance is settling.
 //
+// A pause is a hold that doesn't expire. Its ends_at is in the year 9999, so that every release
+// obeys it. It keeps its deadline, at which a frozen role is released.
+//
 // Errors besides pg::Session's:
 //   refused/"hold_open"       there is one already
 //   refused/"no_space"        a controller would run out of room before the end: NoSpace
@@ -71,8 +74,17 @@ struct Hold {
     std::string ends_at;
     std::int64_t left_seconds = 0;
     bool drained = false;
-    std::string frozen_role;
+    std::string frozen_role;  ///< empty once it is released
     Owner owner{};
+    bool paused = false;
+    std::string deadline{};  ///< ISO 8601, UTC; empty: there is none
+};
+
+struct Summary {
+    Owner owner;
+    std::string reason;
+    bool paused = false;
+    bool overdue = false;  ///< its deadline has passed
 };
 
 /// Sessions of the role in this database, and the SQL that would freeze it.
@@ -94,7 +106,15 @@ Hold open(pg::Session& session, const OpenOptions& options);
 
 /// Makes the open hold of this owner last for `length` from now, and waits as open does.
 /// Closing it and opening another would let writers in between. nullopt: there is no such hold.
+/// A pause stays one, and its role is frozen again.
 [[nodiscard]] std::optional<Hold> take_over(pg::Session& session, const OpenOptions& options);
+
+/// Turns this owner's hold into a pause; keep_frozen also removes its deadline. Returns false if
+/// there is no such hold.
+[[nodiscard]] bool pause(pg::Session& session, const Owner& owner, bool keep_frozen);
+
+/// The hold that hasn't been closed, even if it has expired. The gateway's role may call this.
+[[nodiscard]] std::optional<Summary> peek(pg::Session& session);
 
 /// The SQL that undoes the freeze of the open hold; empty if nothing is frozen.
 [[nodiscard]] std::string thaw_statement(pg::Session& session);
