@@ -17,6 +17,27 @@ namespace {
 constexpr std::size_t short_id_length = 8;
 constexpr std::int64_t max_authorisation_lead_us = 15'000'000;
 
+// $1 the authorised price, $2 its time in an array, $3 the list price, $4 the bar's rounding.
+// A price is void if the history leads to it but doesn't continue from it: see
+// central/ingest/hold/temporary_prices.cpp. After a restore there is no next entry, and the beer is
+// back at its old price. visible_at exists only from t0011 on.
+constexpr std::string_view void_price_sql = R"sql(
+SELECT EXISTS (
+    SELECT FROM tapline.price_history h
+    LEFT JOIN LATERAL (
+        SELECT n.old_price_per_liter, greatest(n.changed_at, (to_jsonb(n) ->> 'visible_at')::timestamptz) AS at
+        FROM tapline.price_history n
+        WHERE n.beverage_id = h.beverage_id AND (n.changed_at, n.change_id) > (h.changed_at, h.change_id)
+        ORDER BY n.changed_at, n.change_id LIMIT 1) later ON true
+    WHERE abs(h.new_price_per_liter * 100 - $1::bigint) <= $4::bigint AND h.changed_at <= ($2::timestamptz[])[1]
+    AND CASE WHEN later.at IS NOT NULL
+        THEN later.at >= ($2::timestamptz[])[1] AND later.old_price_per_liter <> h.new_price_per_liter
+        ELSE h.old_price_per_liter * 100 = $3::bigint AND NOT EXISTS (
+            SELECT FROM tapline.price_history o
+            WHERE o.changed_at > h.changed_at AND o.old_price_per_liter = h.new_price_per_liter
+            AND o.new_price_per_liter = h.old_price_per_liter) END)
+)sql";
+
 /// Whether the row's price was set for this pour, and not for an earlier or a later one.
 bool was_priced_for(const OpenPour& row, const TapSession& pour, bool fills_row) {
     if (!pour.started_us || !pour.ended_us) {
@@ -55,7 +76,7 @@ OpenPour decode_open_pour(const pg::Row& row, bool has_price_time) {
 
 }  // namespace
 
-std::optional<std::int64_t> OpenPours::authorised_price(
+const OpenPour* OpenPours::pricing_row(
     const TapSession& pour, std::int64_t list_cents_per_liter, const OpenPour* filled
 ) const {
     for (const OpenPour& row : pours_) {
@@ -67,10 +88,10 @@ std::optional<std::int64_t> OpenPours::authorised_price(
         if (was_priced_for(row, pour, &row == filled) ||
             std::abs(row.price_cents_per_liter - list_cents_per_liter) <=
                 max_rounding_cents_per_liter) {
-            return row.price_cents_per_liter;
+            return &row;
         }
     }
-    return std::nullopt;
+    return nullptr;
 }
 
 OpenPour* OpenPours::waiting(
@@ -116,6 +137,28 @@ OpenPours read_open_pours(pg::Session& session, const bar::Rules& rules, pg::Arr
         pours.push_back(decode_open_pour(row, rows.columns() == 8));
     }
     return OpenPours(std::move(pours));
+}
+
+bool has_void_price(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const OpenPour& row,
+    std::int64_t list_cents_per_liter
+) {
+    if (!rules.has_price_history || std::abs(row.price_cents_per_liter - list_cents_per_liter) <=
+                                        max_rounding_cents_per_liter) {
+        return false;
+    }
+    pg::ArrayBuilder priced_at;
+    priced_at.timestamp_us(row.priced_us);
+    const pg::Result answer = session.query(
+        void_price_sql,
+        row.price_cents_per_liter,
+        priced_at,
+        list_cents_per_liter,
+        max_rounding_cents_per_liter
+    );
+    return answer[0].boolean(0);
 }
 
 std::int64_t latest_or_now_us(const PourTime& time) {

@@ -39,10 +39,10 @@ class OpenPours {
 
     [[nodiscard]] const std::vector<OpenPour>& all() const noexcept { return pours_; }
 
-    /// Returns the price in a pending row if it applies to `pour`. Authorising again overwrites
+    /// Returns the pending row whose price applies to `pour`, if any. Authorising again overwrites
     /// that price, so it is the last pour's only. list_cents_per_liter: the beer's price at the
     /// pour's time. filled: the row that the pour fills, or nullptr.
-    [[nodiscard]] std::optional<std::int64_t> authorised_price(
+    [[nodiscard]] const OpenPour* pricing_row(
         const TapSession& pour, std::int64_t list_cents_per_liter, const OpenPour* filled
     ) const;
 
@@ -65,6 +65,15 @@ class OpenPours {
 /// The same without the locks.
 [[nodiscard]] OpenPours read_open_pours(
     pg::Session& session, const bar::Rules& rules, pg::ArrayBuilder& visits
+);
+
+/// Whether the backend authorised at a price that a change had set only temporarily, or that a
+/// restore has withdrawn. Runs no statement if the row has the list price.
+[[nodiscard]] bool has_void_price(
+    pg::Session& session,
+    const bar::Rules& rules,
+    const OpenPour& row,
+    std::int64_t list_cents_per_liter
 );
 
 [[nodiscard]] std::int64_t latest_or_now_us(const PourTime& time);

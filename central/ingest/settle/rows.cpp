@@ -238,10 +238,14 @@ class RowDecider {
             return;
         }
         std::int64_t& price = facts.keg->price_cents_per_liter;
-        const auto authorised =
-            review.session ? open_.authorised_price(*review.session, price, pending) : std::nullopt;
+        const OpenPour* authorised =
+            review.session ? open_.pricing_row(*review.session, price, pending) : nullptr;
         const std::int64_t list_price = price;
-        price = authorised.value_or(rules_.price_is_rounded ? rounded_price(price) : price);
+        if (authorised != nullptr && !has_void_price(session_, rules_, *authorised, list_price)) {
+            price = authorised->price_cents_per_liter;
+        } else if (rules_.price_is_rounded) {
+            price = rounded_price(price);
+        }
         if (std::abs(price - list_price) <= max_rounding_cents_per_liter) {
             facts.unrounded_price = list_price;
         }
