@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <condition_variable>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -18,6 +19,7 @@
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/service/gateway_run.hpp"
+#include "central/service/hold_monitor.hpp"
 #include "central/service/start_checks.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
@@ -31,13 +33,13 @@ constexpr std::chrono::seconds supervise_pause{1};
 constexpr std::chrono::seconds start_patience{30};
 constexpr std::chrono::milliseconds start_pause{500};
 
-/// Brings the private PostgreSQL back when it dies, on a thread of its own.
-class Supervisor {
+/// Repeats a task on a thread of its own.
+class PeriodicTask {
   public:
-    explicit Supervisor(pg::EmbeddedServer& server)
-        : server_(server), thread_([this] { watch(); }) {}
+    PeriodicTask(std::chrono::seconds period, std::function<void()> task)
+        : period_(period), task_(std::move(task)), thread_([this] { watch(); }) {}
 
-    ~Supervisor() {
+    ~PeriodicTask() {
         {
             const std::lock_guard lock(mutex_);
             stop_ = true;
@@ -46,20 +48,21 @@ class Supervisor {
         thread_.join();
     }
 
-    Supervisor(const Supervisor&) = delete;
-    Supervisor& operator=(const Supervisor&) = delete;
+    PeriodicTask(const PeriodicTask&) = delete;
+    PeriodicTask& operator=(const PeriodicTask&) = delete;
 
   private:
     void watch() {
         std::unique_lock lock(mutex_);
-        while (!wake_.wait_for(lock, supervise_pause, [this] { return stop_; })) {
+        while (!wake_.wait_for(lock, period_, [this] { return stop_; })) {
             lock.unlock();
-            server_.ensure_running();
+            task_();
             lock.lock();
         }
     }
 
-    pg::EmbeddedServer& server_;
+    std::chrono::seconds period_;
+    std::function<void()> task_;
     std::mutex mutex_;
     std::condition_variable wake_;
     bool stop_ = false;
@@ -200,8 +203,12 @@ void serve(const ServeOptions& options) {
                 "role with `tapline-central grants --gateway-role ROLE`"
             );
         }
-        const std::unique_ptr<Supervisor> supervisor =
-            embedded ? std::make_unique<Supervisor>(*embedded) : nullptr;
+        std::optional<PeriodicTask> supervisor;
+        if (embedded) {
+            supervisor.emplace(supervise_pause, [&embedded] { embedded->ensure_running(); });
+        }
+        HoldMonitor holds(url);
+        const PeriodicTask hold_checks(HoldMonitor::period, [&holds] { holds.check(); });
         settle::SettleOptions settle_options;
         settle_options.database_url = url;
         settle_options.price_from_journal = options.price_from_journal;
