@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "central/ingest/hold/owner.hpp"
 #include "central/web/web.hpp"
 #include "common/system/shell.hpp"
 
@@ -69,9 +70,10 @@ void add_central_alerts(
         alerts.push_back({"no_rules", {}, dashboard.no_rules, "", "tapline-central rules list"});
     }
     if (dashboard.hold_since.known()) {
-        alerts.push_back(
-            {"hold", dashboard.hold_since, dashboard.hold_reason, "", "tapline-central hold close"}
-        );
+        const char* command = hold::decode_reason(dashboard.hold_reason).owner.change_id
+                                  ? "tapline-central change status"
+                                  : "tapline-central hold close";
+        alerts.push_back({"hold", dashboard.hold_since, dashboard.hold_reason, "", command});
     }
     if (dashboard.now.utc_s - dashboard.backup.utc_s > backup_age_h * hour_s + backup_grace_s &&
         !dashboard.unread.contains("safety")) {

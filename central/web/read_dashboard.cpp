@@ -26,9 +26,11 @@ constexpr std::string_view calendar_sql = R"sql(
 SELECT now(), (current_date - 1)::timestamptz, current_date::timestamptz, pg_typeof((NULL::tapline.receipt).pour_id)
 )sql";
 
+// A hold that ends in 9999 is a pause, whose end nobody knows.
 constexpr std::string_view safety_sql = R"sql(
 SELECT (SELECT max(begun_at) FROM tapline.backup WHERE verified_at IS NOT NULL),
-    h.opened_at, h.ends_at, left(h.reason, 300), w.opens, w.closes, left(w.title, 300)
+    h.opened_at, CASE WHEN h.ends_at < '9999-01-01Z' THEN h.ends_at END, left(h.reason, 300),
+    w.opens, w.closes, left(w.title, 300)
 FROM (SELECT) one
 LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends_at > now())
 LEFT JOIN (SELECT (value::json ->> 'from')::timestamptz AS opens, value::json ->> 'title' AS title,

@@ -48,6 +48,7 @@ class WaysBack(ChangeCase):
     @begins_with(three_steps_are_approved)
     def test_after_several_failed_runs_a_restore_goes_to_where_the_first_began(self):
         self.failed(times=2)
+        self.good("hold", "close", "--despite-change", "--reason", "only names were changed")
         self.stage.add_tap(self.stage.journals[0], 1, count=50, rate=500).run()
         wait_until(lambda: self.stage.settled() == 100, 90, "pours after the runs")
         said = self.good(*BACK, "--restore")
@@ -113,7 +114,7 @@ class WaysBack(ChangeCase):
         self.assertEqual(ended[0][0], 5, ended)
         status = run_command("tapline-central", ["change", "status", "--config", self.config],
                              env={"DATABASE_URL": self.stage.database_url})
-        self.assertIn("taps are not on hold, so pours are charged with", status.stdout)
+        self.assertIn("settling is PAUSED", status.stdout)
         message = self.refused("would_be_lost", *BACK, "--restore")["message"]
         self.assertTrue(message.endswith(": public.beverages; public.guests.balance"), message)
 

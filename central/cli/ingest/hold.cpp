@@ -10,7 +10,7 @@
 #include "central/cli/support/duration.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
-#include "central/ops/plan/held_taps.hpp"
+#include "central/ops/change/pause.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -40,19 +40,28 @@ Json hold_json(const hold::Hold& one) {
         {"opened_at", one.opened_at},
         {"ends_at", one.ends_at},
         {"left_s", one.left_seconds},
+        {"paused", one.paused},
+        {"deadline", one.deadline.empty() ? Json(nullptr) : Json(one.deadline)},
         {"drained", one.drained},
         {"frozen_role", one.frozen_role.empty() ? Json(nullptr) : Json(one.frozen_role)}};
 }
 
 std::string hold_text(const hold::Hold& one) {
+    const std::string end =
+        one.paused
+            ? "settling is paused until the change is finished or undone (see `change status`)"
+            : fmt::format(
+                  "ends at {}, in {} min {} s",
+                  one.ends_at,
+                  one.left_seconds / 60,
+                  one.left_seconds % 60
+              );
     std::string text = fmt::format(
-        "on hold by {} since {}: {}\nends at {}, in {} min {} s; {}\n",
+        "on hold by {} since {}: {}\n{}; {}\n",
         one.opened_by,
         one.opened_at,
         one.reason,
-        one.ends_at,
-        one.left_seconds / 60,
-        one.left_seconds % 60,
+        end,
         one.drained ? "drained: settling has stopped" : "not drained yet"
     );
     if (!one.frozen_role.empty()) {
@@ -143,12 +152,10 @@ void run_status(Context& context) {
     context.exit_code = open ? 1 : 0;
 }
 
-void run_close(Context& context, bool despite_change) {
+void run_close(Context& context, change::CloseRequest request) {
+    request.reason = printable(request.reason);
     pg::Session session(context.connect_options());
-    if (!despite_change) {
-        change::refuse_hold_of_running_change(session);
-    }
-    const hold::Hold closed = hold::close(session, revision::who());
+    const hold::Hold closed = change::close_hold(session, context.settings().change, request);
     print(
         context,
         {{"closed", hold_json(closed)}},
@@ -195,11 +202,14 @@ void add_hold_verbs(Command& app, Context& context) {
         add_verb(*family, context, "status", "show the current hold; exit 1 if there is one");
     status->callback([&context] { run_status(context); });
     Command* close = add_verb(*family, context, "close", "resume accepting pours");
-    const auto despite_change = std::make_shared<bool>(false);
+    const auto request = std::make_shared<change::CloseRequest>();
     close->add_flag(
-        "--despite-change", *despite_change, "close even while a change is running on this database"
+        "--despite-change",
+        request->despite_change,
+        "close even if a change is running or has paused settling"
     );
-    close->callback([&context, despite_change] { run_close(context, *despite_change); });
+    close->add_option("--reason", request->reason, "for the record; required to override a pause");
+    close->callback([&context, request] { run_close(context, *request); });
 }
 
 }  // namespace tapline::cli

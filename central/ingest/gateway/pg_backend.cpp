@@ -28,11 +28,12 @@ SELECT CASE WHEN current_setting('transaction_read_only') = 'on' THEN 'the datab
     THEN 'every COMMIT waits for a synchronous standby, and none is connected' END
 )sql";
 // planned_window is written by `change plan` and taken away when the change is over.
+// A hold that ends in 9999 is a pause, whose end nobody knows.
 constexpr pg::Statement find_status{
     "gateway_status",
     R"sql(
 WITH now_held AS (
-    SELECT h.reason, h.opened_at, h.ends_at FROM tapline.hold h
+    SELECT h.reason, h.opened_at, CASE WHEN h.ends_at < '9999-01-01Z' THEN h.ends_at END AS ends_at FROM tapline.hold h
     WHERE h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends_at > clock_timestamp())
     ORDER BY h.hold_id LIMIT 1)
 SELECT json_build_object(

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/change/settling_impact.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/rules_table.hpp"
 
@@ -149,6 +150,35 @@ void place_long_steps(
             }
         }
     }
+}
+
+std::vector<std::string> steps_that_pause(
+    pg::Session& session, const revision::LineageSet& set, const Plan& plan
+) {
+    // Settling is right in every phase of a key conversion.
+    if (!plan.conversion.empty() || plan.steps.empty() || !has_holds(session)) {
+        return {};
+    }
+    std::vector<std::string> ids;
+    std::vector<std::string> statements;
+    std::vector<std::ptrdiff_t> step_of_statement;
+    bool changes_rules = false;
+    for (const revision::PartStep& step : steps_to_target(plan, set, plan.begins_at)) {
+        if (set[step.part].name == revision::LineageName::app) {
+            const revision::Section& upgrade = set[step.part].lineage.at(step.step.id).upgrade;
+            changes_rules = changes_rules || !revision::rules_table_sql(upgrade).empty();
+            for (const revision::Statement& statement : upgrade.statements) {
+                statements.push_back(statement.text);
+                step_of_statement.push_back(std::ssize(ids));
+            }
+        }
+        ids.push_back(step.step.id);
+    }
+    // New rules may read tables that today's rules don't, so then every statement counts.
+    const auto first = changes_rules ? std::optional<std::size_t>(0)
+                                     : assess_settling_impact(session, statements).first_write;
+    ids.erase(ids.begin(), first ? ids.begin() + step_of_statement.at(*first) : ids.end());
+    return ids;
 }
 
 }  // namespace tapline::change

@@ -19,4 +19,10 @@ void place_long_steps(
     Plan& plan
 );
 
+/// Returns the ids of the plan's steps from the first one on that may write to settling's tables.
+/// It isn't stored in the plan, so that it also protects the plans of older releases.
+[[nodiscard]] std::vector<std::string> steps_that_pause(
+    pg::Session& session, const revision::LineageSet& set, const Plan& plan
+);
+
 }  // namespace tapline::change

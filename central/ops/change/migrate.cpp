@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -10,12 +11,16 @@
 #include "central/db/pg/row_copy.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/cancel.hpp"
+#include "central/ops/change/lock_limit.hpp"
+#include "central/ops/change/long_steps.hpp"
 #include "central/ops/change/notice.hpp"
+#include "central/ops/change/pause.hpp"
 #include "central/ops/change/phase_watch.hpp"
 #include "central/ops/change/sql_notices.hpp"
 #include "central/ops/change/watch.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry.hpp"
+#include "central/ops/rollback/charges.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
 #include "central/ops/rollback/restore.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -28,6 +33,9 @@ namespace tapline::change {
 using revision::LineageSet;
 
 namespace {
+
+/// Long enough for a restart or a switch-over.
+constexpr std::chrono::seconds reconnect_limit{20};
 
 class Migration final : private revision::Company {
   public:
@@ -55,7 +63,7 @@ class Migration final : private revision::Company {
                 phases_.emplace(context_, record_);
             }
             if (!apply() || !watch_on()) {
-                notify(context_.settings, record_, "failed", fold(record_).failure.message);
+                notify_failure(fold(record_).failure.message);
                 return false;
             }
             record_.add(EventKind::closed, {{"heads", heads_now(set_, run_.connect)}});
@@ -64,7 +72,10 @@ class Migration final : private revision::Company {
             notify(context_.settings, record_, "finished");
             return true;
         } catch (const Error& error) {
-            hold_.reset();
+            if (hold_) {
+                wait_for_server();
+                pause_or_serve();
+            }
             fail(phases_ ? phases_->objection().value_or(error) : error);
             react_to_monitoring();
             return false;
@@ -115,6 +126,53 @@ class Migration final : private revision::Company {
         if (!hold_) {
             hold_.emplace(run_.connect, record_, settings_.freeze_role, options_.hold);
             say(hold_->is_held() ? "taps are on hold and keep their pours" : no_holds_yet);
+        }
+        if (needs_pause_) {
+            hold_->pause();
+        }
+    }
+
+    /// Asks the database, because a lost connection or a kill leaves the last COMMIT in doubt.
+    [[nodiscard]] bool has_written_settling_tables() const {
+        if (pausing_steps_.empty()) {
+            return false;
+        }
+        pg::Session session(run_.connect);
+        const auto left = steps_to_do(change_.planned(), set_, heads_now(set_, run_.connect));
+        return !left || left->size() < pausing_steps_.size() ||
+               has_item(pausing_steps_, half_done_step(session));
+    }
+
+    void wait_for_server() const {
+        if (pg::accepts_connections(run_.connect)) {
+            return;
+        }
+        say(fmt::format("PostgreSQL is away; waiting up to {} s for it", reconnect_limit.count()));
+        const auto end = std::chrono::steady_clock::now() + reconnect_limit;
+        while (!*run_.stop && std::chrono::steady_clock::now() < end &&
+               !pg::accepts_connections(run_.connect)) {
+            std::this_thread::sleep_for(std::chrono::milliseconds(200));
+        }
+    }
+
+    /// Ends a failed run's work on the hold. Its own errors must not hide that failure.
+    void pause_or_serve(bool commit_in_doubt = false) {
+        try {
+            // A COMMIT that waits for a standby isn't visible yet.
+            needs_pause_ = (needs_pause_ && commit_in_doubt) || has_written_settling_tables();
+            if (needs_pause_) {
+                hold_taps();
+            } else {
+                serve_taps();
+            }
+        } catch (const Error& error) {
+            std::cerr << fmt::format(
+                "the hold couldn't be updated: {}\n", strip_error_detail(error.what())
+            );
+        }
+        if (hold_) {
+            hold_->leave_open();
+            hold_.reset();
         }
     }
 
@@ -196,6 +254,7 @@ class Migration final : private revision::Company {
             return !has_one_hold();
         }
         end_piece();
+        needs_pause_ = needs_pause_ || has_item(pausing_steps_, step);
         if (has_one_hold() || !is_outside_hold(change_.planned(), step, statement)) {
             hold_taps();
             return false;
@@ -218,8 +277,13 @@ class Migration final : private revision::Company {
     /// The backup, the steps and the checks.
     bool apply() {
         const bool from_the_start = is_at_the_start();
-        const bool pours_may_come =
-            from_the_start || (!has_one_hold() && change_.planned().kept_in_hold.empty());
+        {
+            pg::Session session(run_.connect);
+            pausing_steps_ = steps_that_pause(session, set_, change_.planned());
+        }
+        needs_pause_ = has_written_settling_tables();
+        const bool pours_may_come = from_the_start || (!needs_pause_ && !has_one_hold() &&
+                                                       change_.planned().kept_in_hold.empty());
         if (options_.hold_all || !change_.planned().backup_outside_hold || !pours_may_come) {
             hold_taps();
         } else {
@@ -239,16 +303,23 @@ class Migration final : private revision::Company {
                 phases_->inspect_everything();
             }
             give_grants(change_.planned(), run_.connect);
-            if (!has_one_hold()) {
+            if (!has_one_hold() && !needs_pause_) {
                 serve_taps();  // the checks read the large tables once more
             }
             good = check();
         } catch (const Error& caught) {
             announce_step();
             failure = caught;
+            if (hold_) {
+                wait_for_server();
+            }
         }
         note_rows(others);
-        serve_taps();
+        if (good) {
+            serve_taps();
+        } else {
+            pause_or_serve(failure && failure->code() == "in_doubt");
+        }
         if (failure) {
             throw Error(*failure);
         }
@@ -270,6 +341,7 @@ class Migration final : private revision::Company {
             record_.add(
                 EventKind::left,
                 {{"rows", rows},
+                 {"prices", read_prices(run_.connect)},
                  {"snapshot", pg::snapshot_of(session)},
                  {"others_wrote", others.wrote()}}
             );
@@ -344,6 +416,7 @@ class Migration final : private revision::Company {
              {"from_the_start", from_the_start},
              {"columns", columns},
              {"rows", rows},
+             {"prices", read_prices(run_.connect)},
              {"settling", watch_.baseline()},
              {"directory", store.directory().string()}}
         );
@@ -412,11 +485,12 @@ class Migration final : private revision::Company {
                 refuse_other_plan(change_);
             }
         };
+        LockLimit limit(change_.planned(), run);
         revision::Runner runner(set_, run);
         const revision::RunReport report = [&] {
             const CancelOnStop cancel(run_.connect, runner.session().backend_pid(), *run.stop);
             const std::jthread watching = phases_ ? phases_->beside_steps() : std::jthread();
-            return runner.upgrade(change_.planned().target);
+            return limit.upgrade(runner);
         }();
         announce_step();
         end_piece();
@@ -470,7 +544,14 @@ class Migration final : private revision::Company {
              {"hint", strip_error_detail(error.hint())}}
         );
         context_.report_error(error);
-        notify(context_.settings, record_, "failed", strip_error_detail(error.what()));
+        notify_failure(strip_error_detail(error.what()));
+    }
+
+    void notify_failure(const std::string& message) {
+        notify(context_.settings, record_, "failed", message);
+        if (needs_pause_ && is_settling_paused(run_.connect).value_or(true)) {
+            notify(context_.settings, record_, "paused");
+        }
     }
 
     const ChangeContext& context_;
@@ -485,7 +566,9 @@ class Migration final : private revision::Company {
     Hourly hourly_;
     ExternalWriteTracker* others_ = nullptr;  ///< while the steps run
     bool in_pieces_ = false;
-    std::string unannounced_;  ///< see defer_announcements()
+    std::string unannounced_;                 ///< see defer_announcements()
+    std::vector<std::string> pausing_steps_;  ///< see steps_that_pause()
+    bool needs_pause_ = false;                ///< one of those steps has begun
     std::optional<ChangeHold> hold_;
 };
 

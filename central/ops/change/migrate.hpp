@@ -19,7 +19,7 @@ struct MigrateOptions {
     bool hold_all = false;             ///< the backup and the long statements run in the hold, too
 };
 
-/// false: it failed, and the record says how. Taps are served again either way.
+/// false: it failed, and the record says how. Settling may then be paused (pause.hpp).
 [[nodiscard]] bool migrate(
     const ChangeContext& context,
     const MigrateOptions& options,

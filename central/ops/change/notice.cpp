@@ -25,7 +25,12 @@ const std::map<std::string, std::string>& default_texts() {
         {"progress", "{change} is running on {database}: {detail}"},
         {"finished", "{change} is done on {database}: {title}"},
         {"failed", "{change} FAILED on {database}: {detail}"},
-        {"recovered", "{change} was rolled back, {database} is as it was before: {detail}"}};
+        {"paused",
+         "{change} is unfinished, so no pour is charged on {database}. Taps keep their pours. "
+         "Resume it with `change apply`, or roll it back with `change undo`."},
+        {"overridden",
+         "{who} has resumed charging on {database} although {change} is unfinished: {detail}"},
+        {"recovered", "{change} was rolled back on {database}: {detail}"}};
     return texts;
 }
 

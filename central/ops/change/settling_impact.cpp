@@ -53,15 +53,10 @@ bool rewrites_pours(const sql::StatementInfo& statement, const sql::Write& pours
     });
 }
 
-std::string reason_to_hold(const sql::StatementInfo& statement, const SettlingFootprint& settling) {
-    // These statements are in a revision only for their side effects, which may include DDL.
-    if (statement.may_write_anything || statement.kind == "DoStmt" ||
-        statement.kind == "CallStmt" || statement.kind == "SelectStmt") {
-        return "the change runs code that may write to any table";
-    }
-    if (!settling.has_rules) {
-        return "no settling rules fit the database yet";
-    }
+/// Returns a table of settling that the statement writes to, or "". Without rules any table counts.
+std::string written_settling_table(
+    const sql::StatementInfo& statement, const SettlingFootprint& settling
+) {
     for (const sql::Write& write : statement.writes) {
         // Settling only adds to the pours, and a new type alone leaves the values as they are.
         if (write.table.may_be(settling.pours.table) ||
@@ -71,12 +66,25 @@ std::string reason_to_hold(const sql::StatementInfo& statement, const SettlingFo
         const auto is_written = [&write](const sql::Name& table) {
             return table.may_be(write.table);
         };
-        if (settling.effects.may_write_anything ||
+        if (!settling.has_rules || settling.effects.may_write_anything ||
             std::ranges::any_of(settling.effects.tables(), is_written)) {
-            return "the change writes to " + write.table.text() + ", which settling uses";
+            return write.table.text();
         }
     }
     return {};
+}
+
+std::string reason_to_hold(const sql::StatementInfo& statement, const SettlingFootprint& settling) {
+    // These statements are in a revision only for their side effects, which may include DDL.
+    if (statement.may_write_anything || statement.kind == "DoStmt" ||
+        statement.kind == "CallStmt" || statement.kind == "SelectStmt") {
+        return "the change runs code that may write to any table";
+    }
+    if (!settling.has_rules) {
+        return "no settling rules fit the database yet";
+    }
+    const std::string table = written_settling_table(statement, settling);
+    return table.empty() ? "" : "the change writes to " + table + ", which settling uses";
 }
 
 }  // namespace
@@ -87,10 +95,15 @@ SettlingImpact assess_settling_impact(
     sql::EffectResolver resolver(session);
     const SettlingFootprint settling = read_footprint(session, resolver);
     SettlingImpact impact;
-    for (const std::string& text : statements) {
+    for (std::size_t i = 0; i < statements.size(); ++i) {
+        const std::string& text = statements[i];
         const sql::StatementInfo statement = resolver.resolve(sql::analyze(sql::bind_keys(text)));
         bool rewrites = rewrites_pours(statement, settling.pours);
         bool may_rewrite = statement.may_write_anything;
+        if (!impact.first_write &&
+            (rewrites || may_rewrite || !written_settling_table(statement, settling).empty())) {
+            impact.first_write = i;
+        }
         if (statement.kind == "CreateFunctionStmt") {
             // A trigger may call the new function without any statement naming it.
             const sql::FunctionInfo function = sql::analyze_function(text);

@@ -1,6 +1,7 @@
 // Decides from the SQL of a change whether pours may be settled while it runs (docs/changes.md).
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -8,12 +9,14 @@
 
 namespace tapline::change {
 
-/// Each member completes "taps are on hold, because …". It is empty if there is no such reason.
+/// Each reason completes "taps are on hold, because …". It is empty if there is no such reason.
 struct SettlingImpact {
     /// A restore copies pours as they are, so none may be settled between backup and rewrite.
     std::string reason_to_hold_backup;
     /// Half-converted prices or balances would charge guests wrongly.
     std::string reason_to_hold_steps;
+    /// The index of the first statement that may write values that settling uses.
+    std::optional<std::size_t> first_write{};
 };
 
 /// `statements` are in the order in which they will run on the session's database.

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
+#include "central/ops/change/pause.hpp"
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
@@ -113,7 +114,12 @@ void add_progress_and_hold(
     if (!plan.files.empty()) {
         status.text += fmt::format("its revision files are in {}\n", printable(plan.files));
     }
-    if (const std::string hold = hold_of(connect); !hold.empty()) {
+    const std::string hold = hold_of(connect);
+    if (!hold.empty() && is_settling_paused(connect()).value_or(false)) {
+        status.json["hold"] = hold;
+        status.json["settling_paused"] = true;
+        status.text += settling_text(connect());
+    } else if (!hold.empty()) {
         status.json["hold"] = hold;
         status.text += fmt::format(
             "taps are on hold ({}) until the change is resumed or rolled back, or the hold "
@@ -240,7 +246,8 @@ std::string add_busy(const Holder& holder, ChangeStatus& status) {
         {"verb", holder.verb}, {"who", holder.who}, {"since", holder.since}, {"pid", holder.pid}};
     status.text += holder.text() + "\n";
     const bool may_ask =
-        holder.change.empty() && (holder.verb == "run" || holder.verb == "recover");
+        holder.change.empty() && (holder.verb == "run" || holder.verb == "recover" ||
+                                  holder.verb == "apply" || holder.verb == "undo");
     return may_ask ? "that command has changed nothing yet and may be waiting for its "
                      "confirmation word: answer it, or end that process"
                    : "wait for that command to end";
@@ -258,6 +265,11 @@ void add_rollback_attempts(const Change& change, ChangeStatus& status) {
         status.text +=
             fmt::format("the last `change recover` changed nothing: {}\n", change.refusal);
     }
+}
+
+bool withdrew_prices(const Event& event) {
+    return event.kind() == EventKind::recovered && event.data.contains("withdrawn_prices") &&
+           event.data.at("withdrawn_prices") > 0;
 }
 
 bool awaits_rehearsal(const Change& change) {
@@ -335,7 +347,8 @@ std::string next_of(const Change& change, bool interrupted) {
             "`change run {0}` resumes the change, and `change recover {0}` rolls it back", change.id
         );
     }
-    if (change.state < State::running && change.plan && is_blocked_by_lint(*change.plan)) {
+    if (change.state < State::running && change.plan &&
+        is_blocked_by_lint(*change.plan, change.rehearsal)) {
         return blocked_advice;
     }
     if (change.is_stopped_by_rehearsal()) {
@@ -470,6 +483,12 @@ ChangeStatus describe_status(
     }
     std::string next = place.half_rolled_back ? finish_half_done_rollback(change)
                                               : next_among(directory, change, interrupted);
+    if (std::ranges::any_of(record.events(), withdrew_prices)) {
+        next = fmt::format(
+            "`reconcile --correct --change {}` lists the pours that were charged at its prices",
+            change.id
+        );
+    }
     if (awaits_rehearsal(change) && lacks_backup(backups, plan)) {
         next = "`backup take`, then " + next;
     }

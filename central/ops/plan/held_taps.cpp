@@ -1,11 +1,13 @@
 #include "central/ops/plan/held_taps.hpp"
 
+#include <algorithm>
 #include <exception>
 #include <iostream>
 
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
+#include "central/ops/backup/take.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
 
@@ -21,6 +23,17 @@ constexpr std::string_view database_sql =
     "SELECT oid::bigint FROM pg_database WHERE datname = current_database()";
 constexpr std::chrono::seconds least_left{30};
 constexpr std::chrono::seconds more_time{60};
+
+/// Returns nullopt in the middle of a revision, and if the database doesn't answer.
+std::optional<std::string> completed_heads(const pg::ConnectOptions& connect) {
+    try {
+        pg::Session session(connect);
+        return half_done_step(session).empty() ? std::optional(backup::heads_of(session))
+                                               : std::nullopt;
+    } catch (const Error&) {
+        return std::nullopt;
+    }
+}
 
 }  // namespace
 
@@ -50,12 +63,10 @@ void refuse_hold_of_running_change(pg::Session& session) {
 
 bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& change) {
     const State killed_in = change.before_recovering.first;
-    if (killed_in != State::running && killed_in != State::verifying) {
-        return false;
-    }
+    const bool was_killed = killed_in == State::running || killed_in == State::verifying;
     pg::Session session(connect);
     const auto open = has_holds(session) ? hold::current(session) : std::nullopt;
-    return open && open->owner.change_id == change.id;
+    return open && open->owner.change_id == change.id && (was_killed || open->paused);
 }
 
 ChangeHold::ChangeHold(
@@ -94,18 +105,19 @@ ChangeHold::ChangeHold(
         }
     }();
     held_ = true;
+    paused_ = made.paused;
     record_.add(EventKind::held, {{"ends_at", made.ends_at}, {"frozen_role", made.frozen_role}});
     keeper_ = std::thread([this] { keep(); });
 }
 
 void ChangeHold::keep() {
-    constexpr std::chrono::seconds pause{5};
-    for (auto next = std::chrono::steady_clock::now() + pause; !over_;) {
+    constexpr std::chrono::seconds period{5};
+    for (auto next = std::chrono::steady_clock::now() + period; !over_;) {
         std::this_thread::sleep_for(std::chrono::milliseconds(50));
         if (std::chrono::steady_clock::now() < next) {
             continue;
         }
-        next = std::chrono::steady_clock::now() + pause;
+        next = std::chrono::steady_clock::now() + period;
         try {
             pg::Session session(connect_);
             session.run("SET lock_timeout = '2s'");
@@ -126,20 +138,53 @@ void ChangeHold::keep() {
 }
 
 ChangeHold::~ChangeHold() {
-    if (held_ && stays_on_failure_ && std::uncaught_exceptions() > 0) {
+    if (held_ && (paused_ || stays_on_failure_) && std::uncaught_exceptions() > 0) {
         stop_keeper();
-        std::cerr << "taps stay on hold, because the change's run didn't finish; `hold status` "
-                     "shows when the hold ends\n";
+        std::cerr << "taps stay on hold, because the change is unfinished: see `change status`\n";
         return;
     }
     try {
         release();
     } catch (const Error& error) {
         std::cerr << fmt::format(
-            "the hold couldn't be closed ({}); wait until it expires, or run `hold close`\n",
+            "the hold couldn't be closed ({}); see `change status`\n",
             strip_error_detail(error.what())
         );
     }
+}
+
+void ChangeHold::pause() {
+    if (!held_ || paused_) {
+        return;
+    }
+    const bool keep_frozen = fold(record_).planned().settings.keep_frozen;
+    pg::Session session(connect_);
+    paused_ = hold::pause(session, owner_, keep_frozen);
+    if (paused_) {
+        record_.add(EventKind::paused, {{"keep_frozen", keep_frozen}});
+    }
+}
+
+void ChangeHold::pause_during(const std::function<void()>& downgrade) {
+    const bool was_paused = paused_;
+    const auto before = completed_heads(connect_);
+    if (!fold(record_).planned().writes.empty() ||
+        std::ranges::count(record_.events(), EventKind::paused, &Event::kind) > 0) {
+        pause();
+    }
+    try {
+        downgrade();
+    } catch (const Error&) {
+        if (before && completed_heads(connect_) == before) {
+            paused_ = was_paused;
+        }
+        throw;
+    }
+}
+
+void ChangeHold::leave_open() {
+    stop_keeper();
+    held_ = false;
 }
 
 void ChangeHold::stop_keeper() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <optional>
 #include <string>
 #include <thread>
@@ -29,7 +30,8 @@ void end_hold(const pg::ConnectOptions& connect, const std::optional<std::string
 /// settle pours into a half-migrated schema.
 void refuse_hold_of_running_change(pg::Session& session);
 
-/// Whether taps still wait under the hold of this change's killed run, whose rollback has begun.
+/// Whether taps still wait under this change's pause, or under the hold of its killed run. Its
+/// rollback has begun.
 [[nodiscard]] bool has_hold_of_killed_run(const pg::ConnectOptions& connect, const Change& change);
 
 /// While this lives the hold does: taps would write into a half-changed schema. Its length counts
@@ -43,12 +45,23 @@ class ChangeHold {
         const std::string& freeze_role,
         const HoldTimes& times
     );
-    /// Releases it if release() wasn't called. A killed run's ends by its time.
+    /// Releases it, unless leave_open() was called or an exception interrupts a pause.
     ~ChangeHold();
     ChangeHold(const ChangeHold&) = delete;
     ChangeHold& operator=(const ChangeHold&) = delete;
 
     void release();
+
+    /// Keeps the hold from expiring. Call it before writing to settling's tables, so that it also
+    /// covers a kill.
+    void pause();
+
+    /// Runs a downgrade, in a pause if the change wrote rows. If the downgrade fails before it has
+    /// committed anything, the hold ends as it would have without the pause.
+    void pause_during(const std::function<void()>& downgrade);
+
+    /// Leaves the hold to the next run or rollback.
+    void leave_open();
 
     /// From now on an exception leaves the hold open until it expires. A rollback that is refused
     /// must not release the taps into what a killed run left half done.
@@ -65,6 +78,7 @@ class ChangeHold {
     hold::Owner owner_;
     std::int64_t database_ = 0;  ///< its oid
     bool held_ = false;
+    bool paused_ = false;
     bool stays_on_failure_ = false;
     std::atomic<bool> over_ = false;
     std::atomic<bool> prolonged_ = false;

@@ -34,6 +34,22 @@ std::string held_part(pg::Session& session, const std::vector<std::string>& stat
 
 }  // namespace
 
+TEST_CASE("A pause begins at the first statement that writes what settling uses", "[sql]") {
+    TestDatabase database;
+    pg::Session session = database.connect();
+    session.run(impact_schema_sql);
+    for (const char* write :
+         {"SELECT indirect()", "CALL purge()", "UPDATE guests SET balance = 0"}) {
+        const std::vector<std::string> statements{
+            "SELECT harmless()",
+            "UPDATE guest SET n = 1",
+            "ALTER TABLE kegs ADD note text",
+            write,
+            write};
+        CHECK(change::assess_settling_impact(session, statements).first_write.value_or(0) == 3);
+    }
+}
+
 TEST_CASE("A hold depends on what a statement does, not on how it is written", "[sql]") {
     TestDatabase database;
     pg::Session session = database.connect();

@@ -1,0 +1,137 @@
+#include "central/ops/change/pause.hpp"
+
+#include <iostream>
+
+#include <fmt/format.h>
+
+#include "central/ops/change/notice.hpp"
+#include "central/ops/plan/author.hpp"
+#include "central/ops/plan/held_taps.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr const char* pause_advice =
+    "`change apply` resumes the change, and `change undo` rolls it back";
+
+std::optional<hold::Summary> active_hold(pg::Session& session) {
+    const auto open = has_holds(session) ? hold::peek(session) : std::nullopt;
+    return open && (open->paused || !open->overdue) ? open : std::nullopt;
+}
+
+std::string frozen_role_text(const hold::Hold& open) {
+    if (open.frozen_role.empty()) {
+        return {};
+    }
+    if (open.deadline.empty()) {
+        return open.frozen_role + " is read-only until the pause ends\n";
+    }
+    return fmt::format(
+        "{} is read-only until {}; if `serve` has a restricted role, run `hold status` then to "
+        "release it\n",
+        open.frozen_role,
+        open.deadline
+    );
+}
+
+/// The record may be on another machine, and that must not keep a bar from charging.
+void record_override(
+    pg::Session& session, const Settings& settings, const std::string& id, const std::string& reason
+) {
+    constexpr std::string_view note = "the override is recorded only in tapline.hold";
+    if (std::error_code ignored; !std::filesystem::exists(settings.directory, ignored)) {
+        std::cerr << fmt::format("{}: there is no record in {}\n", note, settings.directory);
+        return;
+    }
+    try {
+        const Lock lock(settings.directory);
+        Record record(settings.directory, id, change_author(settings), Record::Trust::any);
+        require_planned_database(session, fold(record).planned());
+        record.add(EventKind::overridden, {{"reason", reason}});
+        notify(settings, record, "overridden", reason);
+    } catch (const Error& error) {
+        std::cerr << fmt::format("{}: {}\n", note, strip_error_detail(error.what()));
+    }
+}
+
+}  // namespace
+
+std::optional<bool> is_settling_paused(const pg::ConnectOptions& connect) {
+    try {
+        pg::Session session(connect);
+        const auto open = active_hold(session);
+        return open && open->paused;
+    } catch (const Error&) {
+        return std::nullopt;
+    }
+}
+
+std::string settling_text(const pg::ConnectOptions& connect) {
+    try {
+        pg::Session session(connect);
+        const auto open = has_holds(session) ? hold::current(session) : std::nullopt;
+        if (!open) {
+            return "taps are served again\n";
+        }
+        if (!open->paused) {
+            return fmt::format(
+                "taps are still on hold ({}) until {}\n{}",
+                open->reason,
+                open->ends_at,
+                frozen_role_text(*open)
+            );
+        }
+        return fmt::format(
+            "settling is PAUSED, because {} may have left prices or balances half migrated. Taps "
+            "keep their pours, which are charged once you resume or undo the change\n{}",
+            open->reason,
+            frozen_role_text(*open)
+        );
+    } catch (const Error&) {
+        return "taps may still be on hold: the database couldn't be asked. Check with `hold "
+               "status`\n";
+    }
+}
+
+void remind_of_pause(const Connect& connect, const Settings& settings, Record& record) {
+    const Change change = fold(record);
+    if (change.state < State::running || is_over(change.state)) {
+        return;
+    }
+    pg::Session session(connect());
+    const auto open = active_hold(session);
+    if (open && open->paused && open->owner.change_id == change.id) {
+        std::cerr << fmt::format("{} keeps settling paused: {}\n", change.id, pause_advice);
+        notify(settings, record, "paused");
+    }
+}
+
+hold::Hold close_hold(pg::Session& session, const Settings& settings, const CloseRequest& request) {
+    const auto open = active_hold(session);
+    if (open && !request.despite_change) {
+        refuse_hold_of_running_change(session);
+    }
+    const bool has_reason = request.reason.find_first_not_of(' ') != std::string::npos;
+    // A running change has the record to itself, and notes there that it has lost its hold.
+    if (open && open->paused && open->owner.change_id && !DatabaseLock::is_held(session)) {
+        if (!request.despite_change || !has_reason) {
+            throw Error(
+                ErrorKind::refused,
+                "settling_paused",
+                open->reason + " is unfinished, so prices or balances may be half migrated",
+                fmt::format(
+                    "{}. To charge pours from the data as it is, run `hold close --despite-change "
+                    "--reason WHY`",
+                    pause_advice
+                )
+            );
+        }
+        record_override(session, settings, *open->owner.change_id, request.reason);
+    }
+    return hold::close(session, revision::who() + (has_reason ? ": " + request.reason : ""));
+}
+
+}  // namespace tapline::change
