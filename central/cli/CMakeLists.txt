@@ -7,7 +7,7 @@ tapline_library(tapline_central_cli SMALL
         ops/change_apply.cpp ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp ops/change_recover.cpp
         ops/change_rehearse.cpp ops/change_run.cpp ops/setup.cpp ops/setup_questions.cpp program.cpp schema/accepted.cpp
         schema/draft_report.cpp schema/catalog_verbs.cpp schema/import_alembic.cpp schema/import_report.cpp
-        schema/lint.cpp schema/recognise.cpp schema/rekey_output.cpp schema/rekey_commands.cpp
+        schema/lint.cpp schema/recognise.cpp schema/rekey_in_place.cpp schema/rekey_output.cpp schema/rekey_commands.cpp
         schema/revision_entries.cpp schema/revision_export.cpp schema/revision_init.cpp schema/revision_list.cpp
         schema/revision_new.cpp schema/revision_text.cpp schema/revision_verbs.cpp schema/verify_verb.cpp serve.cpp
         support/confirm.cpp support/context.cpp support/credentials.cpp support/duration.cpp support/fleet_text.cpp

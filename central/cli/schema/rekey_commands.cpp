@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/schema/rekey_in_place.hpp"
 #include "central/cli/schema/rekey_output.hpp"
 #include "central/cli/support/duration.hpp"
 #include "central/cli/support/interrupt.hpp"
@@ -29,7 +30,11 @@ namespace {
 
 struct RekeyOptions {
     rekey::Names tables;
-    std::string to = "uuid";
+    std::string to;
+    bool in_place = false;
+    bool allow_locks = false;
+    bool early_promotion = false;
+    bool all = false;
     std::string directory;
     rekey::Paging paging;
     bool contract = false;
@@ -46,12 +51,18 @@ struct RekeyOptions {
 class Rekey {
   public:
     Rekey(Context& context, const RekeyOptions& options)
-        : context_(context), options_(options), session_(context.connect_options()) {}
+        : context_(context), options_(options), session_(context.connect_options()) {
+        out_.verbose = options.all;
+    }
 
     void plan() {
+        if (options_.in_place) {
+            const bool is_whole = add_in_place_plan(out_, session_, in_place_options());
+            context_.exit_code = options_.tables.empty() || is_whole ? 0 : 1;
+            return;
+        }
         const rekey::Schema schema = rekey::read_schema(session_);
-        const rekey::Plan made =
-            rekey::plan_conversion(session_, schema, {options_.tables, options_.to});
+        const rekey::Plan made = rekey::plan_conversion(session_, schema, request());
         out_.add_plan(session_, schema, made);
         rekey::Names keys;
         for (const rekey::Member& member : made.conversion.members) {
@@ -64,41 +75,81 @@ class Rekey {
                 "next",
                 "next",
                 fmt::format(
-                    "rekey write {} --to {}{}",
+                    "rekey write {} --to {}{}{}",
                     in_shell_quotes(joined(keys, ",")),
-                    options_.to,
+                    type(),
+                    options_.early_promotion ? " --early-promotion" : "",
                     dir_option()
                 )
             );
+        }
+        if (type() == "bigint") {
+            recommend_in_place(out_, session_, options_.tables);
         }
         context_.exit_code = options_.tables.empty() || made.refused.empty() ? 0 : 1;
     }
 
     void write() {
+        if (options_.in_place) {
+            const std::string id =
+                write_in_place(out_, session_, context_.connect_options(), in_place_options());
+            out_.add_command(
+                "next",
+                "review and commit, then",
+                options_.allow_locks ? upgrade_to(id) : change_to(id)
+            );
+            return;
+        }
+        if (!options_.contract && !options_.ignored.empty()) {
+            throw Error(
+                ErrorKind::usage,
+                "usage",
+                "--ignore requires --contract or --in-place",
+                "leave it out until you write the contract"
+            );
+        }
         const revision::Lineage lineage = files().front().lineage;
-        const auto phases =
-            options_.contract
-                ? std::vector{contract()}
-                : rekey::first_phases(session_, {options_.tables, options_.to}, options_.paging);
+        const auto phases = options_.contract
+                                ? std::vector{contract()}
+                                : rekey::first_phases(session_, request(), options_.paging);
         rekey::require_at_head(session_, lineage);
         const auto directory =
             revision::lineage_directory(options_.directory, revision::LineageName::app);
         const auto made = rekey::write_phases(phases, lineage, directory);
+        const bool lists_files = made.size() <= 3;
         for (std::size_t i = 0; i < made.size(); ++i) {
             const std::string path = (directory / made[i].name).string();
             out_.json["revisions"].push_back({{"id", phases[i].id}, {"file", path}});
-            out_.text += path + "\n";
+            out_.text += lists_files ? path + "\n" : "";
+        }
+        if (!lists_files) {
+            out_.text += fmt::format(
+                "wrote {} revisions to {}: {} … {}\n",
+                made.size(),
+                directory.string(),
+                phases.front().id,
+                phases.back().id
+            );
         }
         if (options_.contract) {
-            out_.text +=
-                "the contract changes the order of the columns; check that no program inserts or "
-                "reads by position\n";
+            out_.add_hazards(
+                session_,
+                rekey::position_of(session_).conversion,
+                rekey::Method::phased,
+                options_.ignored
+            );
+        } else {
+            const rekey::Schema schema = rekey::read_schema(session_);
+            out_.add_blockers(
+                session_, rekey::plan_conversion(session_, schema, request()).conversion
+            );
         }
         const std::string name = rekey::read_step_name(phases.front().id)->conversion;
+        const char* first_stop = options_.early_promotion ? "_dual" : "_promote";
         out_.add_command(
             "next",
             "review and commit, then",
-            upgrade_to(name + (options_.contract ? "_contract" : "_dual"))
+            upgrade_to(name + (options_.contract ? "_contract" : first_stop))
         );
     }
 
@@ -161,6 +212,24 @@ class Rekey {
     [[nodiscard]] const RekeyOutput& output() const { return out_; }
 
   private:
+    [[nodiscard]] std::string type() const { return options_.to.empty() ? "uuid" : options_.to; }
+
+    [[nodiscard]] rekey::ConversionRequest request() const {
+        return {options_.tables, type(), options_.early_promotion};
+    }
+
+    [[nodiscard]] InPlaceOptions in_place_options() const {
+        if (options_.to == "uuid") {
+            throw Error(
+                ErrorKind::usage,
+                "usage",
+                "only a conversion to bigint can run in place",
+                "leave out --in-place to convert to uuid in phases"
+            );
+        }
+        return {options_.tables, options_.directory, options_.ignored, options_.allow_locks};
+    }
+
     [[nodiscard]] revision::LineageSet files() const {
         return revision::load_lineages({options_.directory, revision::LineageName::app, true});
     }
@@ -169,11 +238,12 @@ class Rekey {
         return revision::directory_option(options_.directory.empty() ? "DIR" : options_.directory);
     }
 
+    [[nodiscard]] std::string change_to(const std::string& id) const {
+        return "change apply --to " + id + dir_option();
+    }
+
     std::string upgrade_to(const std::string& id) {
-        return (access::is_production(session_)
-                    ? fmt::format("change plan --title {0} --to {0}", id)
-                    : "upgrade " + id) +
-               dir_option();
+        return access::is_production(session_) ? change_to(id) : "upgrade " + id + dir_option();
     }
 
     /// Returns the id of this database's open change, which blocks any new plan. The result is
@@ -211,7 +281,9 @@ class Rekey {
         if (is_promoted(position)) {
             return "rekey write --contract" + dir_option();
         }
-        return upgrade_to(name + (position.has_done(rekey::Stage::dual) ? "_promote" : "_dual"));
+        const bool stops_at_dual =
+            position.conversion.early_promotion && !position.has_done(rekey::Stage::dual);
+        return upgrade_to(name + (stops_at_dual ? "_dual" : "_promote"));
     }
 
     revision::NewRevision contract() {
@@ -294,6 +366,24 @@ Option* add_rekey_type(Command& verb, RekeyOptions& options) {
         ->one_of({"uuid", "bigint"});
 }
 
+Option* add_rekey_in_place(Command& verb, RekeyOptions& options) {
+    return verb.add_flag(
+        "--in-place",
+        options.in_place,
+        "convert small tables to bigint in one revision, which locks them"
+    );
+}
+
+Option* add_rekey_promotion(Command& verb, RekeyOptions& options) {
+    return verb
+        .add_flag(
+            "--early-promotion",
+            options.early_promotion,
+            "uuid only: move the primary keys before the contract"
+        )
+        ->excludes("--in-place");
+}
+
 Option* add_rekey_directory(Command& verb, RekeyOptions& options) {
     return verb.add_option("--dir", options.directory, "directory of the revision files")
         ->type_name("DIR");
@@ -304,26 +394,36 @@ void add_rekey_write_options(Command& verb, RekeyOptions& options) {
                        ->delimiter(',');
     add_rekey_type(verb, options);
     add_rekey_directory(verb, options)->required();
+    auto* in_place = add_rekey_in_place(verb, options);
+    verb.add_flag(
+            "--allow-locks",
+            options.allow_locks,
+            "let `upgrade` run it, however long it locks the tables"
+    )
+        ->needs(in_place);
     verb.add_option("--rows", options.paging.rows, "keys to fill per transaction; default: 1000")
-        ->in_range(1, revision::max_batch_rows);
+        ->in_range(1, revision::max_batch_rows)
+        ->excludes(in_place);
     verb.add_option("--pause-ms", options.paging.pause_ms, "a fixed pause after each page of rows")
-        ->in_range(0, 60'000);
+        ->in_range(0, 60'000)
+        ->excludes(in_place);
     auto* contract =
         verb.add_flag(
                 "--contract", options.contract, "write the revision that drops the old columns"
         )
-            ->excludes(tables);
+            ->excludes(tables)
+            ->excludes(in_place);
+    add_rekey_promotion(verb, options)->excludes(contract);
     verb.add_option("--quiet", options.quiet, "how long the old columns must have been unused")
         ->type_name("24h")
         ->needs(contract);
     verb.add_option(
             "--ignore",
             options.ignored,
-            "with --contract: ignore this program or function, although it seems to use an old "
-            "column"
+            "with --contract or --in-place: go on although this program or function seems to need "
+            "the old columns"
     )
-        ->type_name("NAME")
-        ->needs(contract);
+        ->type_name("NAME");
 }
 
 void add_rekey_repair_options(Command& verb, RekeyOptions& options) {
@@ -363,6 +463,9 @@ void add_rekey_commands(Command& app, Context& context) {
             &Rekey::plan);
     plan.add_option("--table", options->tables, "only the keys of these tables")->delimiter(',');
     add_rekey_type(plan, *options);
+    add_rekey_in_place(plan, *options);
+    add_rekey_promotion(plan, *options);
+    plan.add_flag("--all", options->all, "list every table, column and note");
     add_rekey_write_options(
         add("write",
             "write the revision files of a conversion",
