@@ -8,6 +8,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/notice.hpp"
+#include "central/ops/change/pause.hpp"
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
@@ -100,6 +101,9 @@ void remind(const Context& context, const LookOptions& options) {
     }
     change::Record record = options.common.record(context);
     change::send_due_reminder(context.settings().change, record);
+    change::remind_of_pause(
+        [&context] { return context.connect_options(); }, context.settings().change, record
+    );
 }
 
 void status(Context& context, const LookOptions& options) {
@@ -237,7 +241,7 @@ void add_change_looks(Command& family, Context& context) {
         ->required();
     add("remind",
         "send a notice if the change's window opens within a day; for a key conversion, also a "
-        "week ahead",
+        "week ahead; and while settling is paused",
         remind);
     add("status", "show a change's state and what to do next", status);
     add("list", "list all changes", print_changes);
