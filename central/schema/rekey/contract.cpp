@@ -7,6 +7,7 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/schema/autogenerate/name.hpp"
+#include "central/schema/rekey/hazards.hpp"
 #include "central/schema/rekey/phases.hpp"
 #include "central/schema/rekey/settling.hpp"
 #include "central/schema/rekey/triggers.hpp"
@@ -48,39 +49,6 @@ constexpr std::string_view users_sql = R"sql(
             UNION ALL SELECT member, program, how, seen_at FROM {schema}.old_sessions()) u
         JOIN {schema}.member m USING (member)
         WHERE u.seen_at > now() - interval '{quiet} seconds' AND u.program <> ALL ({ignored}))sql";
-
-constexpr std::string_view functions_sql = R"sql(
-        UNION SELECT format('the function %s names an old column of %s', p.oid::regproc, m.name)
-        FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
-        LEFT JOIN pg_trigger g ON g.tgfoid = p.oid AND g.tgrelid = to_regclass(m.name)
-        WHERE p.pronamespace::regnamespace::text !~ '^tapline_rekey' AND p.oid::regproc::text <> ALL ({ignored})
-            AND (replace(encode(g.tgargs, 'escape'), chr(92) || '000', ' ') ~* m.old_pattern
-                OR p.pronamespace::regnamespace::text <> 'tapline' AND p.prosrc ~* m.old_pattern
-                    AND (g.oid IS NOT NULL OR concat_ws(' ', p.prosrc, pg_get_function_arguments(p.oid),
-                        pg_get_function_result(p.oid)) ~* m.name_pattern)))sql";
-
-// The new columns are the last ones, so such an INSERT would put its values into other columns.
-constexpr std::string_view positional_pattern =
-    R"sql(('insert[[:space:]]+into([[:space:]]+[^[:space:](]*)?' || m.name_pattern
-                || '[[:space:](]*(as[[:space:]]+[^[:space:](]+[[:space:](]+)?'
-                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'
-                || '|merge[[:space:]]+into([[:space:]]+only)?([[:space:]]+[^[:space:](]*)?' || m.name_pattern
-                || '[^;]*[[:<:]]insert[[:space:]]+(overriding|values)[[:>:]]'))sql";
-constexpr std::string_view positional_sql = R"sql(
-        UNION SELECT format('the function %s inserts into %s without a column list', p.oid::regproc, m.name)
-        FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
-        WHERE p.pronamespace::regnamespace::text !~ '^tapline($|_rekey)' AND p.oid::regproc::text <> ALL ({ignored})
-            AND p.prosrc ~* {positional})sql";
-
-// The old column takes its sequence along. PostgreSQL records no use of it in a function's text.
-constexpr std::string_view sequences_sql = R"sql(
-        UNION SELECT format('the function %s uses the sequence %I, which the contract drops', f.oid::regproc, s.relname)
-        FROM {schema}.pair p JOIN {schema}.member m USING (member)
-        JOIN pg_attribute a ON a.attrelid = to_regclass(m.name) AND quote_ident(a.attname) = p.old_column
-        JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = a.attrelid AND d.refobjsubid = a.attnum
-        JOIN pg_class s ON d.classid = 'pg_class'::regclass AND s.oid = d.objid AND s.relkind = 'S'
-        JOIN pg_proc f ON f.oid >= 16384 AND strpos(lower(f.prosrc), lower(s.relname)) > 0
-        WHERE f.pronamespace::regnamespace::text !~ '^tapline_rekey' AND f.oid::regproc::text <> ALL ({ignored}))sql";
 
 constexpr std::string_view guard_sql = R"sql(
 DECLARE
@@ -144,22 +112,17 @@ FROM named o, named n WHERE o.attname = $2::text AND n.attname = $3::text
 )sql";
 
 std::string blockers_sql(const Conversion& conversion, const ContractTerms& terms) {
-    // A bigint takes over the old name, so programs go on. A function may declare an integer.
-    return fmt::format(
-               fmt::runtime(std::string(dependents_sql)
-                                .append(functions_sql)
-                                .append(positional_sql)
-                                .append(conversion.is_uuid() ? users_sql : "")
-                                .append(conversion.is_uuid() ? sequences_sql : "")),
-               fmt::arg("positional", positional_pattern),
-               fmt::arg("schema", conversion.schema()),
-               fmt::arg("twins", conversion.stored_twins()),
-               fmt::arg("recreates_views", !conversion.is_uuid()),
-               fmt::arg("name", conversion.name),
-               fmt::arg("quiet", terms.quiet.count()),
-               fmt::arg("ignored", text_array(terms.ignored))
-           ) +
-           (conversion.is_uuid() ? "" : "\n        UNION " + view_blockers_sql(conversion));
+    // A bigint takes over the old name, so programs go on.
+    const std::string sql = fmt::format(
+        fmt::runtime(std::string(dependents_sql).append(conversion.is_uuid() ? users_sql : "")),
+        fmt::arg("schema", conversion.schema()),
+        fmt::arg("twins", conversion.stored_twins()),
+        fmt::arg("recreates_views", !conversion.is_uuid()),
+        fmt::arg("name", conversion.name),
+        fmt::arg("quiet", terms.quiet.count()),
+        fmt::arg("ignored", text_array(terms.ignored))
+    );
+    return conversion.is_uuid() ? sql : sql + "\n        UNION " + view_blockers_sql(conversion);
 }
 
 std::string unpaired_sql(const Conversion& conversion) {
@@ -387,6 +350,9 @@ Names contract_blockers(
         blockers_sql(conversion, terms),
         max_old_uses
     )));
+    std::ranges::move(
+        function_blockers(session, conversion, terms.ignored), std::back_inserter(blockers)
+    );
     for (const std::string& table : positional_inserts_in_rules(session, conversion)) {
         blockers.push_back("the settling rules insert into " + table + " without a column list");
     }
@@ -408,9 +374,11 @@ revision::NewRevision contract_of(
     contract.irreversible = conversion.is_uuid()
                                 ? "the old ids remain only in the maps of " + conversion.schema()
                                 : "new ids may not fit the old type";
+    const std::string blockers = blockers_sql(conversion, terms) + "\n        UNION " +
+                                 function_guard_sql(session, conversion, terms.ignored);
     // The rows are read before any lock is taken. The guard for programs comes after that long
     // read, and before the locks, so that a refusal never holds up the bar.
-    contract.sql = guard(unpaired_sql(conversion)) + guard(blockers_sql(conversion, terms)) +
+    contract.sql = guard(unpaired_sql(conversion)) + guard(blockers) +
                    drop_old_columns(session, conversion) + drop_trigger_functions(conversion);
     return contract;
 }
