@@ -41,6 +41,18 @@ Plan plan_conversion(pg::Session& session, const Schema& schema, const Conversio
     const int number = last ? std::stoi(last->conversion.name.substr(prefix.size())) + 1 : 1;
     Plan plan = make_plan(schema, wanted, request.type, prefix + std::to_string(number));
     plan.conversion.early_promotion = request.early_promotion;
+    for (const Member& member : plan.conversion.members) {
+        const Names& views = schema.tables.at(member.name).grouped_by;
+        if (request.early_promotion && member.group != 0 && !views.empty()) {
+            plan.refused.push_back(
+                {"unsupported",
+                 member.name,
+                 "the GROUP BY of " + joined(views) +
+                     " relies on its primary key; group by all selected columns, or leave out "
+                     "--early-promotion"}
+            );
+        }
+    }
     return plan;
 }
 
