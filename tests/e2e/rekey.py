@@ -24,7 +24,6 @@ INSERT INTO "order" (wanted) VALUES (1);'''
 UNFIT = """
 CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id);
 CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE);
-CREATE TABLE grouped (id int PRIMARY KEY, x int); CREATE VIEW sums AS SELECT x FROM grouped GROUP BY id;
 CREATE TABLE defaulted (id int PRIMARY KEY, up int DEFAULT 1 REFERENCES defaulted);
 CREATE TABLE unpaged (id int PRIMARY KEY); CREATE TABLE heap (id int REFERENCES unpaged);
 CREATE TABLE unproven (id int PRIMARY KEY, up int);
@@ -79,7 +78,7 @@ class Rekey(RekeyCase):
     def test_what_cannot_be_converted_is_refused_before_a_file_is_written(self):
         self.create(UNFIT)
         plan = self.good("rekey", "plan")
-        self.assertEqual((plan["tables"], len(plan["refused"])), ([], 8))
+        self.assertEqual((plan["tables"], len(plan["refused"])), ([], 7))
         self.refused("key_refused", "rekey", "write", "parted", "--dir", self.files)
         self.refused("no_conversion", "rekey", "verify")
         self.assertEqual(os.listdir(f"{self.files}/app"), ["start.sql"])
@@ -91,7 +90,7 @@ class Rekey(RekeyCase):
 
     def test_old_and_new_programs_and_settling_work_through_each_phase_forward_back_and_forward(self):
         self.create()
-        steps = self.write_phases(KEYS)
+        steps = self.write_phases(KEYS, "--early-promotion")
         self.refused("not_at_head", "rekey", "write", KEYS, "--dir", self.files)
         must("tapline-central", ["lint", *steps, "--dir", self.files])
         tap, old = self.pouring(self.serve().url), Till(self, "id")
@@ -164,7 +163,7 @@ class Rekey(RekeyCase):
 
     def test_a_cascade_still_acts_before_a_younger_key_that_would_refuse_the_delete(self):
         self.create(SMALL + "ALTER TABLE cards ADD buyer_id int REFERENCES guests;")
-        self.write_phases("guests")
+        self.write_phases("guests", "--early-promotion")
         for move, target in (self.up, "rekey1_promote"), (self.down, "rekey1_map"):
             move(target)
             guest = self.one("INSERT INTO guests DEFAULT VALUES RETURNING guest_id")
@@ -201,7 +200,7 @@ class Rekey(RekeyCase):
         plan = self.good("rekey", "plan")
         self.assertIn(("unvalidated_check", "guests"), coded(plan["notes"]))
         self.assertEqual([each["message"].split()[2] for each in plan["notes"] if each["code"] == "whole_row"],
-                         ["public.keep", "public.listed"])
+                         ["keep", "listed"])
         self.assertEqual(coded(plan["refused"]), {("unsupported", "doors")})
         self.rows("ALTER TABLE visits REPLICA IDENTITY FULL")
         self.assertEqual(self.good("rekey", "plan")["refused"], [])
@@ -277,7 +276,7 @@ class Rekey(RekeyCase):
         wait_until(lambda: self.one("SHOW allow_in_place_tablespaces") == "on", 30, "the setting is read")
         self.rows('''CREATE TABLESPACE "fast disk" LOCATION '' ''')
         self.rows('ALTER INDEX ALL IN TABLESPACE pg_default SET TABLESPACE "fast disk"')
-        self.write_phases("guests")
+        self.write_phases("guests", "--early-promotion")
         for move, target in (self.up, "rekey1_promote"), (self.down, "rekey1_dual"):
             move(target)
             self.assertEqual(self.rows("SELECT indexname FROM pg_indexes WHERE tablename IN ('guests', 'cards')"
@@ -390,9 +389,9 @@ class Rekey(RekeyCase):
 
     def test_odd_names_survive_two_conversions_and_their_ways_back(self):
         self.create(ODD)
-        for to in "bigint", "uuid":
+        for order in "--to=bigint", "--early-promotion":
             head, schema = self.head(), self.dump()
-            last = self.write_phases(f"{ODD_TABLE},order", "--to", to)[-1]
+            last = self.write_phases(f"{ODD_TABLE},order", order)[-1]
             self.up(last)
             self.rows(f'INSERT INTO {ODD_TABLE} DEFAULT VALUES; INSERT INTO "order" (wanted) VALUES (2)')
             self.assertEqual(self.findings(), set())

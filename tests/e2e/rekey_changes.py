@@ -23,7 +23,7 @@ UNPAIR = TRIGGERS_OFF + "UPDATE guests SET invited_by_uuid = gen_random_uuid()"
 
 
 class Changes(RekeyCase):
-    def ready(self, target, *paging, start=None, matrix="", plan=()):
+    def ready(self, target, *paging, start=None, matrix="", plan=(), early=True):
         heard = self.heard = []
         kill_at = self.kill_at = {}  # the process that sends this notice is killed while it waits for the answer
 
@@ -42,7 +42,7 @@ class Changes(RekeyCase):
         self.addCleanup(server.shutdown)
         self.settings(f'webhooks = ["http://127.0.0.1:{server.server_port}"]\n[change.rekey]\nevery_s = 1\n{matrix}')
         self.create()
-        self.write_phases("guests", *paging)
+        self.write_phases("guests", *paging, *(["--early-promotion"] if early else []))
         self.commit()
         if start:
             self.up(start)
@@ -94,7 +94,7 @@ class Changes(RekeyCase):
             self.assertEqual(done.returncode, 0, done.stdout[-3_000:])
             self.assertLess(done.stdout.count("\n"), 400, "a reader can follow the output")
         self.assertEqual(self.head(), "rekey1_contract")
-        online = self.events("c0001") + self.events("c0002")
+        online = self.events("c0001")
         self.assertEqual((online.count("held"), online.count("baseline")), (0, 1))
         settled = self.one("SELECT count(sent_as) FROM pours")
         wait_until(lambda: self.one("SELECT count(sent_as) FROM pours") > settled, 60, "a pour follows the contract")
@@ -114,8 +114,10 @@ class Changes(RekeyCase):
 
     def restore(self):
         """Accepts the losses, and runs the SQL that applies them again."""
-        hint = self.verb(*RECOVER, "--restore")[1]["error"]["hint"]
-        done = self.good(*RECOVER, "--restore", *(f"--lose={word}" for word in re.findall(r"--lose '?([^ ']+)", hint)))
+        code, done, _ = self.verb(*RECOVER, "--restore")
+        if code:
+            losses = re.findall(r"--lose '?([^ ']+)", done["error"]["hint"])
+            done = self.good(*RECOVER, "--restore", *(f"--lose={word}" for word in losses))
         for file in done["lost_rows_files"]:
             subprocess.run(["psql", "-Xq", "-f", file, self.url], check=True)
 
@@ -137,7 +139,7 @@ class Changes(RekeyCase):
         self.assertEqual(self.run_it()[0], 0)
         self.rows("INSERT INTO guests (name, guest_uuid) VALUES ('Cem', gen_random_uuid())")
         two = *RECOVER, *TWO_PHASES
-        self.assertEqual(self.verb(*two, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
+        self.assertEqual(self.verb(*two, env={"TAPLINE_TEST_STOP_AT": "revision.live_statement:3"})[0], -9)
         self.assertEqual(self.state()["next"],
                          "`change recover c0002 --phases current-and-previous` finishes the rollback")
         self.good(*two)
@@ -246,7 +248,7 @@ class Changes(RekeyCase):
         self.commit()
         self.prepared()
         one = *RECOVER, "c0001", "--phases", "current"
-        self.assertEqual(self.verb(*one, env={"TAPLINE_TEST_STOP_AT": "revision.statement:3"})[0], -9)
+        self.assertEqual(self.verb(*one, env={"TAPLINE_TEST_STOP_AT": "revision.live_statement:3"})[0], -9)
         gates = self.verb("change", "run", "c0002", "--gates")[1]["gates"]
         self.assertIn("`change status` with its id", next(gate["how"] for gate in gates if gate["gate"] == "plan"))
         self.assertIn("`change recover c0001 --phases current`", self.verb("change", "status", "c0001")[1]["next"])
@@ -267,7 +269,7 @@ class Changes(RekeyCase):
         self.assertEqual(set(re.findall(r"workers: (\d)", pathlib.Path(self.cluster.log).read_text())), {"0"})
 
     def test_broken_integrity_takes_back_every_phase_of_the_change(self):
-        self.ready("rekey1_promote")
+        self.ready("rekey1_promote", early=False)
         run = self.watching()
         chosen = self.one("SELECT gen_random_uuid()::text")
         self.rows(UNPAIR + "; INSERT INTO guests (guest_id, guest_uuid, name) VALUES (777, %s, 'loaded')", (chosen,))
@@ -289,7 +291,7 @@ class Changes(RekeyCase):
 
     @only_long("rekey_changes.broken_integrity_takes_back_every_phase_of_the_change")
     def test_refused_connections_take_the_promotion_back_as_soon_as_that_is_possible(self):
-        self.ready("rekey1_promote", start="rekey1_dual")
+        self.ready("rekey1_promote", start="rekey1_dual", early=False)
         run = self.watching()
         self.rows("ALTER DATABASE bar ALLOW_CONNECTIONS false", database="postgres")
         wait_until(lambda: "failed" in self.heard, 60, "the watch objects")

@@ -23,17 +23,17 @@ WAITS = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'tapline
 
 
 class KillCase(RekeyCase):
-    TO, NEW_KEYS = "uuid", ("guest_uuid", "card_uuid")
+    OPTION, NEW_KEYS = "--early-promotion", ("guest_uuid", "card_uuid")
 
     def setUp(self):
         super().setUp()
         self.create(SMALL)
         self.rows(TRAP)
-        self.steps = self.write_phases("guests,cards", "--rows", "2", "--to", self.TO)  # cards has 20 pages
+        self.steps = self.write_phases("guests,cards", "--rows", "2", self.OPTION)  # cards has 20 pages
         self.ways = itertools.cycle(("back", "complete"))
 
     def between_statements(self, words, n):
-        code, said, errors = self.verb(*words, env={"TAPLINE_TEST_STOP_AT": f"revision.statement:{n}"})
+        code, said, errors = self.verb(*words, env={"TAPLINE_TEST_STOP_AT": f"revision.live_statement:{n}"})
         self.assertIn(code, (0, -9), (said, errors))
         return code == -9
 
@@ -94,11 +94,24 @@ class KillCase(RekeyCase):
 
 
 class Bigint(KillCase):
-    TO, NEW_KEYS = "bigint", ("guest_id_big", "card_id_big")
+    OPTION, NEW_KEYS = "--to=bigint", ("guest_id_big", "card_id_big")
 
     @only_long("rekey_kills.a_tool_killed_before_or_after_a_statement_is_repaired_to_a_whole_state")
     def test_a_conversion_to_bigint_that_is_killed_in_a_statement_is_repaired_to_a_whole_state(self):
         self.campaign(self.in_a_statement, ())
+
+    @only_long("rekey_kills.a_killed_first_or_last_revision_leaves_nothing")
+    def test_a_killed_contract_leaves_primary_keys_and_views_as_they_were(self):
+        self.rows("CREATE VIEW names AS SELECT name FROM guests GROUP BY guest_id")
+        self.up("head")
+        self.write_phases("--contract")
+        schema = self.dump()
+        for n in range(1, 200):
+            if not self.in_a_statement(self.moving("upgrade", "head"), n):
+                break
+            self.assertEqual(self.dump(), schema)
+        self.assertGreater(n, 20)
+        self.assertEqual((self.head(), self.one("SELECT count(*) FROM names")), ("rekey1_contract", 2))
 
 
 class Kills(KillCase):
