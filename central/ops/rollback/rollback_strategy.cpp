@@ -280,7 +280,7 @@ void roll_back_by_downgrade(
             losses.check_before_step(session);
         }
     };
-    downgrade_to(plan, plan.begins_at, run);
+    hold.pause_during([&] { downgrade_to(plan, plan.begins_at, run); });
     const auto drift = drift_of(set, plan, context.connect);
     if (!drift.empty()) {
         throw Error(
