@@ -202,7 +202,7 @@ void Losses::check_restored(
     }
     const std::vector<std::string> none;
     std::vector<Loss> all;
-    const auto settled = own_settled_tables(copy);
+    const auto settled = tables_with_resent_pours(failed, copy);
     for (const std::string& name : lost) {
         const auto reason = reasons.find(name);
         all.push_back(
