@@ -128,6 +128,23 @@ class CarriedRows(CarryCase):
         self.assertNotIn("public.transactions", said["carried"]["added"])
         self.assertEqual(self.balance(guest), 100)
 
+    @only_long("change_carry_own.pours_top_ups_and_new_guests_are_kept_after_a_key_was_renamed")
+    @begins_with(CarryCase.is_backed_up)
+    def test_a_renamed_key_is_followed_and_a_column_that_was_renamed_to_cents_is_not(self):
+        sql = self.stage.cluster.rows
+        allow = "-- tapline: allow breaks_clients: the till is ready\n"
+        self.changed("-- tapline: allow whole_table_write: two rows\nUPDATE kegs SET purchase_price = purchase_price * 100;\n"
+                     f"{allow}ALTER TABLE kegs RENAME purchase_price TO cents;\n"
+                     f"{allow}ALTER TABLE transactions RENAME transaction_id TO id;", "SELECT 1;")
+        sql("INSERT INTO transactions (id, guest_id, amount, type) SELECT gen_random_uuid(), guest_id, 5, 'top-up' FROM guests;"
+            "UPDATE guests SET balance = balance + 5")
+        self.pour(5)
+        before = sql(MONEY)
+        sql("INSERT INTO kegs (keg_id, beverage_id, initial_volume_ml, current_volume_ml, cents, status)"
+            " SELECT gen_random_uuid(), beverage_id, 900, 900, 8000, 'full' FROM beverages")
+        said = self.good(*BACK, *(f"--lose=public.kegs{part}" for part in ("", ".cents", ".current_volume_ml")))
+        self.assertEqual((said["carried"]["added"], sql(MONEY)), ({"public.transactions": 6}, before))
+
     def test_what_couldnt_come_along_is_refused_when_a_change_is_planned(self):
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", "SELECT 1;"))
         self.stage.cluster.rows("CREATE TABLE plain (id int)")

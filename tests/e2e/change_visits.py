@@ -5,6 +5,7 @@ import unittest
 from lab import sql as journal_sql, wait_until
 from lab.carry_case import BACK, CarryCase
 from lab.change_case import revision
+from lab.long_run import only_long
 
 # The bar's tables as at 0012, as far as settling meets them.
 UP = """
@@ -24,6 +25,26 @@ DOWN = """
 ALTER TABLE pours DROP visit_id, DROP sync_status, DROP short_id, DROP is_manual_reconcile, DROP duration_ms,
     DROP authorized_at, DROP synced_at, DROP reconciled_at;
 DROP TABLE visits;
+"""
+DAILY_TABLES = """
+CREATE TABLE shifts (
+    id uuid PRIMARY KEY, status text NOT NULL, opened_at timestamptz DEFAULT now(), closed_at timestamptz);
+CREATE UNIQUE INDEX uq_shifts_one_open ON shifts (status) WHERE status = 'open';
+CREATE TABLE shift_reports (report_id uuid PRIMARY KEY, shift_id uuid NOT NULL REFERENCES shifts, payload json);
+CREATE TABLE lost_cards (id uuid PRIMARY KEY, card_uid text UNIQUE, visit_id uuid REFERENCES visits);
+CREATE TABLE non_sale_flows (non_sale_flow_id uuid PRIMARY KEY, keg_id uuid REFERENCES kegs,
+    accounted_volume_ml integer NOT NULL, created_at timestamptz NOT NULL DEFAULT now());
+"""
+# A shift ends and the next begins. Each keg's flows grow by 5 ml, and it gets another one.
+DAILY_WORK = """
+INSERT INTO shift_reports SELECT gen_random_uuid(), id, '{}' FROM shifts WHERE status = 'open';
+UPDATE shifts SET status = 'closed', closed_at = now() WHERE status = 'open';
+INSERT INTO shifts VALUES (gen_random_uuid(), 'open');
+INSERT INTO lost_cards SELECT gen_random_uuid(), random(), visit_id FROM visits LIMIT 1;
+INSERT INTO non_sale_flows SELECT gen_random_uuid(), keg_id, 0 FROM kegs;
+UPDATE non_sale_flows SET accounted_volume_ml = accounted_volume_ml + 5;
+UPDATE kegs k SET current_volume_ml = current_volume_ml
+    - 5 * (SELECT count(*) FROM non_sale_flows f WHERE f.keg_id = k.keg_id);
 """
 OPEN = """INSERT INTO visits (visit_id, guest_id, card_uid, status, opened_at)
 SELECT gen_random_uuid(), guest_id, card_uid, 'active', now() - interval '1 hour' FROM cards c
@@ -113,6 +134,23 @@ class Visits(CarryCase):
         whole = "SELECT count(*) FROM pours WHERE sync_status = 'synced' AND visit_id IS NOT NULL"
         self.assertEqual(sql(whole), [(25,)])
         self.balanced()
+
+    @only_long("change_visits.a_restore_loses_no_visit_and_charges_each_pour_once")
+    def test_a_restore_keeps_shifts_reports_lost_cards_and_flows(self):
+        sql = self.stage.cluster.rows
+        self.open_the_bar(UP + DAILY_TABLES)
+        sql(DAILY_WORK)
+        self.change_by("CREATE TABLE more (id int PRIMARY KEY);", "DROP TABLE more;")
+        self.pour(3)
+        sql("INSERT INTO kegs (keg_id, beverage_id, initial_volume_ml, current_volume_ml, purchase_price, status)"
+            " SELECT gen_random_uuid(), beverage_id, 900, 900, 1, 'full' FROM beverages")
+        sql(DAILY_WORK)
+        queries = ["TABLE shifts", "TABLE shift_reports", "TABLE lost_cards", "TABLE non_sale_flows",
+                   "SELECT keg_id, current_volume_ml FROM kegs"]
+        before = [sql(query + " ORDER BY 1") for query in queries]
+        self.good(*BACK)
+        self.assertEqual([sql(query + " ORDER BY 1") for query in queries], before)
+        self.good("reconcile")
 
     def test_a_restore_names_no_column_that_settling_filled_and_brings_no_lock_back(self):
         sql = self.stage.cluster.rows
