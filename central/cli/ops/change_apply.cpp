@@ -116,6 +116,7 @@ void apply_and_report(Context& context, const ApplyOptions& options) {
          {"missing_roles", found.missing_roles()},
          {"failure", failed_on_copy ? found.rehearsal_failure : found.failure.message},
          {"backup", found.backup},
+         {"settling_paused", settling_paused_json(site.connect)},
          {"record", (std::filesystem::path(site.settings.directory) / found.id).string()}},
         report.text
     );

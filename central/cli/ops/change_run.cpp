@@ -13,6 +13,7 @@
 #include "central/cli/support/typed_word.hpp"
 #include "central/ops/change/gates.hpp"
 #include "central/ops/change/migrate.hpp"
+#include "central/ops/change/pause.hpp"
 #include "central/ops/change/stages.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "common/command_line.hpp"
@@ -90,6 +91,7 @@ void run_change(Context& context, const RunOptions& options) {
          {"state", change::to_string(found.state)},
          {"failure", found.failure.message},
          {"backup", found.backup},
+         {"settling_paused", settling_paused_json(site.connect)},
          {"gates", change::gates_json(final_gates)}},
         run_result_text(found, site, "tapline-central change status " + found.id)
     );
@@ -163,6 +165,11 @@ void confirm_run(
     );
 }
 
+Json settling_paused_json(const pg::ConnectOptions& connect) {
+    const std::optional<bool> paused = change::is_settling_paused(connect);
+    return paused ? Json(*paused) : Json();
+}
+
 std::string run_result_text(
     const change::Change& found, const change::ChangeContext& site, const std::string& next
 ) {
@@ -170,7 +177,7 @@ std::string run_result_text(
         return fmt::format("{} is closed: every step ran, and the checks passed\n", found.id);
     }
     return fmt::format(
-        "{} {}: {}\n{}{}taps are served again; next: {}\n",
+        "{} {}: {}\n{}{}{}next: {}\n",
         found.id,
         *site.run.stop ? "was interrupted" : "FAILED",
         found.state == change::State::recovered ? "the watch rolled it back"
@@ -179,6 +186,7 @@ std::string run_result_text(
                          "and earlier commits stay. `change run` resumes there\n"
                        : "",
         change::contacts_text(site.settings),
+        change::settling_text(site.connect),
         next
     );
 }

@@ -28,6 +28,9 @@ void confirm_run(
     const std::string& word
 );
 
+/// Null if the database can't be asked.
+[[nodiscard]] Json settling_paused_json(const pg::ConnectOptions& connect);
+
 /// How a run ended. `next` is the advice after a failure.
 [[nodiscard]] std::string run_result_text(
     const change::Change& found, const change::ChangeContext& site, const std::string& next
