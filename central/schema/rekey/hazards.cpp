@@ -1,6 +1,7 @@
 #include "central/schema/rekey/hazards.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -250,7 +251,7 @@ class HazardFinder {
             }
             if (is_view && !dependent.is_materialized && !conversion_.is_uuid()) {
                 warn("view_recreated", subject, "is dropped and recreated by the contract");
-            } else {
+            } else if (listed_dependents_.insert(dependent.description).second) {
                 block(
                     "dependent",
                     subject,
@@ -430,6 +431,7 @@ class HazardFinder {
     pg::Session& session_;
     const Conversion& conversion_;
     bool is_phased_;
+    std::set<std::string> listed_dependents_;  ///< a view that joins many tables is listed once
     Hazards hazards_;
 };
 

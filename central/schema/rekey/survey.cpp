@@ -27,6 +27,10 @@ GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 20
 // {0} table, {1} key, $1 numbers. Some of the rows may have been deleted since.
 constexpr std::string_view matches_sql =
     "SELECT count(*) * 10 >= cardinality($1::bigint[]) * 9 FROM {0} WHERE {1} = ANY ($1::bigint[])";
+// A partition gives no row, because its columns are listed with its parent.
+constexpr std::string_view table_access_sql =
+    "SELECT has_table_privilege(oid, 'SELECT') FROM pg_class WHERE oid = $1::regclass AND NOT "
+    "relispartition";
 constexpr std::string_view sample_bytes_sql =
     "SELECT sum(pg_relation_size(oid))::bigint FROM pg_class WHERE relnamespace = "
     "pg_my_temp_schema()";
@@ -171,8 +175,11 @@ std::vector<Remark> soft_references(
     std::vector<Remark> found;
     int sampled = 0;
     for (const auto& [name, table] : schema.tables) {
-        const bool readable =
-            session.query("SELECT has_table_privilege($1, 'SELECT')", name)[0].boolean(0);
+        const pg::Result access = session.query(table_access_sql, name);
+        if (access.empty()) {
+            continue;
+        }
+        const bool readable = access[0].boolean(0);
         int passed_over = 0;
         for (const Column& column : table.columns) {
             if (conversion.members.empty() || is_declared(table, column)) {
