@@ -1,1 +1,3 @@
-tapline_tests(rekey_tests unit SOURCES rekey_test.cpp LINK tapline_change)
+tapline_tests(rekey_tests unit
+    SOURCES key_usage_test.cpp rekey_test.cpp
+    LINK tapline_change)
