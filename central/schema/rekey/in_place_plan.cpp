@@ -169,16 +169,14 @@ class InPlacePlanner {
         return std::nullopt;
     }
 
-    /// Returns whether any column of the table changes, if only through its parent table.
+    /// Returns whether any column of the table changes.
     bool add_member(const std::string& table) {
         Member member;
         member.name = table;
         member.number = static_cast<int>(plan_.conversion.members.size()) + 1;
-        bool is_rewritten = false;
         for (const Column& column : schema_.tables.at(table).columns) {
             const std::string object = column_object(table, column.name);
-            is_rewritten = is_rewritten || plan_.objects.contains(object);
-            if (plan_.objects.contains(object) && catalog_.at(object).follows.empty()) {
+            if (plan_.objects.contains(object)) {
                 const bool is_key = key_of_.at(object) == object;
                 member.has_key = member.has_key || is_key;
                 member.pairs.insert(
@@ -188,9 +186,9 @@ class InPlacePlanner {
             }
         }
         if (!member.pairs.empty()) {
-            plan_.conversion.members.push_back(std::move(member));
+            plan_.conversion.members.push_back(member);
         }
-        return is_rewritten;
+        return !member.pairs.empty();
     }
 
     /// The table of a key that is a bigint already may be no member.

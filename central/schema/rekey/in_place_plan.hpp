@@ -15,7 +15,7 @@ inline constexpr std::int64_t max_recommended_bytes = 16 << 20;
 struct InPlacePlan {
     Names keys;                  ///< The tables whose keys are converted.
     draft::ObjectNames objects;  ///< Their narrow columns and sequences, as the catalog names them.
-    Conversion conversion;       ///< The same columns by table, without inherited ones.
+    Conversion conversion;       ///< The same columns by table.
     std::vector<Remark> refused;  ///< The keys that are left out.
     std::int64_t bytes = 0;       ///< The size of the tables to rewrite, without indexes.
 };
