@@ -25,16 +25,26 @@ namespace {
     );
 }
 
+/// A materialized view that the files create empty may be filled where the revision runs.
+draft::Schema with_populated_views(draft::Schema head) {
+    for (auto& [name, object] : head.objects) {
+        object.attributes.erase("populated");
+    }
+    return head;
+}
+
 /// The revision recreates objects as the files define them, which would undo changes made by hand.
 void refuse_drifted_objects(const InPlaceConversion& conversion, draft::Schema head) {
     draft::ObjectNames touched =
         recreated_objects(in_place_steps(head, widened(head, conversion.plan.objects)));
     touched.insert(conversion.recreated.begin(), conversion.recreated.end());
     for (const std::string& object : conversion.plan.objects) {
-        touched.insert(head.has(object) ? "" : conversion.live.at(object).of);
         touched.insert(object);
+        if (!head.has(object)) {
+            touched.insert(conversion.live.at(object).of);  // a new table is reported as a whole
+        }
     }
-    draft::Schema live = conversion.live;
+    draft::Schema live = with_populated_views(conversion.live);
     catalog::ignore_maintenance(head, live);
     Names drifted;
     for (const catalog::Finding& finding : catalog::compare(head, live)) {
@@ -53,16 +63,6 @@ void refuse_drifted_objects(const InPlaceConversion& conversion, draft::Schema h
             "record them with `revision --autogenerate` and `stamp`"
         );
     }
-}
-
-/// A materialized view that the files create empty may have been filled since.
-draft::Schema populated_as_live(draft::Schema head, const draft::Schema& live) {
-    for (auto& [name, object] : head.objects) {
-        if (live.value(name, "populated").empty()) {
-            object.attributes.erase("populated");
-        }
-    }
-    return head;
 }
 
 /// Only PostgreSQL can tell which casts and view columns result from the new types.
@@ -180,7 +180,7 @@ InPlaceRevision draft_in_place(
 ) {
     const revision::NewRevision headers = in_place_headers(destination.lineage);
     draft::Trial trial(destination, headers.revises, server, std::nullopt);
-    const auto narrow = populated_as_live(trial.with_dependencies(trial.read()), conversion.live);
+    const auto narrow = with_populated_views(trial.with_dependencies(trial.read()));
     refuse_drifted_objects(conversion, narrow);
     const draft::Schema wide = widened(narrow, conversion.plan.objects);
 
