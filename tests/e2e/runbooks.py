@@ -6,6 +6,7 @@ The test stands in for what belongs to the machine: the place of central.toml, s
 import glob
 import os
 import pty
+import pwd
 import re
 import select
 import shlex
@@ -27,7 +28,6 @@ END $$;""", "SELECT 1;")
 NOTES = revision("aaaa", "0001_m1_baseline", "ALTER TABLE guests ADD COLUMN note text;", "ALTER TABLE guests DROP COLUMN note;")
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.S | re.M)
 OTHER_PROGRAMS = "tapline-agent sudo systemctl psql git pg_dump pg_restore createdb dropdb ALTER CREATE DROP SELECT".split()
-EXAMPLE_LOSS = "--lose 3-rows-1a2b3c4d"
 
 
 def read(page):
@@ -145,10 +145,6 @@ class Runbooks(AtTerminal):
         for step, command in commands_of(read(page)):
             if step == without:
                 continue
-            if EXAMPLE_LOSS in command:
-                offered = re.findall(r"--lose '?\d+-rows?-\w+'?", shown) or re.findall(r"--lose '[^']+'", shown)
-                self.assertTrue(offered, shown)
-                command = command.replace(EXAMPLE_LOSS, offered[0])
             if command == "systemctl stop tapline-central":
                 self.stage.central.stop()
             elif command == "systemctl start tapline-central":
@@ -164,7 +160,9 @@ class Runbooks(AtTerminal):
     def test_window(self):
         self.commit_with_snapshot(aaaa=MORE)
         self.good("environment", "production")
-        self.assertIn("is closed", self.follow())
+        self.settings(f'contacts = ["on call"]\nci_users = ["{pwd.getpwuid(os.getuid()).pw_name}"]\n')
+        self.stand_in("sudo", 'shift; exec env -u SUDO_USER TAPLINE_ACTOR=approver "$@"')
+        self.assertRegex(self.follow(), "(?s)all roles are filled.*c0001 is closed")
         self.assertEqual(self.heads(), ["aaaa"])
 
     def two_steps_are_approved(self):
@@ -190,7 +188,8 @@ class Runbooks(AtTerminal):
 
         sql("CREATE ROLE bar_app LOGIN")
         self.settings(self.SETTINGS + 'app_role = "bar_app"\n')
-        plan = next(command for _, command in commands_of(read("grants.md")) if "change plan" in command)
+        plan = next(command for _, command in commands_of(read("grants.md")) if "change apply" in command)
+        plan = plan.replace("change apply", "change plan")
         self.assertIn(f"`{plan}`", self.at_terminal("tapline-central change plan --title grants", (3,)))
         self.assertIn(f"`{plan}`", self.follow())
         self.assertEqual(sql("SELECT has_table_privilege('bar_app', 'pours', 'INSERT')", database="pilot"), [(True,)])
@@ -200,8 +199,7 @@ class Runbooks(AtTerminal):
     def test_failed_step_is_rolled_back(self):
         self.fail_second_step()
         shown = self.follow()
-        self.assertIn("between two steps", shown)
-        self.assertIn("by downgrade", shown)
+        self.assertIn("method: downgrade", shown)
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
 
     @follows("failed-step.md", without="Or roll back")
@@ -216,7 +214,9 @@ class Runbooks(AtTerminal):
     @begins_with(two_steps_are_approved)
     def test_partial_state_is_resumed(self):
         self.kill_between_steps()
-        self.assertIn("[!] migrate", self.follow())
+        shown = self.follow()
+        self.assertIn("[!] migrate", shown)
+        self.assertIn("between two steps", shown)
         self.assertEqual(self.heads(), ["bbbb"])
 
     @follows("partial-state.md", without="Either resume")

@@ -36,7 +36,7 @@ change::Record ChangeOptions::record(const Context& context, change::Record::Tru
             ErrorKind::usage,
             "unknown_change",
             fmt::format("there is no change in {}", where),
-            "run `tapline-central change plan` to create one"
+            "run `tapline-central change apply` to create one"
         );
     }
     const auto connect = [&context] { return context.connect_options(); };
@@ -102,9 +102,9 @@ void add_change_verbs(Command& app, Context& context) {
     );
     family->require_subcommand();
     family->footer(
-        "`change status` shows the next step. Runbooks: docs/runbooks/.\n"
-        "The steps are: plan, rehearse, approve (once per role), run. If the run fails, use "
-        "`change recover`."
+        "`change apply` runs all stages, and continues where it stopped. `change undo` rolls "
+        "back.\n"
+        "`change status` shows the next step. Runbooks: docs/runbooks/."
     );
     add_change_plan(*family, context);
     add_change_rehearse(*family, context);
