@@ -24,7 +24,8 @@ SELECT pg_sleep(600) FROM system_states WHERE key = 'hang {0}';
 REPRICE = """-- tapline: allow whole_table_write: a few rows
 UPDATE beverages SET sell_price_per_liter = sell_price_per_liter {};
 """
-FROZEN = "SELECT count(*) > 0 FROM pg_db_role_setting WHERE setconfig::text LIKE '%read_only=on%'"
+FROZEN = """SELECT count(*) > 0 FROM pg_db_role_setting s JOIN pg_database d ON d.oid = s.setdatabase
+WHERE d.datname = current_database() AND s.setconfig::text LIKE '%read_only=on%'"""
 AN_HOUR_PASSES = """
 UPDATE tapline.hold SET opened_at = opened_at - interval '1 hour',
     ends_at = ends_at - CASE WHEN ends_at < '9999-01-01Z' THEN interval '1 hour' ELSE '0' END;
@@ -148,7 +149,7 @@ class Pause(ChangeCase):
         self.stage.cluster.rows("UPDATE system_states SET value = 'edited'")
         self.refused("would_be_lost", *UNDO, "--restore")
         self.assertTrue(self.state()["settling_paused"])
-        self.good(*UNDO, "--restore", "--lose", "public.system_states.value")
+        self.good(*UNDO, "--restore", "--lose", "public.system_states")
         self.assertEqual((self.charges(), self.stage.cluster.one(FROZEN)), ({Decimal("4.50")}, False))
 
     @only_long(SHORT)
