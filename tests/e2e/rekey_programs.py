@@ -6,6 +6,7 @@ import sys
 import unittest
 
 from lab import must, wait_until
+from lab.change_case import revision
 from lab.long_run import only_long
 from lab.old_release import needs_old_release, old_program
 from lab.programs import ROOT, clean_environment
@@ -44,7 +45,9 @@ PRIMARY_KEY = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conname
 class Django(RekeyCase):
     def setUp(self) -> None:
         super().setUp()
-        self.create(subprocess.check_output([*TILL, "schema", self.url], text=True))
+        self.create()
+        self.write("till", revision("till", "start", subprocess.check_output([*TILL, "schema", self.url], text=True)))
+        self.up("till")
         self.sales = pathlib.Path(self.directory, "sales")
         with self.sales.open("w") as output:
             self.till = subprocess.Popen([*TILL, "sell", self.url], stdin=subprocess.PIPE, stdout=output)
@@ -84,13 +87,14 @@ class Django(RekeyCase):
         self.convert("uuid")
         refusal = self.refused("old_key_in_use", "rekey", "write", "--contract", "--dir", self.files)
         self.assertIn("view totals", refusal["message"])
-        self.down("start", "--discard-rows")
+        self.down("till", "--discard-rows")
         self.sells()
         self.assert_each_sale_is_booked()
 
     @only_long("rekey_programs.it_runs_unchanged_through_a_conversion_to_bigint")
     def test_it_runs_unchanged_through_the_changes_of_a_production_database(self) -> None:
-        self.write_phases("till_guest,till_payment", "--to", "bigint")
+        self.write_phases("guests,pours,till_guest,till_payment", "--to", "bigint")
+        tap = self.pouring(self.serve().url)
         for target in "rekey1_dual", "rekey1_promote", "rekey1_contract":
             if target == "rekey1_contract":
                 self.write_phases("--contract")
@@ -101,6 +105,7 @@ class Django(RekeyCase):
             self.assertEqual(code, 0, f"{report}\n{errors}")
             self.sells()
         self.assert_each_sale_is_booked()
+        self.assert_each_pour_is_charged_once(tap)
 
 
 class Contract(RekeyCase):
