@@ -7,13 +7,14 @@ import re
 import shlex
 import subprocess
 import unittest
+from unittest import mock
 
 from lab import run_command, wait_until
 from lab.carry_case import CarryCase
 from lab.change_case import WORD, revision
 from lab.kept import begins_with
 from lab.long_run import only_long
-from lab.old_release import needs_old_release, old_program
+from lab.old_release import OLD_BIN, needs_old_release
 from lab.programs import clean_environment, program
 from lab.rekey_case import RekeyCase
 
@@ -34,17 +35,23 @@ class Undo(CarryCase):
 
     def a_typo_is_approved(self):
         self.stage.cluster.rows(PRICE.format(10))
-        self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", PRICE.format(110) + "\nCREATE TABLE tabs (id int PRIMARY KEY);",
-                                                PRICE.format(10) + "\nDROP TABLE tabs;"))
+        up = PRICE.format(110) + "\nCREATE TABLE tabs (id int PRIMARY KEY);"
+        self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", up, PRICE.format(10) + "\nDROP TABLE tabs;"))
         self.prepared()
 
+    def backdate_prices(self):
+        """Simulated pours start some seconds in the past, and would get the price of that time."""
+        self.sql("UPDATE tapline.price_history SET changed_at = changed_at - interval '2 days'")
+
     def open_tap(self):
+        self.backdate_prices()
         self.opening = dict(self.sql("SELECT guest_id, balance FROM guests"))
         self.stage.add_agent(self.stage.new_journal(), "bar-1").start()
-        wait_until(lambda: self.sql("SELECT FROM tapline.journal"), 30, "the agent has said hello")
+        wait_until(lambda: self.sql("SELECT 1 FROM tapline.journal"), 30, "the agent has said hello")
 
     def assert_guests_paid(self, price_sql):
-        owed = dict(self.sql(f"SELECT guest_id, sum(round(volume_ml * ({price_sql}) / 1000.0, 2)) FROM pours GROUP BY 1"))
+        amount = f"round(volume_ml * ({price_sql}) / 1000.0, 2)"
+        owed = dict(self.sql(f"SELECT guest_id, sum({amount}) FROM pours GROUP BY 1"))
         self.assertEqual(dict(self.sql("SELECT guest_id, balance FROM guests")),
                          {guest: balance - owed.get(guest, 0) for guest, balance in self.opening.items()})
         self.good("reconcile")
@@ -53,7 +60,7 @@ class Undo(CarryCase):
         """Returns what it showed before it asked, and its standard output."""
         terminal, its_end = pty.openpty()
         self.addCleanup(os.close, terminal)
-        undo = subprocess.Popen([program("tapline-central"), "change", "undo", "--spread", "0", "--config", self.config],
+        undo = subprocess.Popen([program("tapline-central"), "change", "undo", "--spread=0", "--config", self.config],
                                 env=clean_environment({"DATABASE_URL": self.stage.database_url}),
                                 stdin=its_end, stdout=subprocess.PIPE, stderr=its_end, text=True)
         self.addCleanup(undo.wait)
@@ -85,7 +92,8 @@ class Undo(CarryCase):
         self.assertIn("4711", shown)
         self.assertIn("4712", pathlib.Path(self.stage.path("changes/c0001-lost-1-later.sql")).read_text())
         self.assertNotIn("as it was before", output)
-        for guest, paid, right in self.sql("SELECT guest_id, sum(amount_charged), sum(volume_ml * 0.01) FROM pours GROUP BY 1"):
+        sums = self.sql("SELECT guest_id, sum(amount_charged), sum(volume_ml * 0.01) FROM pours GROUP BY 1")
+        for guest, paid, right in sums:
             self.assertRegex(output, f"{guest}.*paid {paid} instead of {right}, gets back {paid - right}\n")
         self.assertEqual(self.verb(*CORRECT)[0], 1)
         name, *words = shlex.split(output.split("next: ")[-1])
@@ -104,8 +112,7 @@ class Undo(CarryCase):
         self.good("pours", "amend", free, "--amount", "0", "--reason", "on the house")
         self.good("pours", "amend", halved, "--volume", str(ml // 2), "--reason", "foam")
         self.sql(PRICE.format(5))
-        # Simulated pours start in the past, and must not overlap a change of price.
-        self.sql("UPDATE tapline.price_history SET changed_at = changed_at - interval '1 h', visible_at = NULL")
+        self.backdate_prices()
         happy_hour = self.one("SELECT now()")
         self.pour(3)
         flags = offered(self.refused("would_be_lost", *UNDO, "--restore"))
@@ -113,19 +120,22 @@ class Undo(CarryCase):
         done = self.good(*UNDO)
         self.assertEqual((done["way"], len(done["charges"]["pours"]), done["charges"]["warnings"]), ("restore", 5, []))
         self.good(*CORRECT, "--reason", "typo")
-        self.assert_guests_paid(f"CASE WHEN pour_id = '{free}' THEN 0 WHEN created_at > '{happy_hour}' THEN 5 ELSE 10 END")
+        self.assert_guests_paid(
+            f"CASE WHEN pour_id = '{free}' THEN 0 WHEN created_at > '{happy_hour}' THEN 5 ELSE 10 END")
 
     @only_long(SHORT)
     @needs_old_release
     def test_the_prices_of_a_change_that_an_earlier_release_ran_are_found(self):
-        self.a_typo_is_approved()
-        subprocess.run([old_program("tapline-central"), "change", "run", "--confirm", WORD, "--spread", "0", "--config", self.config],
-                       env=clean_environment({"DATABASE_URL": self.stage.database_url}), check=True)
+        self.good("downgrade", "t0009_page", "--discard-rows")
+        with mock.patch.dict(os.environ, TAPLINE_BIN=OLD_BIN):
+            self.a_typo_is_approved()
+            self.good("change", "run", "--confirm", WORD, "--spread", "0")
         self.open_tap()
         self.pour(4)
         self.assertEqual(len(self.good(*UNDO)["charges"]["warnings"]), 1)
-        self.good(*CORRECT, "--reason", "typo")
-        self.assert_guests_paid("10")
+        for _ in range(2):
+            self.good(*CORRECT, "--reason", "typo")
+            self.assert_guests_paid("10")
 
     @only_long(SHORT)
     def test_a_downgrade_that_fails_on_newer_rows_gives_way_to_a_restore(self):
@@ -136,7 +146,8 @@ class Undo(CarryCase):
         self.assertEqual(self.good("change", "undo", "--dry-run")["way"], "downgrade")
         self.sql("UPDATE beverages SET name = repeat('x', 200) WHERE name = 'Beer 0'")
         preview = self.good("change", "undo", "--dry-run")
-        self.assertEqual((preview["way"], preview["losses"], self.state()["state"]), ("restore", ["public.beverages"], "closed"))
+        self.assertEqual((preview["way"], preview["losses"]), ("restore", ["public.beverages"]))
+        self.assertEqual(self.state()["state"], "closed")
         self.good("change", "undo", *offered(self.refused("would_be_lost", "change", "undo")))
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
 
@@ -156,7 +167,7 @@ class Undo(CarryCase):
 class OwnTables(RekeyCase):
     def test_a_price_that_code_has_set_is_found_without_a_price_history(self):
         self.create()
-        scale = "DO $$ BEGIN UPDATE beverages SET price_per_liter = price_per_liter {} 10 WHERE beverage_id > 0; END $$;"
+        scale = "DO $$ BEGIN UPDATE beverages SET price_per_liter = price_per_liter {} 10 WHERE name > ''; END $$;"
         self.commit(aaaa=revision("aaaa", "start", scale.format("*"), scale.format("/")))
         self.prepared()
         self.assertEqual(self.run_it()[0], 0)

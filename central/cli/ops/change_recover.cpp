@@ -6,12 +6,12 @@
 
 #include "central/cli/ingest/change_charges.hpp"
 #include "central/cli/ops/change_common.hpp"
-#include "central/cli/support/confirm.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ops/change/notice.hpp"
+#include "central/ops/change/pause.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/change/recover.hpp"
 #include "central/ops/change/status_text.hpp"
@@ -294,7 +294,7 @@ void confirm_undo(
 ) {
     const std::string& confirm = options.common.confirm;
     std::string summary = preview_summary(options, preview);
-    if (!preview.losses.empty() && (!confirm.empty() || !runs_at_terminal())) {
+    if (!preview.losses.empty() && (!confirm.empty() || !can_ask_for_word())) {
         std::string flags =
             confirm.empty() ? " --confirm " + in_shell_quotes(word_for(database)) : "";
         for (const std::string& name : preview.losses) {
@@ -353,6 +353,9 @@ void undo_change(const Context& context, RecoverOptions options) {
         confirm_undo(plan.database, options, preview);
     } catch (const Error&) {
         change::report_retained_copy(session, change::copy_name(found));
+        if (change::is_settling_paused(site.connect).value_or(false)) {
+            std::cerr << change::settling_text(site.connect);
+        }
         throw;
     }
     options.lose.insert(options.lose.end(), preview.losses.begin(), preview.losses.end());

@@ -14,13 +14,16 @@ std::string word_for(const std::string& database) {
     return database + "-PROD-OK";
 }
 
+bool can_ask_for_word() {
+    return ::isatty(STDIN_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
+}
+
 void require_word(
     const std::string& database, const std::string& confirm, const std::string& what
 ) {
     const std::string wanted = word_for(database);
     std::string typed = confirm;
-    const bool person = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDERR_FILENO) != 0;
-    if (typed.empty() && person) {
+    if (typed.empty() && can_ask_for_word()) {
         std::cerr << fmt::format("{}\nType {} to continue: ", what, wanted) << std::flush;
         std::getline(std::cin, typed);
     }
