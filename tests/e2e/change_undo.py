@@ -36,7 +36,8 @@ class Undo(CarryCase):
     def a_typo_is_approved(self):
         self.stage.cluster.rows(PRICE.format(10))
         up = PRICE.format(110) + "\nCREATE TABLE tabs (id int PRIMARY KEY);"
-        self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", up, PRICE.format(10) + "\nDROP TABLE tabs;"))
+        down = PRICE.format(10) + "\nDROP TABLE tabs;"
+        self.commit_with_snapshot(aaaa=revision("aaaa", "0001_m1_baseline", up, down))
         self.prepared()
 
     def backdate_prices(self):
@@ -179,6 +180,19 @@ class OwnTables(RekeyCase):
             "SELECT sum(paid - round(ml * price_per_liter / 1000, 2)) * 100 FROM pours JOIN kegs USING (keg_id) "
             "JOIN beverages USING (beverage_id) WHERE sent_as IS NOT NULL"))
         self.assertIn("`amend`", charges["warnings"][0])
+
+    def test_a_key_conversion_is_undone_once_the_loss_of_chosen_uuids_is_accepted(self):
+        self.create()
+        before = self.dump()
+        self.write_phases("beverages", "--to", "uuid")
+        self.commit()
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        key = self.one("SELECT attname FROM pg_attribute WHERE attrelid = 'beverages'::regclass "
+                       "AND atttypid = 'uuid'::regtype")
+        self.rows(f"INSERT INTO beverages ({key}, name, price_per_liter) VALUES (gen_random_uuid(), 'new', 5)")
+        self.good(*UNDO, *offered(self.refused("would_be_lost", *UNDO)))
+        self.assertEqual(self.dump(), before)
 
 
 if __name__ == "__main__":
