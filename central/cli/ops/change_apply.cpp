@@ -45,7 +45,8 @@ std::string advice_after_failure(const change::Change& failed) {
         return "tapline-central change status " + failed.id;
     }
     return fmt::format(
-        "`tapline-central change undo` rolls it back; or fix the cause and repeat this command{}",
+        "`tapline-central change undo` rolls it back. If the cause isn't in the revisions, you can "
+        "also fix it and repeat this command{}",
         failed.failure.code == change::FailureCode::post_checks
             ? " (--despite 'STATEMENT' skips a failing smoke check)"
             : ""

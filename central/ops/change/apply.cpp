@@ -131,6 +131,23 @@ class ApplySequence {
         return rehearse_on_backup(quiet, record_, request_.open_scratch_server).passed;
     }
 
+    [[nodiscard]] std::string earlier_run_text(const Change& change) const {
+        const Plan& plan = change.planned();
+        const auto left = steps_to_do(plan, set_, heads_now(set_, context_.connect));
+        std::vector<std::string> applied;
+        for (std::size_t i = 0; left && i + left->size() < plan.steps.size(); ++i) {
+            applied.push_back(plan.steps[i].id);
+        }
+        std::string text;
+        if (!change.failure.message.empty()) {
+            text = fmt::format("its last run failed: {}\n", change.failure.message);
+        }
+        if (!applied.empty()) {
+            text += fmt::format("already applied, and not run again: {}\n", joined(applied));
+        }
+        return text;
+    }
+
     [[nodiscard]] std::string summary() const {
         const Change change = as_confirmed();
         const Plan& plan = change.planned();
@@ -141,9 +158,7 @@ class ApplySequence {
             change.state < State::running ? "will run on" : "will resume on",
             plan.database,
             plan.environment,
-            change.failure.message.empty()
-                ? ""
-                : "its last run failed: " + change.failure.message + "\n",
+            change.state < State::running ? "" : earlier_run_text(change),
             review_text(record_, change),
             single_roles_text(change),
             window_text(plan),

@@ -216,7 +216,7 @@ class GateEvaluator {
                  : "the files or the database have changed since the change was planned",
             input_.change.state < State::running
                 ? "abandon the change and plan it again: a change runs only exactly as planned"
-                : "restore the planned files, or run `change recover` and plan again"};
+                : "restore the planned files, or run `change undo` and plan again"};
     }
 
     /// What was measured before its first step isn't asked again of a run that goes on.

@@ -17,6 +17,7 @@
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::change {
@@ -199,7 +200,17 @@ LineageSet planned_files(const Plan& plan) {
 }
 
 LineageSet files_to_run(const Plan& plan) {
-    LineageSet set = planned_files(plan);
+    LineageSet set;
+    try {
+        set = planned_files(plan);
+    } catch (const Error& error) {
+        if (error.code() != "revision_directory") {
+            throw;
+        }
+        throw revision::with_hint(
+            error, "if the files are in another checkout, pass --revisions DIR"
+        );
+    }
     if (set.back().name != revision::LineageName::tapline || set.size() != plan.begins_at.size() ||
         steps_to_do(plan, set, plan.begins_at)) {
         return set;
