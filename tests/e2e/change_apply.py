@@ -12,7 +12,7 @@ BASE = "0001_m1_baseline"
 SHORT = "change_operator.a_harmless_change_is_one_command_and_one_screen"
 INDEX = "CREATE INDEX by_status ON kegs (status);\n"
 DROP_INDEX = "DROP INDEX by_status;"
-SLEEP_IF_ASKED = "SELECT pg_sleep(0.5) FROM system_states WHERE key = 'slow' AND current_database() = 'bar';\n"
+SLEEP_IF_ASKED = "SELECT pg_sleep(1.8) FROM system_states WHERE key = 'slow' AND current_database() = 'bar';\n"
 
 
 class Apply(ChangeCase):
@@ -32,11 +32,9 @@ class Apply(ChangeCase):
 
     @begins_with(ChangeCase.is_backed_up)
     def test_statements_share_the_lock_limit_in_the_run(self):
-        self.settings(self.SETTINGS + "lock_limit_ms = 2500\n")
-        self.commit_with_snapshot(aaaa=revision("aaaa", BASE, INDEX + SLEEP_IF_ASKED * 4 +
-                                                SLEEP_IF_ASKED.replace("0.5", "2"), DROP_INDEX))
+        self.commit_with_snapshot(aaaa=revision("aaaa", BASE, INDEX + SLEEP_IF_ASKED * 2, DROP_INDEX))
         self.stage.cluster.rows("INSERT INTO system_states (key, value) VALUES ('slow', '')")
-        self.assertIn("lock limit of 2500 ms", self.expect(5, "run_failed", "--dir", self.files)["failure"])
+        self.assertIn("lock limit of 2000 ms", self.expect(5, "run_failed", "--dir", self.files)["failure"])
         self.assertIsNone(self.stage.cluster.one("SELECT to_regclass('by_status')"))
         self.assertIn("statement timeout", self.stage.cluster.log_tail())
         self.stage.cluster.rows("DELETE FROM system_states")
