@@ -13,7 +13,6 @@
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"
@@ -53,12 +52,6 @@ std::string describe_drift(const catalog::Finding& finding) {
 
 std::string strip_error_detail(std::string_view text) {
     return printable(std::string(text.substr(0, text.find('\n'))));
-}
-
-Author change_author() {
-    // "192.0.2.7 50022 192.0.2.1 22" (ssh(1), ENVIRONMENT)
-    const std::string ssh = process_environment()("SSH_CONNECTION").value_or("");
-    return {revision::who(), printable(ssh.substr(0, ssh.find(' ')), 60)};
 }
 
 DatabaseIdentity identify(pg::Session& session) {

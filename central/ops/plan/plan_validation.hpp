@@ -16,9 +16,6 @@ namespace tapline::change {
 /// no business in a notice, or in a record that can't be changed.
 [[nodiscard]] std::string strip_error_detail(std::string_view text);
 
-/// Who sits there: the person, and from where they came.
-[[nodiscard]] Author change_author();
-
 struct DatabaseIdentity {
     std::string cluster;  ///< system identifier of the server
     std::string name;

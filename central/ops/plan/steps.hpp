@@ -36,16 +36,6 @@ DowngradeTrialResult try_downgrade(
     const std::function<void(const std::string& step)>& after
 );
 
-inline DowngradeTrialResult try_downgrade(
-    pg::Session& session,
-    const Plan& plan,
-    const revision::AppliedHeads& /*before*/,
-    const revision::RunOptions& options,
-    const std::function<void(const std::string& step)>& after
-) {
-    return try_downgrade(session, plan, 2, options, after);
-}
-
 /// Throws Error{refused, "plan_changed"}: files or database aren't what was planned.
 [[noreturn]] void refuse_other_plan(const Change& change);
 
