@@ -187,7 +187,7 @@ class Operator(ChangeCase):
         for waiting, pour in self.stage.cluster.rows(
                 "SELECT quarantine_id, client_tx_id FROM tapline.quarantine WHERE code = 'assignment_uncertain'"):
             price = "{}.{:02}".format(*divmod(self.stage.bar.kegs[self.stage.oracle.pours[pour].keg], 100))
-            self.type("quarantine", "resolve", str(waiting), "--candidate", "1", "--price", price, "--reason", "typo")
+            self.type("quarantine", "resolve", str(waiting), "--price", price, "--reason", "typo")
         self.type(*shlex.split(advice[advice.index("reconcile"):]))
         self.check_money()
 
