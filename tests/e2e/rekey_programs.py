@@ -126,7 +126,9 @@ class Contract(RekeyCase):
             self.assertIn(blocker, refusal["message"])
         self.assertIn("keep the old column names", refusal["hint"])
         self.rows("DROP MATERIALIZED VIEW stored; DROP FUNCTION listed; DROP VIEW starred")
-        self.up(*self.write_phases("--contract"))
+        done = self.start(*self.moving("upgrade", *self.write_phases("--contract")))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertNotIn("skipping", done.stdout + done.stderr)
         must("tapline-central", ["lint", "rekey1_map", "rekey1_promote", "rekey1_contract", "--dir", self.files])
         self.assertEqual(self.bar_schema(), [line.replace("id integer", "id bigint") for line in before])
 
