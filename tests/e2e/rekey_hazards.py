@@ -53,8 +53,11 @@ class Hazards(RekeyCase):
     def test_the_contract_repeats_the_list_and_refuses_a_function_that_has_changed_since(self):
         self.create(TABLES)
         self.assertIn("switch such a program at the contract", self.plan_text())
-        self.up(self.write_phases("guests")[-1])
-        self.rows(function("close_month()", ARCHIVE) + "CREATE VIEW newest AS SELECT name FROM guests ORDER BY uuid")
+        self.rows(function("close_month()", ARCHIVE))
+        refusal = self.refused("whole_row", "rekey", "write", "guests", "--dir", self.files)
+        self.assertIn("close_month", refusal["message"])
+        self.up(self.write_phases("guests", "--ignore", "close_month")[-1])
+        self.rows("CREATE VIEW newest AS SELECT name FROM guests ORDER BY uuid")
         write = "rekey", "write", "--contract", "--dir", self.files
         self.assertIn("close_month", self.refused("old_key_in_use", *write)["message"])
         harmless = function("close_month()", "PERFORM EXISTS (SELECT * FROM drinks)")

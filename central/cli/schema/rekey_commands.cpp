@@ -17,10 +17,12 @@
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/schema/rekey/contract.hpp"
 #include "central/schema/rekey/generate.hpp"
+#include "central/schema/rekey/hazards.hpp"
 #include "central/schema/rekey/rollback.hpp"
 #include "central/schema/rekey/verify.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/shell.hpp"
 
@@ -100,19 +102,13 @@ class Rekey {
             );
             return;
         }
-        if (!options_.contract && !options_.ignored.empty()) {
-            throw Error(
-                ErrorKind::usage,
-                "usage",
-                "--ignore requires --contract or --in-place",
-                "leave it out until you write the contract"
-            );
-        }
         const revision::Lineage lineage = files().front().lineage;
         const auto phases = options_.contract
                                 ? std::vector{contract()}
                                 : rekey::first_phases(session_, request(), options_.paging);
         rekey::require_at_head(session_, lineage);
+        const auto blockers =
+            options_.contract ? std::vector<rekey::Remark>{} : check_before_expand();
         const auto directory =
             revision::lineage_directory(options_.directory, revision::LineageName::app);
         const auto made = rekey::write_phases(phases, lineage, directory);
@@ -139,10 +135,7 @@ class Rekey {
                 options_.ignored
             );
         } else {
-            const rekey::Schema schema = rekey::read_schema(session_);
-            out_.add_blockers(
-                session_, rekey::plan_conversion(session_, schema, request()).conversion
-            );
+            out_.add_blockers(blockers);
         }
         const std::string name = rekey::read_step_name(phases.front().id)->conversion;
         const char* first_stop = options_.early_promotion ? "_dual" : "_promote";
@@ -286,6 +279,30 @@ class Rekey {
         return upgrade_to(name + (stops_at_dual ? "_dual" : "_promote"));
     }
 
+    /// Refuses what the expand would already break. Returns the blockers that can wait.
+    std::vector<rekey::Remark> check_before_expand() {
+        const rekey::Plan plan =
+            rekey::plan_conversion(session_, rekey::read_schema(session_), request());
+        const rekey::Hazards hazards =
+            rekey::find_hazards(session_, plan.conversion, rekey::Method::phased, options_.ignored);
+        rekey::Names broken;
+        for (const rekey::Remark& blocker : hazards.blockers) {
+            if (blocker.code == "whole_row") {
+                broken.push_back(blocker.message);
+            }
+        }
+        if (!broken.empty()) {
+            throw Error(
+                ErrorKind::refused,
+                "whole_row",
+                printable(joined(broken, "; "), 4'000),
+                "nothing was written; correct these functions in an earlier revision, or pass "
+                "--ignore NAME for one that works with more columns"
+            );
+        }
+        return hazards.blockers;
+    }
+
     revision::NewRevision contract() {
         const auto quiet =
             read_duration(options_.quiet, std::chrono::minutes(1), std::chrono::hours(24 * 365));
@@ -420,8 +437,7 @@ void add_rekey_write_options(Command& verb, RekeyOptions& options) {
     verb.add_option(
             "--ignore",
             options.ignored,
-            "with --contract or --in-place: go on although this program or function seems to need "
-            "the old columns"
+            "go on although this program or function seems to need the old columns"
     )
         ->type_name("NAME");
 }

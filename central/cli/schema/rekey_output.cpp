@@ -258,9 +258,8 @@ void RekeyOutput::add_hazards(
     add_hazard_lists(*this, conversion, method, lists, true);
 }
 
-void RekeyOutput::add_blockers(pg::Session& session, const rekey::Conversion& conversion) {
-    const auto method = rekey::Method::phased;
-    add_blocker_list(*this, rekey::find_hazards(session, conversion, method).blockers, method);
+void RekeyOutput::add_blockers(const std::vector<rekey::Remark>& blockers) {
+    add_blocker_list(*this, blockers, rekey::Method::phased);
 }
 
 void RekeyOutput::add_tables(pg::Session& session, const rekey::Position& position) {

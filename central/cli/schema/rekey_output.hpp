@@ -30,7 +30,7 @@ struct RekeyOutput {
         const rekey::Names& ignored = {}
     );
     /// Adds only what will block the contract.
-    void add_blockers(pg::Session& session, const rekey::Conversion& conversion);
+    void add_blockers(const std::vector<rekey::Remark>& blockers);
     void add_tables(pg::Session& session, const rekey::Position& position);
     void add_old_uses(pg::Session& session, const rekey::Position& position);
 };
