@@ -344,7 +344,9 @@ std::string next_of(const Change& change, bool interrupted) {
     }
     if (interrupted) {
         return fmt::format(
-            "`change run {0}` resumes the change, and `change recover {0}` rolls it back", change.id
+            "`change apply` (or `change run {0}`) resumes the change, and `change undo {0}` rolls "
+            "it back",
+            change.id
         );
     }
     if (change.state < State::running && change.plan &&
@@ -370,8 +372,8 @@ std::string next_of(const Change& change, bool interrupted) {
             return "wait: the change is running";
         case State::failed:
             return fmt::format(
-                "`change recover {0}` rolls the change back; or fix the cause, and `change run "
-                "{0}` resumes it{1}",
+                "`change undo {0}` rolls the change back; or fix the cause, and `change apply` "
+                "resumes it{1}",
                 change.id,
                 change.failure.code == FailureCode::post_checks
                     ? " (--despite 'STATEMENT' skips a failing smoke check)"
@@ -379,7 +381,7 @@ std::string next_of(const Change& change, bool interrupted) {
             );
         case State::closed:
             return fmt::format(
-                "nothing: the change is over. `change recover {}` can roll it back until a later "
+                "nothing: the change is over. `change undo {}` can roll it back until a later "
                 "change is applied",
                 change.id
             );
