@@ -8,8 +8,6 @@ namespace tapline::cli {
 namespace {
 
 constexpr auto checks_per_alert = std::chrono::minutes(5) / HoldMonitor::period;
-constexpr std::string_view may_end_holds_sql =
-    "SELECT has_table_privilege('tapline.hold', 'UPDATE')";
 
 }  // namespace
 
@@ -30,8 +28,11 @@ void HoldMonitor::check() {
                 open->reason
             );
         }
-        if (open && open->overdue && session.run(may_end_holds_sql)[0].boolean(0)) {
-            static_cast<void>(hold::current(session));
+        if (const std::string warning = open ? hold::enforce_deadline(session) : "";
+            warning.empty()) {
+            frozen_checks_ = 0;
+        } else if (frozen_checks_++ % checks_per_alert == 0) {
+            spdlog::error("{}", warning);
         }
         failed_checks_ = 0;
     } catch (const Error& error) {

@@ -21,6 +21,7 @@ class HoldMonitor {
   private:
     pg::ConnectOptions connect_;
     int paused_checks_ = 0;
+    int frozen_checks_ = 0;
     int failed_checks_ = 0;
 };
 

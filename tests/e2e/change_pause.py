@@ -117,8 +117,9 @@ class Pause(ChangeCase):
         self.refused("settling_paused", "hold", "close")
         self.assertTrue(self.stage.cluster.one(FROZEN))
         self.stage.cluster.rows(AN_HOUR_PASSES)
-        self.assertTrue(self.state()["settling_paused"])
+        self.good("change", "remind")
         self.assertFalse(self.stage.cluster.one(FROZEN))
+        self.assertTrue(self.state()["settling_paused"])
         self.pour_during_the_pause()
         self.assertEqual(self.good(*UNDO)["way"], "downgrade")
         self.assertEqual(self.charges(), {Decimal("4.50")})
@@ -161,6 +162,17 @@ class Pause(ChangeCase):
         self.assertEqual(self.hold(), "change c0001")
         self.good(*UNDO)
         self.assertIsNone(self.hold())
+
+    @only_long(SHORT)
+    def test_the_gateway_role_reports_a_role_that_it_cannot_release(self):
+        restricted = {"DATABASE_URL": self.stage.as_gateway_role()}
+        self.repricing_is_approved()
+        self.stage.central.stop()
+        self.failed_run("fail bbbb")
+        self.stage.cluster.rows(AN_HOUR_PASSES)
+        self.assertIn("till is still read-only", self.verb("change", "remind", env=restricted)[2])
+        self.verb("hold", "status")
+        self.assertNotIn("read-only", self.verb("change", "remind", env=restricted)[2])
 
     @only_long(SHORT)
     def test_keep_frozen_outlasts_the_deadline_and_an_override_is_recorded_and_keeps_a_happy_hour(self):

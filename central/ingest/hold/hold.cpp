@@ -30,6 +30,12 @@ constexpr std::string_view pause_sql =
 constexpr std::string_view peek_sql =
     "SELECT h.reason, {paused}, coalesce({deadline} <= clock_timestamp(), false) "
     "FROM tapline.hold h WHERE h.closed_at IS NULL";
+// The gateway's role can't read frozen_role, but anybody can read the settings of roles.
+constexpr std::string_view may_thaw_sql =
+    "SELECT has_table_privilege('tapline.hold', 'UPDATE'), string_agg(r.rolname, ', ') "
+    "FROM pg_db_role_setting s JOIN pg_roles r ON r.oid = s.setrole "
+    "JOIN pg_database d ON d.oid = s.setdatabase AND d.datname = current_database() "
+    "WHERE 'default_transaction_read_only=on' = ANY (s.setconfig)";
 constexpr std::string_view find_sql =
     "SELECT h.hold_id, h.reason, h.opened_by, "
     "to_char(h.opened_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"'), "
@@ -463,6 +469,23 @@ std::optional<Summary> peek(pg::Session& session) {
     }
     const DecodedReason decoded = decode_reason(std::string(rows[0].text(0)));
     return Summary{decoded.owner, decoded.reason, rows[0].boolean(1), rows[0].boolean(2)};
+}
+
+std::string enforce_deadline(pg::Session& session) {
+    if (const auto open = peek(session); !open || !open->overdue) {
+        return {};
+    }
+    const pg::Result rights = session.run(may_thaw_sql);
+    if (rights[0].boolean(0)) {
+        static_cast<void>(current(session));
+    } else if (const auto roles = rights[0].optional_text(1)) {
+        return fmt::format(
+            "The hold's deadline has passed, but {} is still read-only. To release a role that the "
+            "hold froze, run `tapline-central hold status` as the database's owner.",
+            *roles
+        );
+    }
+    return {};
 }
 
 std::string thaw_statement(pg::Session& session) {

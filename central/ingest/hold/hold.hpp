@@ -116,6 +116,10 @@ Hold open(pg::Session& session, const OpenOptions& options);
 /// The hold that hasn't been closed, even if it has expired. The gateway's role may call this.
 [[nodiscard]] std::optional<Summary> peek(pg::Session& session);
 
+/// Does what current() does about a passed deadline, if the session's role may. Otherwise it
+/// returns a warning if a role may have been left read-only. Returns "" if all is well.
+[[nodiscard]] std::string enforce_deadline(pg::Session& session);
+
 /// The SQL that undoes the freeze of the open hold; empty if nothing is frozen.
 [[nodiscard]] std::string thaw_statement(pg::Session& session);
 

@@ -27,7 +27,7 @@ const std::map<std::string, std::string>& default_texts() {
         {"failed", "{change} FAILED on {database}: {detail}"},
         {"paused",
          "{change} is unfinished, so no pour is charged on {database}. Taps keep their pours. "
-         "Resume it with `change apply`, or roll it back with `change undo`."},
+         "Resume it with `change apply`, or roll it back with `change undo`. {detail}"},
         {"overridden",
          "{who} has resumed charging on {database} although {change} is unfinished: {detail}"},
         {"recovered", "{change} was rolled back on {database}: {detail}"}};

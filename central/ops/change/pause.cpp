@@ -102,10 +102,14 @@ void remind_of_pause(const Connect& connect, const Settings& settings, Record& r
         return;
     }
     pg::Session session(connect());
+    const std::string warning = has_holds(session) ? hold::enforce_deadline(session) : "";
+    if (!warning.empty()) {
+        std::cerr << warning << '\n';
+    }
     const auto open = active_hold(session);
     if (open && open->paused && open->owner.change_id == change.id) {
         std::cerr << fmt::format("{} keeps settling paused: {}\n", change.id, pause_advice);
-        notify(settings, record, "paused");
+        notify(settings, record, "paused", warning);
     }
 }
 

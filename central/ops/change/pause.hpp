@@ -17,7 +17,8 @@ namespace tapline::change {
 /// Asks the database whether taps are served, and returns the answer as lines. Throws no Error.
 [[nodiscard]] std::string settling_text(const pg::ConnectOptions& connect);
 
-/// Sends the notice `paused` if this change keeps settling paused. Call it with the Lock.
+/// Sends the notice `paused` if this change keeps settling paused, and enforces its hold's
+/// deadline. Call it with the Lock.
 void remind_of_pause(const Connect& connect, const Settings& settings, Record& record);
 
 struct CloseRequest {
