@@ -44,8 +44,8 @@ class Apply(ChangeCase):
     @begins_with(ChangeCase.is_backed_up)
     def test_neither_a_slow_rehearsal_nor_a_loss_of_data_passes_lint(self):
         for up, down, reason in [
-            ("ALTER TABLE beverages DROP COLUMN style;", "ALTER TABLE beverages ADD style varchar(50);", "line"),
-            ("UPDATE guests SET first_name = '';", "SELECT 1;", "allow whole_table_write"),
+            ("ALTER TABLE beverages DROP COLUMN style;", "ALTER TABLE beverages ADD style varchar(50);", "data_loss"),
+            ("UPDATE guests SET first_name = '' WHERE last_name = 'comes later';", "SELECT 1;", "whole_table_write"),
             (INDEX + "SELECT pg_sleep(2) FROM kegs LIMIT 1;", DROP_INDEX, "lock_limit_ms is 2000"),
         ]:
             self.commit(aaaa=revision("aaaa", BASE, up, down))

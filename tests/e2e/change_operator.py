@@ -26,7 +26,8 @@ UPDATE guests g SET balance = balance + paid.amount FROM paid WHERE g.guest_id =
 """
 NOTE = revision("aaaa", BASE, "ALTER TABLE guests ADD COLUMN note text;\nCREATE INDEX by_status ON kegs (status);",
                 "DROP INDEX by_status;\nALTER TABLE guests DROP COLUMN note;")
-RAISE_PRICES = "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter * 10;"
+RAISE_PRICES = """-- tapline: allow whole_table_write: two rows
+UPDATE beverages SET sell_price_per_liter = sell_price_per_liter * 10;"""
 LOWER_PRICES = RAISE_PRICES.replace("*", "/")
 FAIL_IF_ASKED = "SELECT 1 / (1 - count(*)) FROM system_states WHERE key = 'fail' AND current_database() = 'bar';\n"
 # Between these two steps, every price is ten times too high.

@@ -410,8 +410,13 @@ class GateEvaluator {
         for (const lint::Finding& each : report.findings) {
             if (each.severity == lint::Severity::block &&
                 !is_planned_under_lock_limit(plan_, each)) {
-                blocking.push_back(fmt::format("{} line {}: {}", each.file, each.line, each.message)
-                );
+                blocking.push_back(fmt::format(
+                    "{} line {}: {} ({})",
+                    each.file,
+                    each.line,
+                    each.message,
+                    lint::to_string(each.hazard)
+                ));
             }
         }
         // The digest ignores `allow` lines, which are comments.
@@ -431,7 +436,8 @@ class GateEvaluator {
             blocking.empty()
                 ? fmt::format("{}, nothing blocks", counted(report.findings.size(), "note"))
                 : few(blocking),
-            "use the safe form that `lint REVISION --dir DIR` shows, then plan again"};
+            "use the safe form that `lint REVISION --dir DIR` shows, or put `-- tapline: allow "
+            "HAZARD: REASON` before the statement; then plan again"};
     }
 
     /// The gate `lint` for a plan whose blocking findings concern only locks.

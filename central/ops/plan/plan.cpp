@@ -114,8 +114,7 @@ std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal
             ));
         }
     }
-    // Lint can't tell whether an UPDATE or a USING clause destroys values. A downgrade that brings
-    // every row back shows that it doesn't.
+    // Lint doesn't know what every cast or trigger does to the rows.
     for (const Json& finding : plan.findings) {
         const auto hazard = lint::parse_hazard(finding.value("hazard", ""));
         if (!rehearsal.downgrade_proven && finding.contains(limited_step_key) &&

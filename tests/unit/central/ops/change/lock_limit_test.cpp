@@ -17,6 +17,16 @@ change::Plan plan_with_hazard(const char* hazard, std::int64_t limit_ms, bool in
     return plan;
 }
 
+bool is_write_under_limit(const char* sql) {
+    revision::Revision step;
+    step.upgrade.statements = {
+        {"ALTER TABLE t ADD fresh int, ADD IF NOT EXISTS maybe int", 1}, {sql, 2}};
+    change::Plan plan;
+    plan.findings.push_back({{"line", 2}, {"hazard", "whole_table_write"}, {"severity", "block"}});
+    change::place_under_lock_limit(step, 500, plan);
+    return !is_blocked_by_lint(plan);
+}
+
 change::Rehearsal rehearsal_taking(std::int64_t ms, bool downgrade_proven) {
     change::Rehearsal rehearsal;
     rehearsal.steps = {{"aaaa", ms}, {"another_step", 60'000}};
@@ -45,6 +55,31 @@ TEST_CASE("LockLimit.WrittenRowsNeedAProvenDowngrade") {
     for (const char* hazard : {"table_rewrite", "whole_table_write"}) {
         CHECK(is_blocked_by_lint(plan_with_hazard(hazard, 500), rehearsal_taking(1, false)));
         CHECK_FALSE(is_blocked_by_lint(plan_with_hazard(hazard, 500), rehearsal_taking(1, true)));
+    }
+}
+
+TEST_CASE("LockLimit.NeverCoversOverwrittenValues") {
+    for (const char* sql :
+         {"UPDATE public.t SET fresh = a",
+          "INSERT INTO t TABLE u ON CONFLICT DO NOTHING",
+          "ALTER TABLE t ALTER a TYPE bigint, ALTER b TYPE text USING b::text"}) {
+        INFO(sql);
+        CHECK(is_write_under_limit(sql));
+    }
+    for (const char* sql :
+         {"UPDATE t SET fresh = a, a = NULL",
+          "UPDATE t SET maybe = 1",
+          "UPDATE u SET fresh = 1",
+          "WITH w AS (UPDATE t SET a = 1) SELECT",
+          "INSERT INTO t TABLE u ON CONFLICT (id) DO UPDATE SET a = 1",
+          "MERGE INTO t USING u ON true WHEN MATCHED THEN UPDATE SET a = 1",
+          "DO $$ BEGIN UPDATE t SET a = 1; END $$",
+          "ALTER TABLE t ALTER a TYPE text USING left(a, 9)",
+          "ALTER TABLE t ALTER a TYPE text USING a::varchar(9)",
+          "ALTER TABLE t ALTER a TYPE text USING b",
+          "unreadable"}) {
+        INFO(sql);
+        CHECK_FALSE(is_write_under_limit(sql));
     }
 }
 
