@@ -82,10 +82,13 @@ std::vector<revision::SourceFile> files_of(
     return files;
 }
 
+bool is_sealed(const revision::Revision& revision) {
+    return revision.upgrade.raw.find(seal_of(revision)) != std::string::npos;
+}
+
 bool is_generated_phase(const revision::Revision& revision) {
     const auto step = read_step_name(revision.id);
-    return step && step->stage != Stage::contract &&
-           revision.upgrade.raw.find(seal_of(revision)) != std::string::npos;
+    return step && step->stage != Stage::contract && is_sealed(revision);
 }
 
 }  // namespace tapline::rekey
