@@ -128,8 +128,10 @@ UPDATE pours SET guest_id = $2, keg_id = $3, ml = $4, paid = $5 WHERE pour_id = 
     def test_later_rows_are_kept_after_the_contract_of_a_bigint_conversion(self):
         self.run_contract("bigint")
         self.rows(TILL.format(key="guest_id", reference="guest_id"))
+        self.rows("INSERT INTO profiles (guest_id, phone) SELECT max(guest_id), 'later' FROM guests")
         self.sell("feedbeef")
         self.assert_restore_keeps_money()
+        self.assertEqual(self.one("SELECT count(*) FROM profiles WHERE phone = 'later'"), 1)
         self.good("rekey", "verify")
 
     @only_long(SHORT)

@@ -63,6 +63,36 @@ deep AS (
 SELECT w.name FROM wanted w JOIN deep d USING (oid) GROUP BY w.name ORDER BY max(d.depth), w.name
 )sql";
 
+// $1 tables -> the others that refer to them, also indirectly
+constexpr std::string_view referring_tables_sql = R"sql(
+WITH RECURSIVE given (oid) AS (SELECT to_regclass(i)::oid FROM unnest($1::text[]) AS i),
+below (oid) AS (
+    SELECT oid FROM given
+    UNION
+    SELECT k.conrelid FROM below b JOIN pg_constraint k ON k.contype = 'f' AND k.confrelid = b.oid AND k.conparentid = 0)
+SELECT (pg_identify_object('pg_class'::regclass, t.oid, 0)).identity FROM (TABLE below EXCEPT TABLE given) t
+)sql";
+
+/// Balances are carried with their top-ups, so the ledgers that explain them must be carried too.
+std::vector<std::string> dependent_tables(pg::Session& copy, const ChangeEffects& effects) {
+    pg::ArrayBuilder settled;
+    for (const std::string& table : own_settled_tables(copy)) {
+        settled.text(table);
+    }
+    auto tables = pg::first_column(copy.query(referring_tables_sql, settled));
+    const WritesByTable by_change = by_table(copy, effects.writes);
+    std::erase_if(tables, [&](const std::string& table) {
+        const auto writes = by_change.find(table);
+        if (writes == by_change.end()) {
+            return false;
+        }
+        const auto columns = pg::shared_table(copy, copy, table).columns;
+        return writes->second.inserts_or_deletes ||
+               std::ranges::find_first_of(columns, writes->second.updated) != columns.end();
+    });
+    return tables;
+}
+
 std::vector<std::string> in_order(pg::Session& copy, const std::vector<std::string>& tables) {
     pg::ArrayBuilder given;
     for (const std::string& table : tables) {
@@ -349,7 +379,9 @@ settle::Carried Carrier::carry_own_tables(pg::Session& failed, pg::Session& copy
     for (const std::string& name : resent) {
         reasons_[name] = "not carried over, because pours are sent again: " + resend_reason_;
     }
-    for (const std::string& name : in_order(copy, tables_)) {
+    auto tables = pours ? dependent_tables(copy, effects_) : std::vector<std::string>();
+    tables.insert(tables.end(), tables_.begin(), tables_.end());
+    for (const std::string& name : in_order(copy, tables)) {
         if (!resent.contains(name)) {
             carry_new_rows(failed, copy, name);
         }
