@@ -21,6 +21,7 @@ from lab.rekey_case import RekeyCase
 UNDO = ("change", "undo", "--confirm", WORD, "--spread", "0")
 CORRECT = ("reconcile", "--correct", "--change", "c0001")
 PRICE = "UPDATE beverages SET sell_price_per_liter = {} WHERE name = 'Beer 0';"
+ALLOW = "-- tapline: allow whole_table_write: few rows\n"
 SHORT = "change_undo.test_a_price_typo_is_undone_at_a_terminal_and_refunded_by_the_printed_command"
 
 
@@ -87,11 +88,14 @@ class Undo(CarryCase):
 
         def the_bar_goes_on():
             self.sql("INSERT INTO tabs VALUES (4712)")
+            self.pour(1, cards=["deadbeef"])
             self.pour(8)
 
         shown, output = self.undo_at_a_terminal(the_bar_goes_on)
         self.assertIn("4711", shown)
         self.assertIn("4712", pathlib.Path(self.stage.path("changes/c0001-lost-1-later.sql")).read_text())
+        self.assertIn("1 uncharged pour", output)
+        self.assertIn("fix or delete them: aaaa", output)
         self.assertNotIn("as it was before", output)
         sums = self.sql("SELECT guest_id, sum(amount_charged), sum(volume_ml * 0.01) FROM pours GROUP BY 1")
         for guest, paid, right in sums:
@@ -169,7 +173,7 @@ class OwnTables(RekeyCase):
     def test_a_price_that_code_has_set_is_found_without_a_price_history(self):
         self.create()
         scale = "DO $$ BEGIN UPDATE beverages SET price_per_liter = price_per_liter {} 10 WHERE name > ''; END $$;"
-        self.commit(aaaa=revision("aaaa", "start", scale.format("*"), scale.format("/")))
+        self.commit(aaaa=revision("aaaa", "start", ALLOW + scale.format("*"), scale.format("/")))
         self.prepared()
         self.assertEqual(self.run_it()[0], 0)
         tap = self.pouring(self.serve().url, rate=50)

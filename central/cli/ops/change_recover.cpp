@@ -173,6 +173,22 @@ std::string kept_rights_text(const change::PlannedSettings& settings) {
     return text;
 }
 
+std::string pending_revisions_text(const change::Plan& plan) {
+    std::vector<std::string> ids;
+    for (const change::PlannedStep& step : plan.steps) {
+        if (!plan.files.empty() && step.lineage != "tapline") {
+            ids.push_back(step.id);
+        }
+    }
+    if (ids.empty()) {
+        return {};
+    }
+    return fmt::format(
+        "the next change applies these revisions again, unless you fix or delete them: {}\n",
+        first_few(ids, 5)
+    );
+}
+
 /// Records and prints the end of a rollback.
 void finish_rollback(
     const Context& context,
@@ -207,7 +223,7 @@ void finish_rollback(
     } else {
         text = restore_outcome_text(plan.database, record.id(), restored);
     }
-    text += change::lost_files_text(record);
+    text += change::lost_files_text(record) + pending_revisions_text(plan);
     if (settled > 0) {
         text += fmt::format("settled {} that the change had refused\n", counted(settled, "pour"));
     }

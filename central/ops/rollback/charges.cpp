@@ -7,6 +7,7 @@
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ops/plan/change.hpp"
+#include "common/counted.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -15,6 +16,9 @@ namespace {
 
 constexpr std::string_view database_time_sql =
     R"sql(SELECT to_char(clock_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'))sql";
+
+constexpr std::string_view waiting_since_sql =
+    "SELECT count(*) FROM tapline.quarantine WHERE state = 'waiting' AND created_at >= $1";
 
 RecordedPrices prices_after_rollback(const Record& record, const Change& change) {
     const auto recovered = std::ranges::find(record.events(), EventKind::recovered, &Event::kind);
@@ -76,6 +80,14 @@ ChangeCharges find_change_charges(
     const reconcile::Books books(session);
     ChangeCharges charges{
         reconcile::find_withdrawn_charges(books, withdrawn, guest_id), withdrawn.prices, {}};
+    // A pour at the very moment when its price changed may wait for a decision.
+    if (const auto waiting = session.query(waiting_since_sql, withdrawn.from)[0].integer(0);
+        waiting > 0) {
+        charges.warnings.push_back(fmt::format(
+            "{} in quarantine since the change; see `tapline-central quarantine list`",
+            counted(waiting, "uncharged pour has waited", "uncharged pours have waited")
+        ));
+    }
     if (charges.correctable.empty()) {
         return charges;
     }

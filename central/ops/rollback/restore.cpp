@@ -311,7 +311,7 @@ class RestoreSequence {
         pg::Session session(connect_);
         if (!session.query(named_database_sql, copy_).empty()) {
             if (is_copy_of(change_.backup)) {
-                std::cerr << fmt::format("reusing {}, which an earlier attempt restored\n", copy_);
+                std::cerr << fmt::format("using {}, which is restored already\n", copy_);
                 return;
             }
             drop_copy(session, copy_);
