@@ -396,7 +396,7 @@ class Rekey(RekeyCase):
             self.rows(f'INSERT INTO {ODD_TABLE} DEFAULT VALUES; INSERT INTO "order" (wanted) VALUES (2)')
             self.assertEqual(self.findings(), set())
             self.refused("rows_would_go", *self.moving("downgrade", head))
-            self.down(head, "--discard-rows")
+            self.assertNotRegex(str(self.down(head, "--discard-rows")), "'message': '(function|constraint|trigger) ")
             self.assertEqual(self.dump(), schema)
             self.up(last)
             self.contract()

@@ -50,9 +50,6 @@ constexpr std::string_view users_sql = R"sql(
         JOIN {schema}.member m USING (member)
         WHERE u.seen_at > now() - interval '{quiet} seconds' AND u.program <> ALL ({ignored}))sql";
 
-// PostgreSQL would report each renamed index and each skipped DROP, which look like faults.
-constexpr const char* no_notices_sql = "SET LOCAL client_min_messages = warning;\n";
-
 constexpr std::string_view guard_sql = R"sql(
 DECLARE
     reasons text;
@@ -381,7 +378,7 @@ revision::NewRevision contract_of(
                                  function_guard_sql(session, conversion, terms.ignored);
     // The rows are read before any lock is taken. The guard for programs comes after that long
     // read, and before the locks, so that a refusal never holds up the bar.
-    contract.sql = no_notices_sql + guard(unpaired_sql(conversion)) + guard(blockers) +
+    contract.sql = guard(unpaired_sql(conversion)) + guard(blockers) +
                    drop_old_columns(session, conversion) + drop_trigger_functions(conversion);
     return contract;
 }

@@ -13,11 +13,13 @@ namespace tapline::rekey {
 namespace {
 
 // Autovacuum yields only to somebody who has waited for a second. So the first lock, which blocks
-// no reader or writer, may wait that long; everybody queues behind the later ones.
+// no reader or writer, may wait that long; everybody queues behind the later ones. The notices
+// about renamed indexes and skipped drops are turned off, because they look like faults.
 constexpr std::string_view locked_body = R"sql(
 BEGIN
     LOCK TABLE {0} IN SHARE UPDATE EXCLUSIVE MODE;
     SET LOCAL lock_timeout = '20ms';
+    SET LOCAL client_min_messages = warning;
 {2}    LOCK TABLE {0} IN ACCESS EXCLUSIVE MODE;
 {1}END )sql";
 

@@ -464,7 +464,10 @@ Names needed_triggers(const Conversion& conversion, const Member& member, bool w
 }
 
 std::string drop_trigger_functions(const Conversion& conversion) {
-    std::string sql = fmt::format("DROP FUNCTION IF EXISTS {}.statement_use", conversion.schema());
+    std::string sql = fmt::format(
+        "SET LOCAL client_min_messages = warning;\nDROP FUNCTION IF EXISTS {}.statement_use",
+        conversion.schema()
+    );
     for (const Member& member : conversion.members) {
         sql += fmt::format(
             ",\n    {0}.pair{1}, {0}.follow{1}, {0}.remember{1}", conversion.schema(), member.number
