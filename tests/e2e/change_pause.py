@@ -3,8 +3,10 @@
 import concurrent.futures
 import http.server
 import json
+import pathlib
 import threading
 import unittest
+import urllib.request
 import uuid
 from decimal import Decimal
 
@@ -15,6 +17,9 @@ from lab import run_command, sql as journal_sql, wait_until
 from lab.change_case import WORD, ChangeCase, revision
 from lab.kept import begins_with
 from lab.long_run import only_long
+from lab.old_release import needs_old_release, use_old
+from lab.page_case import PageCase
+from lab.programs import ROOT
 
 UNDO = ("change", "recover", "--confirm", WORD, "--spread", "0")
 SHORT = "change_pause.a_failure_pauses_settling_until_the_rollback"
@@ -36,13 +41,17 @@ UPDATE tapline.price_history SET changed_at = changed_at - interval '1 hour',
 
 
 class Pause(ChangeCase):
-    def repricing_is_approved(self, settings="", where=""):
-        """The first step multiplies prices by 100, the second divides them, and the third runs outside the hold."""
-        self.stage.cluster.rows("CREATE ROLE till LOGIN; UPDATE beverages SET sell_price_per_liter = 9")
-        self.settings(self.SETTINGS + 'freeze_role = "till"\n' + settings)
+    def add_visits(self):
+        self.stage.cluster.rows("UPDATE beverages SET sell_price_per_liter = 9")
         self.commit(visits=revision("visits", "0001_m1_baseline", UP, DOWN))
         self.good("upgrade", "--dir", self.files, "--lineage", "app")
         self.stage.cluster.rows(OPEN)
+
+    def repricing_is_approved(self, settings="", where=""):
+        """The first step multiplies prices by 100, the second divides them, and the third runs outside the hold."""
+        self.stage.cluster.rows("CREATE ROLE till LOGIN")
+        self.settings(self.SETTINGS + 'freeze_role = "till"\n' + settings)
+        self.add_visits()
         up, down = REPRICE.format("* 100" + where), REPRICE.format("/ 100" + where)
         index = revision("cccc", "bbbb", "CREATE INDEX CONCURRENTLY by_ml ON pours (volume_ml);", "DROP INDEX by_ml;")
         self.commit_with_snapshot(aaaa=revision("aaaa", "visits", up + FAULT.format("aaaa"), down),
@@ -62,15 +71,15 @@ class Pause(ChangeCase):
     def hold(self):
         return self.stage.cluster.one("SELECT tapline.hold_reason()")
 
-    def pour_during_the_pause(self):
-        """Half a litre without an authorisation, and another that the backend authorises at the hundredfold price."""
+    def pour_during_the_pause(self, price_per_ml=0.9):
+        """Half a litre without an authorisation, and another that the backend authorises at this price."""
         sql = self.stage.cluster.rows
         journal = self.stage.new_journal()
         self.agent = self.stage.add_agent(journal)
         self.agent.start()
         wait_until(lambda: sql("SELECT 1 FROM tapline.journal"), 30, "the agent has said hello")
         ((card,),) = sql(AUTHORISE)
-        sql("UPDATE pours SET price_per_ml_at_pour = 0.9, authorized_at = poured_at")
+        sql("UPDATE pours SET price_per_ml_at_pour = %s, authorized_at = poured_at", (price_per_ml,))
         wait_until(lambda: sql("SELECT 1 FROM pours WHERE poured_at < now() - interval '0.3 s'"), 30, "the guest pours")
         for tap in (1, 2):
             journal_sql(journal,
@@ -115,6 +124,8 @@ class Pause(ChangeCase):
         self.good("change", "remind")
         self.assertEqual(notices, ["started", "failed", "paused", "paused"])
         self.refused("settling_paused", "hold", "close")
+        with urllib.request.urlopen(self.stage.central.url + "/v1/status", timeout=10) as status:
+            self.assertIsNone(json.load(status)["maintenance"]["until"])
         self.assertTrue(self.stage.cluster.one(FROZEN))
         self.stage.cluster.rows(AN_HOUR_PASSES)
         self.good("change", "remind")
@@ -208,6 +219,73 @@ class Pause(ChangeCase):
                 cluster.start()
                 self.assertIn("taps are served again" if is_short else "taps may still be on hold", run.result())
             self.assertEqual(self.hold() is None, is_short)
+
+    @only_long(SHORT)
+    @needs_old_release
+    def test_an_old_central_obeys_a_pause(self):
+        self.stage.central.stop()
+        self.good("downgrade", "t0009_page")
+        use_old(self.stage.central).start()
+        self.add_visits()
+        self.commit(aaaa=revision("aaaa", "visits", REPRICE.format("* 100"), REPRICE.format("/ 100")),
+                    bbbb=revision("bbbb", "aaaa", FAULT.format("bbbb"), "SELECT 1;"))
+        self.prepared("--to", "bbbb")
+        self.failed_run("fail bbbb")
+        self.pour_during_the_pause(0.009)
+        self.assertEqual(self.stage.cluster.one("SELECT count(*) FROM tapline.receipt"), 0)
+        self.good(*UNDO)
+        self.assertEqual(self.charges(), {Decimal("4.50")})
+
+    def write_cents(self, prices):
+        balances = "-- tapline: allow whole_table_write: a few rows\nUPDATE guests SET balance = balance * 100;"
+        self.commit(aaaa=revision("aaaa", "visits", balances, balances.replace("* 100", "/ 100")),
+                    bbbb=revision("bbbb", "aaaa", FAULT.format("bbbb") + prices, prices.replace("* 100", "/ 100")))
+
+    def cents_are_approved(self):
+        self.add_visits()
+        self.stage.cluster.rows("UPDATE guests SET balance = 200")
+        self.is_backed_up()
+        manual = pathlib.Path(ROOT, "docs/hold.md").read_text(encoding="utf-8")
+        for prices, warns in ((REPRICE.format("* 100"), True), (manual.split("```sql")[1].split("```")[0], False)):
+            self.write_cents(prices)
+            plan = self.good("change", "plan", "--title", "cents", "--dir", self.files)
+            self.assertEqual("price_history" in [finding["hazard"] for finding in plan["findings"]], warns)
+            self.good("change", "abandon", "--reason", "only the plan was wanted")
+        self.approved()
+
+    @only_long(SHORT)
+    @begins_with(cents_are_approved)
+    def test_the_manuals_conversion_charges_held_pours_in_cents(self):
+        self.failed_run("fail bbbb")
+        self.pour_during_the_pause(0.009)
+        self.stage.cluster.rows("DELETE FROM system_states")
+        self.good("change", "run", "--confirm", WORD)
+        self.assertEqual(self.charges(), {Decimal("450")})
+
+    @only_long(SHORT)
+    @begins_with(cents_are_approved)
+    def test_the_manuals_downgrade_charges_held_pours_in_euros(self):
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.left"})[0], -9)
+        self.pour_during_the_pause()
+        self.assertEqual(self.good(*UNDO)["way"], "downgrade")
+        self.assertEqual(self.charges(), {Decimal("4.50")})
+
+    @only_long(SHORT)
+    @begins_with(cents_are_approved)
+    def test_a_restore_of_the_manuals_conversion_charges_held_pours_in_euros(self):
+        self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "change.left"})[0], -9)
+        self.pour_during_the_pause()
+        self.good(*UNDO, "--restore")
+        self.assertEqual(self.charges(), {Decimal("4.50")})
+
+
+class Page(PageCase):
+    @only_long(SHORT)
+    def test_the_page_shows_no_end_of_a_pause_and_points_to_its_change(self):
+        self.sql("INSERT INTO tapline.hold (reason, opened_by, ends_at) VALUES ('change c0001', 'x', '9999-12-31Z')")
+        page = self.serve().get("/")
+        self.assertIn("change status", dict(page.needs())["hold"])
+        self.assertNotIn("9999", page.text())
 
 
 if __name__ == "__main__":

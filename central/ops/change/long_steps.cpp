@@ -6,6 +6,7 @@
 
 #include "central/ops/change/settling_impact.hpp"
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/schema/lint/lint.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/rules_table.hpp"
 
@@ -96,6 +97,48 @@ void hold_behind_batches(std::vector<PlacedPiece>& all) {
     }
 }
 
+constexpr const char* price_history_advice =
+    R"(Put this after the update of the prices, with your factor, and its inverse into the downgrade (docs/hold.md):
+    -- tapline: allow data_loss: only the entries that this revision has just made
+    -- tapline: allow whole_table_write: settling is on hold
+    DO $$ BEGIN IF to_regclass('tapline.price_history') IS NOT NULL THEN
+        DELETE FROM tapline.price_history WHERE changed_at >= now();
+        UPDATE tapline.price_history
+        SET old_price_per_liter = old_price_per_liter * 100, new_price_per_liter = new_price_per_liter * 100;
+    END IF; END $$;)";
+
+/// For a plan that updates both prices and balances. Only its author knows whether that is a new
+/// unit of money, so this doesn't block.
+void warn_of_unconverted_history(pg::Session& session, const revision::Revision& file, Plan& plan) {
+    for (const revision::Section* section : {&file.upgrade, &file.downgrade}) {
+        std::vector<std::string> texts;
+        texts.reserve(section->statements.size());
+        for (const revision::Statement& statement : section->statements) {
+            texts.push_back(statement.text);
+        }
+        const SettlingImpact impact = assess_settling_impact(session, texts);
+        if (!impact.updates_prices || impact.updates_price_history) {
+            continue;
+        }
+        const std::string message = fmt::format(
+            "prices and balances change, but tapline.price_history doesn't. If this converts the "
+            "unit of money, pours that are still on the taps will be CHARGED IN THE WRONG UNIT. {}",
+            price_history_advice
+        );
+        plan.findings.push_back(
+            {{"file", file.file},
+             {"line", section->line},
+             {"hazard", "price_history"},
+             {"severity", lint::to_string(lint::Severity::warn)},
+             {"object", "tapline.price_history"},
+             {"lock", ""},
+             {"message", message},
+             {"safe_way", price_history_advice}}
+        );
+        return;
+    }
+}
+
 }  // namespace
 
 void place_long_steps(
@@ -106,6 +149,11 @@ void place_long_steps(
     Plan& plan
 ) {
     const SettlingImpact impact = assess_settling_impact(session, app_statements(statements));
+    if (impact.updates_prices && impact.updates_balances) {
+        for (const revision::PartStep& step : steps) {
+            warn_of_unconverted_history(session, set[step.part].lineage.at(step.step.id), plan);
+        }
+    }
     if (!impact.reason_to_hold_backup.empty()) {
         plan.kept_in_hold = {
             "the backup and every step run with taps on hold, because " +

@@ -10,7 +10,8 @@
 
 namespace tapline::change {
 
-/// Fills the plan's members about the hold. statements: of preflight::dry_run_json.
+/// Fills the plan's members about the hold, and warns if held pours may be charged in the wrong
+/// unit. statements: of preflight::dry_run_json.
 void place_long_steps(
     pg::Session& session,
     const revision::LineageSet& set,

@@ -13,10 +13,36 @@ namespace tapline::change {
 
 namespace {
 
+// The columns that feed tapline.price_history. A trigger names its column last, except in t0008.
+constexpr std::string_view price_columns_sql = R"sql(
+SELECT n.nspname, c.relname, coalesce(a.args[t.tgnargs], 'sell_price_per_liter')
+FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace,
+    string_to_array(encode(t.tgargs, 'escape'), E'\\000') AS a(args)
+WHERE t.tgfoid = to_regproc('tapline.note_price') OR t.tgfoid = to_regproc('tapline.record_history') AND a.args[1] = 'price'
+)sql";
+
+std::vector<sql::Write> read_price_columns(pg::Session& session) {
+    std::vector<sql::Write> columns;
+    for (const pg::Row row : session.run(price_columns_sql)) {
+        const sql::Name table{std::string(row.text(0)), std::string(row.text(1))};
+        columns.push_back({sql::Write::Kind::update, table, {std::string(row.text(2))}});
+    }
+    return columns;
+}
+
+bool updates_any(const sql::StatementInfo& statement, const std::vector<sql::Write>& targets) {
+    const auto overlap = [](const sql::Write& write, const sql::Write& target) {
+        return write.kind == sql::Write::Kind::update && write.table.may_be(target.table) &&
+               std::ranges::find_first_of(write.columns, target.columns) != write.columns.end();
+    };
+    return std::ranges::find_first_of(statement.writes, targets, overlap) != statement.writes.end();
+}
+
 struct SettlingFootprint {
     bool has_rules = false;
     sql::Write pours;
     sql::StatementInfo effects{};  ///< of all sections
+    std::vector<sql::Write> balances{};
 };
 
 SettlingFootprint read_footprint(pg::Session& session, sql::EffectResolver& resolver) {
@@ -35,7 +61,11 @@ SettlingFootprint read_footprint(pg::Session& session, sql::EffectResolver& reso
             sections.add(bar::analysis_of(*section));
         }
     }
-    return {true, bar::pour_insert(*rules), resolver.resolve(sections)};
+    return {
+        true,
+        bar::pour_insert(*rules),
+        resolver.resolve(sections),
+        bar::analysis_of(rules->charge).writes};
 }
 
 bool rewrites_pours(const sql::StatementInfo& statement, const sql::Write& pours) {
@@ -94,10 +124,16 @@ SettlingImpact assess_settling_impact(
 ) {
     sql::EffectResolver resolver(session);
     const SettlingFootprint settling = read_footprint(session, resolver);
+    const std::vector<sql::Write> prices = read_price_columns(session);
+    const sql::Write history{
+        sql::Write::Kind::update, {"tapline", "price_history"}, {"old_price_per_liter"}};
     SettlingImpact impact;
     for (std::size_t i = 0; i < statements.size(); ++i) {
         const std::string& text = statements[i];
         const sql::StatementInfo statement = resolver.resolve(sql::analyze(sql::bind_keys(text)));
+        impact.updates_prices |= updates_any(statement, prices);
+        impact.updates_balances |= updates_any(statement, settling.balances);
+        impact.updates_price_history |= updates_any(statement, {history});
         bool rewrites = rewrites_pours(statement, settling.pours);
         bool may_rewrite = statement.may_write_anything;
         if (!impact.first_write &&

@@ -17,6 +17,9 @@ struct SettlingImpact {
     std::string reason_to_hold_steps;
     /// The index of the first statement that may write values that settling uses.
     std::optional<std::size_t> first_write{};
+    bool updates_prices = false;  ///< those whose history a trigger keeps
+    bool updates_balances = false;
+    bool updates_price_history = false;
 };
 
 /// `statements` are in the order in which they will run on the session's database.
