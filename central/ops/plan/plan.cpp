@@ -47,9 +47,9 @@ TAPLINE_JSON_WITH_DEFAULTS(
 
 namespace {
 
-/// Format 2 adds keeps_alembic. Other plans are still written as format 1, which has no number, so
-/// that earlier releases can run them.
-constexpr int newest_plan_format = 2;
+/// Format 2 adds keeps_alembic, and format 3 the lock limit and keep_frozen. A plan is written in
+/// the oldest format that can hold it, so that earlier releases can run it. Format 1 has no number.
+constexpr int newest_plan_format = 3;
 
 template <typename Value>
 void take(const Json& json, const char* key, Value& value) {
@@ -162,11 +162,12 @@ void to_json(Json& json, const Plan& plan) {
         json["kept_in_hold"] = plan.kept_in_hold;
     }
     if (plan.keeps_alembic) {
-        json["format"] = newest_plan_format;
+        json["format"] = 2;
         json["keeps_alembic"] = true;
     }
-    // Earlier releases ignore this. They can read and roll back the change, but lint and the digest
-    // stop them from running it.
+    if (plan.lock_limit_ms > 0 || plan.settings.keep_frozen) {
+        json["format"] = newest_plan_format;
+    }
     if (plan.lock_limit_ms > 0) {
         json["lock_limit_ms"] = plan.lock_limit_ms;
     }

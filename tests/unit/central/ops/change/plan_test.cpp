@@ -40,8 +40,20 @@ TEST_CASE("A plan that keeps the bar's Alembic has format 2, and later formats a
     Json json = plan;
     CHECK(json.at("format").get<int>() == 2);
     CHECK(json.get<Plan>().keeps_alembic);
-    json["format"] = 3;
+    json["format"] = 4;
     CHECK_THROWS_WITH(json.get<Plan>(), Catch::Contains("newer release"));
+}
+
+TEST_CASE("A plan with a lock limit or keep_frozen has format 3") {
+    for (const bool keep_frozen : {false, true}) {
+        Plan plan = parse_json<Json>(stored).get<Plan>();
+        plan.settings.keep_frozen = keep_frozen;
+        plan.lock_limit_ms = keep_frozen ? 0 : 500;
+        const Json json = plan;
+        CHECK(json.at("format").get<int>() == 3);
+        CHECK(change::digest_of(json.get<Plan>()) == change::digest_of(plan));
+        CHECK(change::digest_of(plan) != plan.digest);
+    }
 }
 
 TEST_CASE("a step writes a column of the tables that it names, and none of others") {
