@@ -2,11 +2,15 @@
 
 import getpass
 import os
+import pathlib
+import pty
+import subprocess
 import unittest
 
 from lab.change_case import MORE, WORD, ChangeCase, revision
 from lab.kept import begins_with
 from lab.long_run import only_long
+from lab.programs import clean_environment, program
 
 BASE = "0001_m1_baseline"
 SHORT = "change_operator.a_harmless_change_is_one_command_and_one_screen"
@@ -53,6 +57,36 @@ class Apply(ChangeCase):
         self.assertEqual(self.heads(), [BASE])
         self.settings(self.SETTINGS + "lock_limit_ms = 60000\n")
         self.assertEqual(self.expect(0, "closed")["change"], "c0004")
+
+    @only_long(SHORT)
+    @begins_with(ChangeCase.is_backed_up)
+    def test_locks_that_were_measured_on_an_old_backup_are_measured_again(self):
+        for file in list(pathlib.Path(self.stage.path("backups")).glob("2*")):
+            backup = file.name.split(".")[0]
+            aged = "20200101" + backup[8:]
+            if file.name == backup + ".json":
+                file.write_text(file.read_text().replace(backup, aged))
+            file.rename(file.with_name(file.name.replace(backup, aged)))
+        self.commit_with_snapshot(aaaa=revision("aaaa", BASE, INDEX, DROP_INDEX))
+        self.approved()
+        self.good("backup", "take")
+        self.assertEqual([gate["gate"] for gate in self.run_it()[1]["gates"] if not gate["open"]], ["rehearsal"])
+        self.expect(0, "closed")
+        self.assertEqual(self.events().count("rehearsed"), 2)
+
+    @only_long(SHORT)
+    @begins_with(ChangeCase.more_is_approved)
+    def test_a_terminal_shows_the_sql_before_it_asks_for_the_word(self):
+        for word, code, heads in (("yes", 3, [BASE]), (WORD, 0, ["aaaa"])):
+            terminal, its_end = pty.openpty()
+            self.addCleanup(os.close, terminal)
+            self.addCleanup(os.close, its_end)
+            os.write(terminal, f"{word}\n".encode())
+            done = subprocess.run([program("tapline-central"), "change", "apply", "--config", self.config],
+                                  env=clean_environment({"DATABASE_URL": self.stage.database_url}), check=False,
+                                  stdin=its_end, stdout=subprocess.DEVNULL, stderr=its_end, timeout=self.LIMIT_S)
+            self.assertRegex(os.read(terminal, 4096).decode(), f"(?s)CREATE TABLE more.*Type {WORD} to continue")
+            self.assertEqual((done.returncode, self.heads()), (code, heads))
 
     @only_long("central_setup.a_team_approves_between_two_runs")
     @begins_with(ChangeCase.is_backed_up)
@@ -105,14 +139,16 @@ class Apply(ChangeCase):
         self.assertEqual(self.heads(), ["bbbb"])
 
     @begins_with(ChangeCase.is_backed_up)
-    def test_a_long_step_is_summarised_with_its_locks_and_its_losses(self):
-        up = "".join(f"CREATE INDEX i{number} ON kegs (status);\n" for number in range(100))
+    def test_a_long_step_is_summarised_but_hides_no_statement(self):
+        up = "CREATE TABLE wide (" + ",\n".join(f"c{number} int" for number in range(50)) + ");\n"
+        up += "".join(f"CREATE INDEX i{number} ON kegs (status);\n" for number in range(5))
+        up += "UPDATE beverages SET sell_price_per_liter = 110 WHERE name = 'Beer 0';\n"
         up += "-- tapline: allow data_loss: unused\nTRUNCATE system_states;"
         self.commit(aaaa=revision("aaaa", BASE, up, "SELECT 1;"))
         self.good("change", "plan", "--title", "indexes", "--dir", self.files)
         review = self.verb("change", "approve", "--as", "operator")[2]
         self.assertLess(len(review.splitlines()), 30, review)
-        for words in ("101 statements", "nobody can use system_states", "99 more", "data_loss: unused"):
+        for words in ("CREATE TABLE wide", "= 110", "nobody can use system_states", "4 more", "data_loss: unused"):
             self.assertIn(words, review)
 
 

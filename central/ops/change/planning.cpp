@@ -23,6 +23,7 @@
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/preflight/settling.hpp"
 #include "central/schema/preflight/utc_values.hpp"
+#include "central/schema/rekey/files.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
@@ -300,6 +301,9 @@ void refuse_templates(const LineageSet& set, const std::vector<revision::PartSte
 
 /// Adds what the review needs to know, because the revision files may be gone when it is read.
 void add_review_facts(const revision::Revision& file, Json& step) {
+    if (rekey::is_sealed(file)) {
+        step["generated"] = true;
+    }
     Json& allowances = step["allowances"] = Json::array();
     for (const revision::Allowance& allowance : file.upgrade.allowances) {
         allowances.push_back(fmt::format("{}: {}", allowance.hazard, allowance.reason));

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/sql/parse_tree.hpp"
 #include "central/ops/plan/legacy_record.hpp"
 #include "common/counted.hpp"
 #include "common/json_text.hpp"
@@ -21,7 +22,6 @@ namespace tapline::change {
 namespace {
 
 constexpr std::size_t max_summary_step_lines = 40;
-constexpr std::size_t shortened_step_lines = 12;
 constexpr std::size_t max_summary_repeats = 3;
 
 /// Returns null if the record lacks the statements.
@@ -106,24 +106,38 @@ std::string statements_text(const Json& statements, const Plan& plan, const std:
     return text + locks_text(together);
 }
 
-/// A step that doesn't fit on a screen shows its beginning and all of its locks.
-std::string step_summary(const Json& statements, const Plan& plan, const std::string& step) {
-    std::string text = statements_text(statements, plan, step);
-    std::vector<std::string> lines = split_at(text, '\n');
-    if (lines.size() <= max_summary_step_lines) {
+/// Whether the statement only defines a new table, index, view or comment.
+bool is_plain_definition(const std::string& text) {
+    const sql::Tree tree = sql::Tree::parse(text);
+    const sql::Node node = tree.problem() ? sql::Node() : tree.statement();
+    return node.is("CreateStmt") || node.is("IndexStmt") || node.is("CommentStmt") ||
+           (node.is("ViewStmt") && !node["replace"].flag());
+}
+
+/// A step that doesn't fit on a screen shows its definitions in one line each. No statement that a
+/// person wrote is left out, because it could change prices or balances.
+std::string step_summary(const Json& step, const Plan& plan) {
+    const auto id = step.at("id").get<std::string>();
+    Json statements = step.at("statements");
+    std::string text = statements_text(statements, plan, id);
+    if (split_at(text, '\n').size() <= max_summary_step_lines) {
         return text;
     }
     LockWarnings locks;
-    for (const Json& statement : statements) {
+    for (Json& statement : statements) {
         add_locks(statement, locks);
+        if (is_plain_definition(statement.value("text", ""))) {
+            statement.erase("text");
+        }
     }
-    lines.resize(shortened_step_lines);
-    return fmt::format(
-        "{}\n  … ({} in all; `change report` shows the SQL)\n{}",
-        joined(lines, "\n"),
-        counted(statements.size(), "statement"),
-        locks_text(locks)
-    );
+    if (step.value("generated", false)) {
+        return fmt::format(
+            "  `rekey write` generated {}; `change report` shows the SQL\n{}",
+            counted(statements.size(), "statement"),
+            locks_text(locks)
+        );
+    }
+    return statements_text(statements, plan, id) + "  (`change report` shows the whole SQL)\n";
 }
 
 std::string conversion_summary(const Record& record) {
@@ -311,7 +325,7 @@ std::string review_text(const Record& record, const Change& change, ReviewDetail
         if (detail == ReviewDetail::full) {
             text += statements_text(step.at("statements"), plan, id);
         } else if (plan.conversion.empty()) {
-            text += step_summary(step.at("statements"), plan, id);
+            text += step_summary(step, plan);
         }
         if (is_under_lock_limit(plan, id)) {
             text += fmt::format(
