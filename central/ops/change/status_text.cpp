@@ -272,6 +272,16 @@ bool withdrew_prices(const Event& event) {
            event.data.at("withdrawn_prices") > 0;
 }
 
+std::string correction_advice(const Record& record) {
+    if (std::ranges::none_of(record.events(), withdrew_prices)) {
+        return {};
+    }
+    return fmt::format(
+        "`reconcile --correct --change {}` lists the pours that were charged at its prices",
+        record.id()
+    );
+}
+
 bool awaits_rehearsal(const Change& change) {
     return change.state == State::planned && !change.is_stopped_by_rehearsal() &&
            !is_blocked_by_lint(change.planned());
@@ -312,7 +322,9 @@ std::string after_failed_rehearsal(const std::string& id) {
     );
 }
 
-std::string next_among(const std::string& directory, const Change& change, bool interrupted) {
+std::string next_among(
+    const std::string& directory, const Change& change, bool interrupted, Audience audience
+) {
     if (change.state == State::closed) {
         if (const std::string newest = newest_begun(directory, change.planned());
             newest != change.id) {
@@ -322,10 +334,10 @@ std::string next_among(const std::string& directory, const Change& change, bool 
             );
         }
     }
-    return next_of(change, interrupted);
+    return next_of(change, interrupted, audience);
 }
 
-std::string next_of(const Change& change, bool interrupted) {
+std::string next_of(const Change& change, bool interrupted, Audience audience) {
     if (const std::string finish = finish_rollback(change); !finish.empty()) {
         return change.state == State::closed
                    ? finish + "; to keep the change after all, do nothing"
@@ -342,12 +354,13 @@ std::string next_of(const Change& change, bool interrupted) {
             change.id
         );
     }
+    const bool is_script = audience == Audience::script;
+    const std::string run = fmt::format("`change run {}`", change.id);
+    const std::string resume = is_script ? run : "`change apply` (or " + run + ")";
+    const std::string undo =
+        fmt::format("`change {} {}`", is_script ? "recover" : "undo", change.id);
     if (interrupted) {
-        return fmt::format(
-            "`change apply` (or `change run {0}`) resumes the change, and `change undo {0}` rolls "
-            "it back",
-            change.id
-        );
+        return fmt::format("{} resumes the change, and {} rolls it back", resume, undo);
     }
     if (change.state < State::running && change.plan &&
         is_blocked_by_lint(*change.plan, change.rehearsal)) {
@@ -366,24 +379,23 @@ std::string next_of(const Change& change, bool interrupted) {
                 joined(change.missing_roles())
             );
         case State::approved:
-            return fmt::format("`change run {}`, in its window", change.id);
+            return run + ", in its window";
         case State::running:
         case State::verifying:
             return "wait: the change is running";
         case State::failed:
             return fmt::format(
-                "`change undo {0}` rolls the change back; or fix the cause, and `change apply` "
-                "resumes it{1}",
-                change.id,
+                "{} rolls the change back; or fix the cause, and {} resumes it{}",
+                undo,
+                resume,
                 change.failure.code == FailureCode::post_checks
                     ? " (--despite 'STATEMENT' skips a failing smoke check)"
                     : ""
             );
         case State::closed:
             return fmt::format(
-                "nothing: the change is over. `change undo {}` can roll it back until a later "
-                "change is applied",
-                change.id
+                "nothing: the change is over. {} can roll it back until a later change is applied",
+                undo
             );
         case State::recovered:
         case State::abandoned:
@@ -483,22 +495,17 @@ ChangeStatus describe_status(
         status.json["lost_rows_files"] = lost_files_of(record);
         status.text += lost_files_text(record);
     }
-    std::string next = place.half_rolled_back ? finish_half_done_rollback(change)
-                                              : next_among(directory, change, interrupted);
-    if (std::ranges::any_of(record.events(), withdrew_prices)) {
-        next = fmt::format(
-            "`reconcile --correct --change {}` lists the pours that were charged at its prices",
-            change.id
-        );
-    }
-    if (awaits_rehearsal(change) && lacks_backup(backups, plan)) {
-        next = "`backup take`, then " + next;
-    }
-    if (const auto holder = Lock::holder(directory); holder && !held) {
-        next = add_busy(*holder, status);
-    }
-    status.json["next"] = next;
-    status.text += fmt::format("next: {}\n", next);
+    const auto holder = Lock::holder(directory);
+    const std::string fixed = holder && !held          ? add_busy(*holder, status)
+                              : place.half_rolled_back ? finish_half_done_rollback(change)
+                                                       : correction_advice(record);
+    const std::string first =
+        awaits_rehearsal(change) && lacks_backup(backups, plan) ? "`backup take`, then " : "";
+    const auto next = [&](Audience audience) {
+        return fixed.empty() ? first + next_among(directory, change, interrupted, audience) : fixed;
+    };
+    status.json["next"] = next(Audience::script);
+    status.text += fmt::format("next: {}\n", next(Audience::person));
     return status;
 }
 

@@ -33,12 +33,20 @@ inline constexpr const char* blocked_advice =
 
 [[nodiscard]] std::string after_failed_rehearsal(const std::string& id);
 
+/// Scripts may run the commands that the JSON names, so it keeps naming `run` and `recover`.
+enum class Audience { person, script };
+
 /// What to do now. interrupted: whoever ran it is gone.
-[[nodiscard]] std::string next_of(const Change& change, bool interrupted);
+[[nodiscard]] std::string next_of(
+    const Change& change, bool interrupted, Audience audience = Audience::person
+);
 
 /// As next_of(), but it knows whether a later change of the directory stands in a rollback's way.
 [[nodiscard]] std::string next_among(
-    const std::string& directory, const Change& change, bool interrupted
+    const std::string& directory,
+    const Change& change,
+    bool interrupted,
+    Audience audience = Audience::person
 );
 
 /// One line that names the saved SQL of lost rows and says whether to run it; empty: there is none.
