@@ -130,7 +130,9 @@ UPDATE pours SET guest_id = $2, keg_id = $3, ml = $4, paid = $5 WHERE pour_id = 
         self.rows(TILL.format(key="guest_id", reference="guest_id"))
         self.rows("INSERT INTO profiles (guest_id, phone) SELECT max(guest_id), 'later' FROM guests")
         self.sell("feedbeef")
+        self.rows("UPDATE taps SET keg_id = NULL WHERE tap_id = 2")
         self.assert_restore_keeps_money()
+        self.assertIsNone(self.one("SELECT keg_id FROM taps WHERE tap_id = 2"))
         self.assertEqual(self.one("SELECT count(*) FROM profiles WHERE phone = 'later'"), 1)
         self.good("rekey", "verify")
 

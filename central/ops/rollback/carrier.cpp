@@ -7,6 +7,9 @@
 
 #include "central/db/pg/row_copy.hpp"
 #include "central/db/pg/texts.hpp"
+#include "central/db/settling_rules/analysis.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/db/sql/effects.hpp"
 #include "central/ingest/settle/decide.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "central/ops/plan/settings.hpp"
@@ -93,6 +96,24 @@ std::vector<std::string> dependent_tables(pg::Session& copy, const ChangeEffects
     return tables;
 }
 
+/// The tables that settling only reads. They say who holds a card, which keg is on a tap and what
+/// it costs, so the next pour needs their present values.
+std::vector<std::string> lookup_tables(pg::Session& copy, const ChangeEffects& effects) {
+    const bar::Rules& rules = *bar::choose_rules(copy).rules;
+    const auto facts = sql::EffectResolver(copy).resolve(bar::analysis_of(rules.facts));
+    const auto settled = own_settled_tables(copy);
+    WritesByTable by_change = by_table(copy, effects.writes);
+    std::vector<std::string> tables;
+    for (const sql::Name& name : facts.reads) {
+        for (const std::string& table : tables_called(copy, name)) {
+            if (!settled.contains(table) && !by_change[table].inserts_or_deletes) {
+                tables.push_back(table);
+            }
+        }
+    }
+    return tables;
+}
+
 std::vector<std::string> in_order(pg::Session& copy, const std::vector<std::string>& tables) {
     pg::ArrayBuilder given;
     for (const std::string& table : tables) {
@@ -140,9 +161,20 @@ void carry_locks(pg::Session& failed, pg::Session& copy, const std::optional<std
 }
 
 void carry_histories(
-    pg::Session& failed, pg::Session& copy, const std::optional<std::string>& since
+    pg::Session& failed,
+    pg::Session& copy,
+    const ChangeEffects& effects,
+    const std::optional<std::string>& since
 ) {
     for (const char* name : histories) {
+        // If the change converted a history, its newer entries are in the new unit.
+        const auto converts = [name](const sql::Write& write) {
+            return write.kind == sql::Write::Kind::update && write.table.text() == name;
+        };
+        if (std::string_view(name) == "tapline.price_history" &&
+            std::ranges::any_of(effects.writes, converts)) {
+            continue;
+        }
         // An older copy lacks some of them.
         if (has_table(failed, name) && has_table(copy, name)) {
             static_cast<void>(
@@ -284,7 +316,7 @@ void Carrier::carry_edits(pg::Session& failed, pg::Session& copy, const std::str
         return has_item(table.key, column) || has_item(table.converted, column) ||
                has_item(rewritten, column);
     });
-    if (columns.empty() || effects_.may_write_anything) {
+    if (columns.empty() || table.key.empty() || effects_.may_write_anything) {
         return;
     }
     const std::string values = fmt::format("ROW(r.{})", joined(columns, ", r."));
@@ -329,7 +361,7 @@ settle::Carried Carrier::carry_standard_tables(pg::Session& failed, pg::Session&
             }
         }
     }
-    carry_histories(failed, copy, since_);
+    carry_histories(failed, copy, effects_, since_);
     settle::Carried pours = settle::carry_pours(failed, copy, before, pours_);
     flows.deduct(failed, copy, before.kegs);
     for (const char* table : settle::tables_with_states) {
@@ -386,7 +418,12 @@ settle::Carried Carrier::carry_own_tables(pg::Session& failed, pg::Session& copy
             carry_new_rows(failed, copy, name);
         }
     }
-    carry_histories(failed, copy, since_);
+    if (pours) {
+        for (const std::string& name : lookup_tables(copy, effects_)) {
+            carry_edits(failed, copy, name);
+        }
+    }
+    carry_histories(failed, copy, effects_, since_);
     return pours ? *pours : settle::carry_pours(failed, copy, {}, settle::Pours::sent_again);
 }
 
