@@ -5,11 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "central/db/sql/analyze.hpp"
-#include "central/db/sql/text.hpp"
 #include "central/ingest/settle/statements.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/plan/steps.hpp"
+#include "central/ops/rollback/change_effects.hpp"
 #include "central/schema/rekey/rollback.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -19,21 +18,6 @@
 namespace tapline::change {
 
 namespace {
-
-sql::StatementInfo analyze_downgrades(const Plan& plan) {
-    sql::StatementInfo effects;
-    for (const auto& part : planned_files(plan)) {
-        for (const PlannedStep& step : plan.steps) {
-            if (step.lineage != revision::to_string(part.name)) {
-                continue;
-            }
-            for (const auto& statement : part.lineage.at(step.id).downgrade.statements) {
-                effects.add(sql::analyze(sql::bind_keys(statement.text)));
-            }
-        }
-    }
-    return effects;
-}
 
 /// Returns false if only the dropped data could be listed, and not what the statements alter.
 bool preview_downgrade(const ChangeContext& context, const Plan& plan, Losses& losses) {
@@ -195,6 +179,10 @@ RollbackPreview preview_rollback(
     Record& record
 ) {
     RollbackStrategy strategy = choose_rollback_strategy(session, record, request.by_restore);
+    if (const auto begun = fold(record).unfinished_rollback();
+        begun && begun->way == strategy.way) {
+        strategy.why = begun->why;
+    }
     try {
         return preview_strategy(context, request, record, strategy);
     } catch (const Error& error) {

@@ -6,6 +6,7 @@
 #include "central/db/sql/effects.hpp"
 #include "central/db/sql/parse_tree.hpp"
 #include "central/db/sql/text.hpp"
+#include "central/ops/plan/plan_validation.hpp"
 #include "common/json_text.hpp"
 #include "common/strings.hpp"
 
@@ -127,6 +128,21 @@ ChangeEffects read_effects(pg::Session& copy, const Record& record) {
         }
     } catch (const Json::exception&) {
         effects.may_write_anything = true;
+    }
+    return effects;
+}
+
+sql::StatementInfo analyze_downgrades(const Plan& plan) {
+    sql::StatementInfo effects;
+    for (const auto& part : planned_files(plan)) {
+        for (const PlannedStep& step : plan.steps) {
+            if (step.lineage != revision::to_string(part.name)) {
+                continue;
+            }
+            for (const auto& statement : part.lineage.at(step.id).downgrade.statements) {
+                effects.add(sql::analyze(sql::bind_keys(statement.text)));
+            }
+        }
     }
     return effects;
 }

@@ -8,7 +8,7 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/db/sql/analyze.hpp"
-#include "central/ops/plan/record.hpp"
+#include "central/ops/plan/plan.hpp"
 
 namespace tapline::change {
 
@@ -34,6 +34,9 @@ struct ChangeEffects {
 
 /// `copy` is the restored backup. If the record has lost its SQL, the change may write anything.
 [[nodiscard]] ChangeEffects read_effects(pg::Session& copy, const Record& record);
+
+/// Needs the planned files, and doesn't follow calls or triggers.
+[[nodiscard]] sql::StatementInfo analyze_downgrades(const Plan& plan);
 
 /// Returns the bar's tables that the name may mean, as SQL. A partition stands for its root table.
 [[nodiscard]] std::vector<std::string> tables_called(pg::Session& session, const sql::Name& name);

@@ -6,9 +6,11 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/blockers.hpp"
+#include "central/db/sql/text.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/rollback/carry_page.hpp"
 #include "central/ops/rollback/carry_rollouts.hpp"
+#include "central/ops/rollback/change_effects.hpp"
 #include "central/ops/rollback/edited_pours.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
 #include "common/counted.hpp"
@@ -32,6 +34,36 @@ void print_lost_lines(const std::vector<std::string>& lines, const std::string& 
             "  and {} of {}\n", counted(lines.size() - most_shown, "more row"), table
         );
     }
+}
+
+/// Returns the new names of the tables and columns that the change renamed, and whether the
+/// downgrade is certain to keep their values.
+std::map<std::string, bool> find_renamed(
+    pg::Session& session, const Record& record, const Change& change, const Columns& now
+) {
+    const auto renames = read_effects(session, record).renames;
+    if (renames.empty()) {
+        return {};
+    }
+    const auto base = change.columns.get<Columns>();
+    const sql::StatementInfo downgrade = analyze_downgrades(change.planned());
+    const bool keeps_values = downgrade.writes.empty() && !downgrade.may_write_anything;
+    std::map<std::string, bool> renamed;
+    for (const Rename& rename : renames) {
+        const std::string schema =
+            rename.table.schema.empty() ? "public." : sql::quote(rename.table.schema) + ".";
+        const auto table = base.find(schema + sql::quote(rename.table.name));
+        if (table == base.end()) {
+            continue;
+        }
+        if (rename.column.empty()) {
+            const std::string name = schema + sql::quote(rename.new_name);
+            renamed[name] = keeps_values && now.contains(name) && now.at(name) == table->second;
+        } else if (has_item(table->second, sql::quote(rename.column))) {
+            renamed[table->first + "." + sql::quote(rename.new_name)] = keeps_values;
+        }
+    }
+    return renamed;
 }
 
 }  // namespace
@@ -87,9 +119,16 @@ void Losses::check_before_step(pg::Session& session) {
     if (mode_ == Mode::enforce) {
         lock_writers_out(session, columns);
     }
+    const auto renamed = find_renamed(session, record_, change_, columns);
+    std::set<std::string> only_renamed;
     for (const auto& [table, kept] : common(base, columns)) {
         if (kept != base.at(table)) {
-            narrowed_.insert(table);
+            const auto comes_back = [prefix = table + "."](const auto& entry) {
+                return entry.second && entry.first.starts_with(prefix);
+            };
+            const auto missing = std::ssize(base.at(table)) - std::ssize(kept);
+            (std::ranges::count_if(renamed, comes_back) == missing ? only_renamed : narrowed_)
+                .insert(table);
         }
     }
     const Fingerprint now = fingerprint(session, base, [&](const auto& name) {
@@ -105,9 +144,20 @@ void Losses::check_before_step(pg::Session& session) {
             if (written && !change_.planned().keeps_alembic) {
                 lost.push_back({name, {}, dropped(session, name, now)});
             }
-        } else if (checked_ || is_newer(name, sum, same)) {
+        } else if (!only_renamed.contains(name) && (checked_ || is_newer(name, sum, same))) {
             newer_[name] = sum;
             before_step_.insert_or_assign(name, at_risk(name)).first->second.remember(session);
+        }
+    }
+    std::erase_if(lost, [&renamed](const Loss& loss) {
+        return renamed.contains(loss.name) && renamed.at(loss.name);
+    });
+    for (Loss& loss : lost) {
+        if (renamed.contains(loss.name)) {
+            loss.remark =
+                "it gets its old name back; only what the downgrade cuts or rounds is lost";
+            loss.rows->doubt =
+                "these values are only renamed, and writing them again would undo later updates";
         }
     }
     checked_ = true;
