@@ -97,7 +97,8 @@ class Undo(CarryCase):
         self.assertIn("1 uncharged pour", output)
         self.assertIn("fix or delete them: aaaa", output)
         self.assertNotIn("as it was before", output)
-        sums = self.sql("SELECT guest_id, sum(amount_charged), sum(volume_ml * 0.01) FROM pours GROUP BY 1")
+        sums = self.sql("SELECT guest_id, sum(amount_charged), sum(volume_ml * 0.01) FROM pours "
+                        "WHERE volume_ml > 0 GROUP BY 1")
         for guest, paid, right in sums:
             self.assertRegex(output, f"{guest}.*paid {paid} instead of {right}, gets back {paid - right}\n")
         self.assertEqual(self.verb(*CORRECT)[0], 1)
@@ -116,6 +117,7 @@ class Undo(CarryCase):
         (free, _), (halved, ml) = self.sql("SELECT pour_id::text, volume_ml FROM pours ORDER BY 2 DESC LIMIT 2")
         self.good("pours", "amend", free, "--amount", "0", "--reason", "on the house")
         self.good("pours", "amend", halved, "--volume", str(ml // 2), "--reason", "foam")
+        wrong = self.one("SELECT count(*) FROM pours WHERE amount_charged > 0")
         self.sql(PRICE.format(5))
         self.backdate_prices()
         happy_hour = self.one("SELECT now()")
@@ -123,7 +125,8 @@ class Undo(CarryCase):
         flags = offered(self.refused("would_be_lost", *UNDO, "--restore"))
         self.assertEqual(self.verb(*UNDO, "--restore", *flags, env={"TAPLINE_TEST_STOP_AT": "change.swapping"})[0], -9)
         done = self.good(*UNDO)
-        self.assertEqual((done["way"], len(done["charges"]["pours"]), done["charges"]["warnings"]), ("restore", 5, []))
+        self.assertEqual((done["way"], len(done["charges"]["pours"]), done["charges"]["warnings"]),
+                         ("restore", wrong, []))
         self.good(*CORRECT, "--reason", "typo")
         self.assert_guests_paid(
             f"CASE WHEN pour_id = '{free}' THEN 0 WHEN created_at > '{happy_hour}' THEN 5 ELSE 10 END")
@@ -155,6 +158,44 @@ class Undo(CarryCase):
         self.assertEqual(self.state()["state"], "closed")
         self.good("change", "undo", *offered(self.refused("would_be_lost", "change", "undo")))
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
+
+    @only_long(SHORT)
+    def test_charges_that_the_downgrade_converted_with_the_balances_are_not_refunded(self):
+        scale = ALLOW + "UPDATE guests SET balance = balance {0} 2;\n" + PRICE.format("sell_price_per_liter {0} 2")
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", scale.format("*"), scale.format("/")))
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        self.open_tap()
+        self.pour(4)
+        self.agent.stop()
+        self.stage.add_tap(self.journal, 1, count=3, rate=500).run()
+        self.assertEqual(self.good(*UNDO, "--lose", "public.guests.balance")["way"], "downgrade")
+        mispriced = ("SELECT pour_id::text FROM pours JOIN kegs USING (keg_id) JOIN beverages USING (beverage_id) "
+                     "WHERE amount_charged <> round(volume_ml * sell_price_per_liter / 1000, 2)")
+        converted = {key for (key,) in self.sql(mispriced)}
+        self.agent.start()
+        wait_until(lambda: self.stage.settled() == 7, 30, "the later pours have arrived")
+        charges = self.verb(*CORRECT)[1]
+        self.assertEqual(set(charges["doubtful"]), converted)
+        self.assertEqual(len(charges["pours"]), len(self.sql(mispriced)) - len(converted))
+
+    @only_long(SHORT)
+    @begins_with(a_typo_is_approved)
+    def test_a_downgrade_that_sets_an_outdated_price_is_reported(self):
+        self.sql(PRICE.format(12))
+        self.assertEqual(self.run_it()[0], 0)
+        self.assertIn("10.00 instead of 12.00", self.good(*UNDO)["charges"]["warnings"][0])
+
+    @only_long(SHORT)
+    def test_a_renamed_column_is_no_loss_of_a_downgrade(self):
+        rename = "-- tapline: allow breaks_clients: unused\nALTER TABLE kegs RENAME {} TO {};"
+        names = ("purchase_price", "cost")
+        self.commit(aaaa=revision("aaaa", "0001_m1_baseline", rename.format(*names), rename.format(*names[::-1])))
+        self.prepared()
+        self.assertEqual(self.run_it()[0], 0)
+        self.sql("UPDATE kegs SET cost = 77, initial_volume_ml = initial_volume_ml + 1")
+        self.assertEqual(self.good(*UNDO)["lost_rows_files"], [])
+        self.assertEqual(self.sql("SELECT DISTINCT purchase_price FROM kegs"), [(77,)])
 
     @begins_with(a_typo_is_approved)
     def test_recover_offers_the_name_of_a_table_whose_values_keep_changing(self):

@@ -33,13 +33,14 @@ SELECT DISTINCT format('beer %s', b.beer), (b.price::numeric * 100)::bigint FROM
 constexpr std::string_view no_beers_sql =
     ", bar_beers (keg_id, beverage_id, name) AS (SELECT NULL::{key}, NULL::{key}, '' WHERE false)";
 
-// $1 items, $2 their wrong and $3 right cents per litre, $4 from, $5 until, $6 a guest or NULL ->
-// the members of MispricedPour, and whether it can be corrected
+// $1 items, $2 their wrong and $3 right cents per litre, $4 from, $5 until, $6 a guest or NULL, $7
+// converted_at -> the members of MispricedPour, and whether it can be corrected
 constexpr std::string_view withdrawn_charges_sql = R"sql(
 SELECT c.pour_id, c.guest_id, '', coalesce(b.name, 'keg ' || c.keg_id),
     to_char(t.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), c.volume_ml, (c.amount * 100)::bigint,
     w.right_amount, w.right_price, r.journal_id, r.epoch, r.seq, k.corrections,
     w.is_certain AND c.amount * 100 = w.wrong_amount AND {open} AND c.guest_id::text <> {erased}
+        AND ($7::timestamptz IS NULL OR r.settled_at > $7::timestamptz)
         AND (p.guest_id, p.volume_ml, p.amount, coalesce(p.keg_id, c.keg_id)) IS NOT DISTINCT FROM (c.guest_id, c.volume_ml, c.amount, c.keg_id)
 FROM tapline.receipt r JOIN charges c USING (journal_id, epoch, seq)
 LEFT JOIN bar_pours p ON p.pour_id = r.pour_id
@@ -123,8 +124,16 @@ WithdrawnCharges find_withdrawn_charges(
     sql += books.has_accounts() ? not_refunded_sql : "";
     sql += "ORDER BY c.guest_id, t.at, c.pour_id";
     WithdrawnCharges charges;
-    for (const pg::Row row :
-         books.query(sql, items, wrong, right, withdrawal.from, withdrawal.until, guest_id)) {
+    for (const pg::Row row : books.query(
+             sql,
+             items,
+             wrong,
+             right,
+             withdrawal.from,
+             withdrawal.until,
+             guest_id,
+             withdrawal.converted_at
+         )) {
         MispricedPour pour;
         bool is_correctable = false;
         pg::decode_into(row, pour, is_correctable);

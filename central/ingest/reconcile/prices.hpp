@@ -33,6 +33,8 @@ struct Withdrawal {
     std::vector<WithdrawnPrice> prices;
     std::string from;   ///< a time before they took effect
     std::string until;  ///< a time after they were withdrawn
+    /// A downgrade converted the balances at this time, and the earlier charges with them.
+    std::optional<std::string> converted_at;
 };
 
 struct WithdrawnCharges {

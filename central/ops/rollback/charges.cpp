@@ -4,11 +4,17 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/row_copy.hpp"
 #include "central/db/settling_rules/analysis.hpp"
 #include "central/db/settling_rules/choose.hpp"
+#include "central/db/sql/effects.hpp"
+#include "central/ingest/settle/decide.hpp"
 #include "central/ops/plan/change.hpp"
+#include "central/ops/rollback/change_effects.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -19,6 +25,10 @@ constexpr std::string_view database_time_sql =
 
 constexpr std::string_view waiting_since_sql =
     "SELECT count(*) FROM tapline.quarantine WHERE state = 'waiting' AND created_at >= $1";
+
+constexpr std::string_view downgraded_at_sql =
+    "SELECT max(finished_at) FROM tapline.revision_log"
+    " WHERE action = 'downgrade' AND outcome = 'done' AND finished_at <= $1";
 
 RecordedPrices prices_after_rollback(const Record& record, const Change& change) {
     const auto recovered = std::ranges::find(record.events(), EventKind::recovered, &Event::kind);
@@ -45,11 +55,42 @@ RecordedPrices prices_after_rollback(const Record& record, const Change& change)
     return std::move(*prices);
 }
 
-bool writes_table_of_balances(const Plan& plan, const bar::Rules& rules) {
-    return std::ranges::any_of(bar::analysis_of(rules.charge).writes, [&plan](const auto& write) {
-        const std::string schema = write.table.schema.empty() ? "public" : write.table.schema;
-        return is_written(plan.writes, schema + "." + write.table.name);
-    });
+/// A downgrade sets the price that its author knew, and staff may have changed it before the run.
+std::vector<std::string> unrestored_price_warnings(
+    const WithdrawnPrices& withdrawn, const reconcile::PriceList& restored
+) {
+    std::vector<std::string> items;
+    for (const auto& price : withdrawn.prices) {
+        const auto now = restored.find(price.item);
+        if (now != restored.end() && now->second != price.right_cents_per_liter) {
+            items.push_back(fmt::format(
+                "{} instead of {} for {}",
+                settle::money_text(now->second),
+                settle::money_text(price.right_cents_per_liter),
+                printable(price.item)
+            ));
+        }
+    }
+    if (items.empty()) {
+        return {};
+    }
+    return {"the rollback didn't bring back the earlier prices: " + first_few(items, 5)};
+}
+
+/// Whether the change may have rewritten a number that the rules' section `charge` writes.
+bool rewrites_balances(pg::Session& session, const Record& record, const bar::Rules& rules) {
+    const ChangeEffects effects = read_effects(session, record);
+    WritesByTable by_change = by_table(session, effects.writes);
+    const auto charge = sql::EffectResolver(session).resolve(bar::analysis_of(rules.charge));
+    for (const auto& [table, by_rules] : by_table(session, charge.writes)) {
+        for (const std::string& column : pg::shared_table(session, session, table).numbers) {
+            if (has_item(by_change[table].updated, column) &&
+                (has_item(by_rules.updated, column) || has_item(by_rules.inserted, column))) {
+                return true;
+            }
+        }
+    }
+    return effects.may_write_anything;
 }
 
 }  // namespace
@@ -71,15 +112,27 @@ ChangeCharges find_change_charges(
     pg::Session& session, const Record& record, const std::optional<std::string>& guest_id
 ) {
     const Change change = fold(record);
-    const WithdrawnPrices withdrawn = find_withdrawn_prices(
-        change.planned(), record.events(), prices_after_rollback(record, change)
-    );
+    const RecordedPrices restored = prices_after_rollback(record, change);
+    WithdrawnPrices withdrawn = find_withdrawn_prices(change.planned(), record.events(), restored);
     if (withdrawn.prices.empty()) {
         return {};
     }
     const reconcile::Books books(session);
+    if (change.rollback && change.rollback->way == RollbackMethod::downgrade &&
+        rewrites_balances(session, record, books.rules())) {
+        withdrawn.converted_at =
+            session.query(downgraded_at_sql, withdrawn.until)[0].optional_text(0);
+    }
     ChangeCharges charges{
-        reconcile::find_withdrawn_charges(books, withdrawn, guest_id), withdrawn.prices, {}};
+        reconcile::find_withdrawn_charges(books, withdrawn, guest_id),
+        withdrawn.prices,
+        unrestored_price_warnings(withdrawn, restored.cents_per_liter)};
+    if (withdrawn.converted_at && !charges.doubtful.empty()) {
+        charges.warnings.emplace_back(
+            "the downgrade may have converted the balances, and earlier charges with them, so only "
+            "pours that were settled after it are corrected"
+        );
+    }
     // A pour at the very moment when its price changed may wait for a decision.
     if (const auto waiting = session.query(waiting_since_sql, withdrawn.from)[0].integer(0);
         waiting > 0) {
@@ -94,13 +147,6 @@ ChangeCharges find_change_charges(
     if (!withdrawn.is_certain) {
         charges.warnings.emplace_back(
             "staff may have set some of these prices; compare them with the change's SQL"
-        );
-    }
-    if (change.rollback && change.rollback->way == RollbackMethod::downgrade &&
-        writes_table_of_balances(change.planned(), books.rules())) {
-        charges.warnings.emplace_back(
-            "the change also wrote to the table of balances. If its downgrade converted them, it "
-            "converted these charges too; check a guest's balance before you book"
         );
     }
     if (books.rules().amend.empty() && books.rules().correct.empty()) {
