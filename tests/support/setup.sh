@@ -99,6 +99,15 @@ find_postgres() {
     echo "$debian"
 }
 
+# Debian has no actionlint. It goes last on PATH, so that the tools that come with it don't replace Debian's.
+provide_actionlint() {
+    local conda=$root/build/actionlint
+    PATH=$PATH:$conda/bin
+    command -v actionlint >/dev/null && return
+    command -v micromamba >/dev/null || return 1
+    quietly micromamba create -y -p "$conda" --override-channels -c conda-forge actionlint
+}
+
 # A compiler job of the largest unit takes about 1.5 GiB.
 build_jobs() {
     local cores by_memory
