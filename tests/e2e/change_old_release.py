@@ -12,6 +12,9 @@ NOTE = revision("bbbb", "aaaa", """ALTER TABLE guests ADD COLUMN note text;
 DO $$ BEGIN
     IF EXISTS (SELECT FROM system_states WHERE key = 'trap') THEN RAISE EXCEPTION 'the trap is shut'; END IF;
 END $$;""", "ALTER TABLE guests DROP COLUMN note;")
+PRICE = revision("aaaa", "0001_m1_baseline", "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter + 1;",
+                 "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter - 1;")
+INDEX = revision("aaaa", "0001_m1_baseline", "CREATE INDEX by_name ON guests (last_name);", "DROP INDEX by_name;")
 CONFIRMED = "--confirm", WORD, "--spread", "0"
 old_release = mock.patch.dict(os.environ, TAPLINE_BIN=OLD_BIN)
 
@@ -86,6 +89,32 @@ class OldChanges(ChangeCase):
         self.pour_and_check_money()
         self.kill_old("recover", "revision.statement:2")
         self.undo()
+
+    def test_the_old_release_reads_newer_records_and_refuses_a_plan_with_a_lock_limit(self) -> None:
+        self.good("change", "abandon", "--reason", "replaced")
+        self.commit(aaaa=PRICE)
+        self.approved("--to", "bbbb")
+        self.rows("INSERT INTO system_states (key, value) VALUES ('trap', 'shut')")
+        self.assertEqual(self.run_it()[0], 5)
+        self.good("hold", "close", "--despite-change", "--reason", "closing time")
+        with old_release:
+            self.assertEqual(self.state()["state"], "failed")
+        self.good("change", "undo", *CONFIRMED)
+        self.commit(aaaa=INDEX)
+        self.approved("--to", "aaaa")
+        self.good("change", "run", "--gates")
+
+        with old_release:
+            events = self.good("change", "report", "c0002")["events"]
+            self.assertLessEqual({"paused", "overridden"}, {event["event"] for event in events})
+            self.assertTrue(any(event["data"].get("prices") for event in events))
+            self.assertEqual([change["state"] for change in self.good("change", "list")["changes"]],
+                             ["abandoned", "recovered", "approved"])
+            self.assertEqual(self.state()["state"], "approved")
+            self.good("audit", "verify")
+            code, said, _ = self.run_it()
+        self.assertEqual((code, self.heads()), (3, ["0001_m1_baseline"]))
+        self.assertIn("lint", [gate["gate"] for gate in said["gates"] if not gate["open"]])
 
 
 if __name__ == "__main__":
