@@ -8,16 +8,16 @@ on:
       action:
         description: What to do
         type: choice
-        options: [apply, approve, undo]
+        options: [apply, approve, run, abandon, undo]
         default: apply
       confirm:
-        description: "apply, undo: the database's name followed by -PROD-OK"
+        description: "apply, run, undo: the database's name followed by -PROD-OK"
         type: string
       title:
-        description: "apply: a short description (optional)"
+        description: "apply: a short description; abandon: the reason"
         type: string
       change:
-        description: "approve, undo: the change's id, such as c0007"
+        description: "all but apply: the change's id, such as c0007"
         type: string
       role:
         description: "approve: your role"
@@ -69,8 +69,8 @@ jobs:
             echo "::error::Add the secret DATABASE_URL to the environment production."
             exit 2
           fi
-          if [[ ! $ACTION:$CHANGE =~ ^(apply:|(approve|undo):c[0-9]+)$ ]]; then
-            echo "::error::approve and undo need the id of a change, such as c0007; apply takes none."
+          if [[ ! $ACTION:$CHANGE =~ ^(apply:|(approve|run|abandon|undo):c[0-9]+)$ ]]; then
+            echo "::error::apply takes no id; the other actions need the id of a change, such as c0007."
             exit 2
           fi
 
@@ -85,6 +85,18 @@ jobs:
       - name: Approve
         if: inputs.action == 'approve'
         run: sudo -E tapline-central change approve --as "$ROLE" "$CHANGE"
+
+      - name: Run
+        if: inputs.action == 'run'
+        env:
+          DATABASE_URL: ${{ secrets.DATABASE_URL }}
+        run: sudo -E tapline-central change run "$CHANGE" --revisions "$REVISIONS" ${CONFIRM:+"--confirm=$CONFIRM"}
+
+      - name: Abandon
+        if: inputs.action == 'abandon'
+        env:
+          DATABASE_URL: ${{ secrets.DATABASE_URL }}
+        run: sudo -E tapline-central change abandon "$CHANGE" "--reason=${TITLE:-no reason given}"
 
       - name: Undo
         if: inputs.action == 'undo'

@@ -117,6 +117,18 @@ class Jobs(RekeyCase):
         self.assertEqual(self.head(), "start")
 
     @only_long("change_ci.a_team_applies_and_undoes_a_change_with_the_workflow")
+    def test_an_outdated_change_is_abandoned_and_its_id_runs_nothing(self) -> None:
+        self.settings(f'ci_users = ["{USER}"]\none_person = true\n')
+        self.prepared()
+        self.commit(more=revision("more", "note", "CREATE TABLE more (id int);", "DROP TABLE more;"))
+        self.dispatch("anna", 3, confirm=WORD)
+        self.dispatch("anna", 0, action="abandon", change="c0001", title="one more revision")
+        self.approved()
+        self.dispatch("anna", 3, action="run", change="c0001", confirm=WORD)
+        self.dispatch("anna", 0, action="run", change="c0002", confirm=WORD)
+        self.assertEqual(self.head(), "more")
+
+    @only_long("change_ci.a_team_applies_and_undoes_a_change_with_the_workflow")
     def test_moved_files_are_used_only_if_they_match_the_plan(self) -> None:
         self.settings("one_person = true\n")
         self.prepared()
