@@ -71,7 +71,7 @@ void check_at_head(const revision::LineageSet& set, const revision::AppliedHeads
             ErrorKind::refused,
             "behind_head",
             behind(set[i], applied[i]),
-            "run `tapline-central upgrade` (on production, `tapline-central change plan`), then "
+            "run `tapline-central upgrade` (on production, `tapline-central change apply`), then "
             "repeat this command"
         );
     }

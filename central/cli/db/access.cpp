@@ -115,7 +115,7 @@ void remove(const Context& context, const AccessOptions& options) {
 std::string instead_of_grants(pg::Session& session, const AccessOptions& options) {
     if (options.revoke) {
         return "Remove the role from [change] in central.toml, put the SQL that --dry-run prints "
-               "into a revision, and plan it with `tapline-central change plan`";
+               "into a revision, and run it with `tapline-central change apply`";
     }
     if (options.guest_names || options.no_guest_names) {
         return "GRANT or REVOKE the SELECT on the names' columns yourself; --guest-names --dry-run "

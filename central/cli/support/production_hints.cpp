@@ -35,8 +35,9 @@ std::string instead_of_stamp(
     const Context& context, const std::string& directory, const Error& error
 ) {
     if (error.code() == "half_done") {
-        return "`tapline-central change run` finishes the interrupted change, and `tapline-central "
-               "change recover` rolls it back";
+        return "`tapline-central change apply` finishes the interrupted change, and "
+               "`tapline-central "
+               "change undo` rolls it back";
     }
     if (error.code() == "digest_changed") {
         return "restore the file as it was applied (version control has it) and put the change "
@@ -48,7 +49,7 @@ std::string instead_of_stamp(
         return advice;
     }
     return fmt::format(
-        "production is migrated by a change: `tapline-central change plan --title upgrade{}`{}",
+        "production is migrated by a change: `tapline-central change apply{}`{}",
         revision::directory_option(directory),
         error.code() == "not_at_head"
             ? "; or name another --head, or compare a file with --from schema.sql"
@@ -101,10 +102,8 @@ std::string plan_grants_advice(pg::Session& session, const std::string& director
     if (heads.empty()) {
         return "onboard the database (docs/runbooks/onboarding.md)";
     }
-    // The newest backup may be older than the last change, and a rehearsal can't start from that.
     return fmt::format(
-        "run `tapline-central backup take` and `tapline-central change plan --title grants --stamp "
-        "{} --to {}{}`",
+        "run `tapline-central change apply --title grants --stamp {} --to {}{}`",
         joined(heads, " "),
         heads.front(),
         needs_files && directory.empty() ? " --dir DIR" : revision::directory_option(directory)

@@ -42,7 +42,7 @@ struct FoundEnvironment {
 void refuse_in_production(
     pg::Session& session,
     std::string_view doing,
-    std::string_view instead = "`tapline-central change plan` (--stamp too) starts a change"
+    std::string_view instead = "`tapline-central change apply` (--stamp too) starts a change"
 );
 
 /// SQL that raises where refuse_in_production would throw and the database isn't empty: a script

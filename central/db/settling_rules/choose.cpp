@@ -414,7 +414,7 @@ void require_rollout_tables(pg::Session& session) {
         ErrorKind::refused,
         "behind_head",
         "this command needs the revision t0017_pour_values, which this database lacks",
-        "run `tapline-central upgrade`, on production in a change (`tapline-central change plan`)"
+        "run `tapline-central upgrade`, on production in a change (`tapline-central change apply`)"
     );
 }
 

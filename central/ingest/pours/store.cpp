@@ -94,7 +94,7 @@ void require_charge_records(pg::Session& session) {
         ErrorKind::refused,
         "behind_head",
         "this command needs the revision t0014_periods, which this database lacks",
-        "run `tapline-central upgrade`, on production in a change (`tapline-central change plan`)"
+        "run `tapline-central upgrade`, on production in a change (`tapline-central change apply`)"
     );
 }
 

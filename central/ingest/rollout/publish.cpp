@@ -71,7 +71,7 @@ void require_central_revision(
             heads.empty() ? "no revision" : joined(heads)
         ),
         applied.has_value()
-            ? "apply it first: `tapline-central upgrade --dir DIR`, or in production `change plan`"
+            ? "apply it first: `tapline-central upgrade --dir DIR`, or in production `change apply`"
             : fmt::format(
                   "apply it first; if the bar's own Alembic is already past it, add "
                   "--assume-applied {}",

@@ -56,7 +56,7 @@ void refuse_finished_change(const Change& change, std::string_view wanted) {
             ErrorKind::refused,
             "wrong_state",
             fmt::format("{} is {}, so it can't be {}", change.id, to_string(change.state), wanted),
-            "start a new change with `tapline-central change plan`"
+            "start a new change with `tapline-central change apply`"
         );
     }
 }
