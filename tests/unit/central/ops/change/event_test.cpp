@@ -32,7 +32,7 @@ TEST_CASE("Records of 0.1.0 give the state and advice that 0.1.0 gave", "[change
         const Change change = fold("c0001", events);
         CHECK(to_string(change.state) == status.value("state", ""));
         CHECK(change.failure.message == status.value("failure", ""));
-        CHECK(next_of(change, false) == status.value("next", ""));
+        CHECK(next_of(change, false, Audience::script) == status.value("next", ""));
     }
 }
 
