@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/change/money_unit.hpp"
 #include "central/ops/change/settling_impact.hpp"
 #include "central/ops/plan/plan_validation.hpp"
-#include "central/schema/lint/lint.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/rules_table.hpp"
 
@@ -94,48 +94,6 @@ void hold_behind_batches(std::vector<PlacedPiece>& all) {
                 "the batch step before it would miss new pours; move it to the end";
         }
         behind_batch = placed->is_long && (behind_batch || placed->piece.batch != nullptr);
-    }
-}
-
-constexpr const char* price_history_advice =
-    R"(Put this after the update of the prices, with your factor, and its inverse into the downgrade (docs/hold.md):
-    -- tapline: allow data_loss: only the entries that this revision has just made
-    -- tapline: allow whole_table_write: settling is on hold
-    DO $$ BEGIN IF to_regclass('tapline.price_history') IS NOT NULL THEN
-        DELETE FROM tapline.price_history WHERE changed_at >= now();
-        UPDATE tapline.price_history
-        SET old_price_per_liter = old_price_per_liter * 100, new_price_per_liter = new_price_per_liter * 100;
-    END IF; END $$;)";
-
-/// For a plan that updates both prices and balances. Only its author knows whether that is a new
-/// unit of money, so this doesn't block.
-void warn_of_unconverted_history(pg::Session& session, const revision::Revision& file, Plan& plan) {
-    for (const revision::Section* section : {&file.upgrade, &file.downgrade}) {
-        std::vector<std::string> texts;
-        texts.reserve(section->statements.size());
-        for (const revision::Statement& statement : section->statements) {
-            texts.push_back(statement.text);
-        }
-        const SettlingImpact impact = assess_settling_impact(session, texts);
-        if (!impact.updates_prices || impact.updates_price_history) {
-            continue;
-        }
-        const std::string message = fmt::format(
-            "prices and balances change, but tapline.price_history doesn't. If this converts the "
-            "unit of money, pours that are still on the taps will be CHARGED IN THE WRONG UNIT. {}",
-            price_history_advice
-        );
-        plan.findings.push_back(
-            {{"file", file.file},
-             {"line", section->line},
-             {"hazard", "price_history"},
-             {"severity", lint::to_string(lint::Severity::warn)},
-             {"object", "tapline.price_history"},
-             {"lock", ""},
-             {"message", message},
-             {"safe_way", price_history_advice}}
-        );
-        return;
     }
 }
 

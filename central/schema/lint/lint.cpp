@@ -67,6 +67,10 @@ class SectionLint {
 void SectionLint::read_allowances() {
     for (std::size_t i = 0; i < section_.allowances.size(); ++i) {
         const revision::Allowance& allowance = section_.allowances[i];
+        if (allowance.hazard == price_history_hazard) {
+            used_.insert(i);
+            continue;
+        }
         const auto hazard = parse_hazard(allowance.hazard);
         if (!hazard) {
             std::vector<std::string_view> names;

@@ -38,6 +38,10 @@ struct Finding {
     bool open_decision = false;  ///< a draft's DECIDE comment, which no allowance suppresses
 };
 
+/// Only the plan of a change can find this hazard, because that takes a database. Lint accepts its
+/// allowance.
+inline constexpr const char* price_history_hazard = "price_history";
+
 /// An allowance that silenced nothing: the statement has changed, or the word is another one's.
 struct UnusedAllowance {
     std::string file;

@@ -1,0 +1,78 @@
+#include "central/ops/change/money_unit.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/ops/change/settling_impact.hpp"
+#include "central/schema/lint/lint.hpp"
+#include "common/error.hpp"
+
+namespace tapline::change {
+
+namespace {
+
+constexpr const char* price_history_advice =
+    R"(Put this after the update of the prices, with your factor, and its inverse into the downgrade (docs/hold.md):
+    -- tapline: allow data_loss: only the entries that this revision has just made
+    -- tapline: allow whole_table_write: settling is on hold
+    DO $$ BEGIN IF to_regclass('tapline.price_history') IS NOT NULL THEN
+        DELETE FROM tapline.price_history WHERE changed_at >= now();
+        UPDATE tapline.price_history
+        SET old_price_per_liter = old_price_per_liter * 100, new_price_per_liter = new_price_per_liter * 100;
+    END IF; END $$;)";
+
+}  // namespace
+
+void warn_of_unconverted_history(pg::Session& session, const revision::Revision& file, Plan& plan) {
+    if (std::ranges::any_of(file.upgrade.allowances, [](const revision::Allowance& allowance) {
+            return allowance.hazard == lint::price_history_hazard;
+        })) {
+        return;
+    }
+    for (const revision::Section* section : {&file.upgrade, &file.downgrade}) {
+        std::vector<std::string> texts;
+        texts.reserve(section->statements.size());
+        for (const revision::Statement& statement : section->statements) {
+            texts.push_back(statement.text);
+        }
+        const SettlingImpact impact = assess_settling_impact(session, texts);
+        if (!impact.updates_prices || impact.updates_price_history) {
+            continue;
+        }
+        const std::string message = fmt::format(
+            "prices and balances change, but tapline.price_history doesn't. If this converts the "
+            "unit of money, pours that are still on the taps will be CHARGED IN THE WRONG UNIT. {}",
+            price_history_advice
+        );
+        plan.findings.push_back(
+            {{"file", file.file},
+             {"line", section->line},
+             {"hazard", lint::price_history_hazard},
+             {"severity", lint::to_string(lint::Severity::warn)},
+             {"object", "tapline.price_history"},
+             {"lock", ""},
+             {"message", message},
+             {"safe_way", price_history_advice}}
+        );
+        return;
+    }
+}
+
+void refuse_unconverted_history(const Change& change) {
+    for (const Json& finding : change.planned().findings) {
+        if (change.state < State::running &&
+            finding.value("hazard", "") == lint::price_history_hazard) {
+            throw Error(
+                ErrorKind::refused,
+                "price_history",
+                fmt::format("{}: {}", finding.value("file", ""), finding.value("message", "")),
+                "nothing was changed. Add that statement or, if the unit stays the same, the line "
+                "`-- tapline: allow price_history: WHY` to the upgrade. Then commit and repeat the "
+                "command"
+            );
+        }
+    }
+}
+
+}  // namespace tapline::change
