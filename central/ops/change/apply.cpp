@@ -6,6 +6,7 @@
 
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/approve.hpp"
+#include "central/ops/change/money_unit.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/author.hpp"
@@ -42,6 +43,7 @@ class ApplySequence {
           set_(files_to_run(fold(record_).planned())) {}
 
     ApplyResult run() {
+        refuse_unconverted_history(fold(record_));
         check_gates();
         // A backup can take an hour, so obstacles that it can't remove are reported first. A change
         // is rehearsed and approved before its window opens.
