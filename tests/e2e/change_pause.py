@@ -16,7 +16,7 @@ from change_visits import AUTHORISE, DOWN, OPEN, UP
 from lab import run_command, sql as journal_sql, wait_until
 from lab.change_case import WORD, ChangeCase, revision
 from lab.kept import begins_with
-from lab.long_run import only_long
+from lab.long_run import LONG, only_long
 from lab.old_release import needs_old_release, use_old
 from lab.page_case import PageCase
 from lab.programs import ROOT
@@ -242,6 +242,16 @@ class Pause(ChangeCase):
         balances = "-- tapline: allow whole_table_write: a few rows\nUPDATE guests SET balance = balance * 100;"
         self.commit(aaaa=revision("aaaa", "visits", balances, balances.replace("* 100", "/ 100")),
                     bbbb=revision("bbbb", "aaaa", FAULT.format("bbbb") + prices, prices.replace("* 100", "/ 100")))
+
+    def test_apply_refuses_cents_without_the_history_unless_the_revision_allows_it(self):
+        self.add_visits()
+        self.write_cents(REPRICE.format("* 100"))
+        self.refused("price_history", "change", "apply", "--dir", self.files, "--confirm", WORD)
+        self.assertEqual(self.heads(), ["visits"])
+        if LONG:
+            self.stage.cluster.rows("UPDATE guests SET balance = 200")
+            self.write_cents("-- tapline: allow price_history: the unit stays\n" + REPRICE.format("* 100"))
+            self.good("change", "apply", "--dir", self.files, "--confirm", WORD)
 
     def cents_are_approved(self):
         self.add_visits()
