@@ -81,6 +81,12 @@ class Hazards(RekeyCase):
         self.assertEqual(self.plan_text("--all").count("clerk_id"), 13)
         self.assertIn("django_migrations", self.good("rekey", "plan", "--table", "django_migrations")["next"])
 
+    def test_the_next_command_for_a_script_only_plans_in_production(self):
+        self.create(TABLES)
+        self.good("environment", "production")
+        self.assertEqual(self.good("rekey", "write", "guests", "--dir", self.files)["next"],
+                         f"tapline-central change plan --title rekey1_promote --to rekey1_promote --dir {self.files}")
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

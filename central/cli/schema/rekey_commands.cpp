@@ -236,7 +236,12 @@ class Rekey {
     }
 
     std::string upgrade_to(const std::string& id) {
-        return access::is_production(session_) ? change_to(id) : "upgrade " + id + dir_option();
+        if (!access::is_production(session_)) {
+            return "upgrade " + id + dir_option();
+        }
+        // Scripts run the JSON's `next` and then take the change through its stages themselves.
+        return context_.json ? fmt::format("change plan --title {0} --to {0}{1}", id, dir_option())
+                             : change_to(id);
     }
 
     /// Returns the id of this database's open change, which blocks any new plan. The result is
