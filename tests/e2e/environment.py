@@ -90,7 +90,7 @@ class Environment(unittest.TestCase):
                     files_too = () if verb[0] == "grants" else ("--dir", files)
                     code, said, errors = self.verb(*verb, *files_too, *flags, **environment)
                     self.assertEqual((code, said.get("error", {}).get("kind")), (3, "production"), errors)
-                    self.assertIn("change apply", said["error"]["hint"])
+                    self.assertIn("change plan" if verb[0] == "stamp" else "change apply", said["error"]["hint"])
                     self.assertEqual("gateway_role" in said["error"]["hint"], verb[0] == "grants")
                     tried += 1
         self.assertEqual(self.catalog(), before)

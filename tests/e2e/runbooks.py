@@ -277,9 +277,15 @@ class StampHints(AtTerminal):
     def hinted(self, command):
         shown = self.at_terminal("tapline-central " + command, (1, 2, 3))
         self.assertNotRegex(shown, "tapline-central stamp|stamp --purge")
-        found = re.search(r"tapline-central change apply [^`\r\n]*--stamp[^`\r\n]*", shown)
+        found = re.search(r"tapline-central change plan [^`\r\n]*--stamp[^`\r\n]*", shown)
         self.assertTrue(found, f"{command}\n{shown}")
         return found[0]
+
+    def carry_out(self, plan):
+        self.at_terminal("tapline-central backup take")
+        self.at_terminal(plan)
+        for verb in ("rehearse", "approve --as reviewer", "approve --as operator", "approve --as incident-owner", "run"):
+            self.at_terminal("tapline-central change " + verb)
 
     def test_every_verb_gives_the_same_line_for_an_unknown_id_and_it_works(self):
         self.commit()
@@ -289,7 +295,7 @@ class StampHints(AtTerminal):
         for verb in ("current", "check", "upgrade --dry-run", "stamp heads --lineage app", "change plan --title x"):
             with self.subTest(verb):
                 self.assertEqual(self.hinted(verb + " --dir migrations"), plan)
-        self.at_terminal(plan)
+        self.carry_out(plan)
         self.assertEqual(self.heads(), ["0001_m1_baseline"])
 
     def test_the_line_for_a_pilot_database_accepts_its_drift(self):

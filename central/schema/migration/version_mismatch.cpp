@@ -226,7 +226,7 @@ std::optional<std::string> owner_hint(const Scope& scope) {
 }  // namespace
 
 std::string plan_stamp_command(const std::string& arguments) {
-    return "tapline-central change apply --title 'record the revision' --stamp" + arguments;
+    return "tapline-central change plan --title 'record the revision' --stamp" + arguments;
 }
 
 std::string base_of(const revision::Lineage& lineage) {

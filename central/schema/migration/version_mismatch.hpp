@@ -46,7 +46,7 @@ struct Recognition {
 [[nodiscard]] std::vector<Recognition> recognise(const Scope& scope);
 
 /// Of all lineages together, with the scope's --lineage and --dir; empty when there is nothing
-/// to repair. On production it is `change apply --stamp`, which has no --lineage.
+/// to repair. On production it is `change plan --stamp`, which has no --lineage.
 [[nodiscard]] std::string repair_command(const std::vector<Recognition>& all, const Scope& scope);
 
 /// A row has an id that neither a file nor an old chain of the field has: as a rule the bar has
