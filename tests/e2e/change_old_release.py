@@ -12,7 +12,8 @@ NOTE = revision("bbbb", "aaaa", """ALTER TABLE guests ADD COLUMN note text;
 DO $$ BEGIN
     IF EXISTS (SELECT FROM system_states WHERE key = 'trap') THEN RAISE EXCEPTION 'the trap is shut'; END IF;
 END $$;""", "ALTER TABLE guests DROP COLUMN note;")
-PRICE = revision("aaaa", "0001_m1_baseline", "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter + 1;",
+PRICE = revision("aaaa", "0001_m1_baseline", "-- tapline: allow whole_table_write: a few beers\n"
+                 "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter + 1;",
                  "UPDATE beverages SET sell_price_per_liter = sell_price_per_liter - 1;")
 INDEX = revision("aaaa", "0001_m1_baseline", "CREATE INDEX by_name ON guests (last_name);", "DROP INDEX by_name;")
 CONFIRMED = "--confirm", WORD, "--spread", "0"
