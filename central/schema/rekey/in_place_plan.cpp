@@ -108,14 +108,11 @@ class InPlacePlanner {
 
     /// Adds the columns that hold the same values, and their sequences.
     [[nodiscard]] Names with_followers(Names objects) const {
+        const auto is_new = [&](const std::string& object) { return !has_item(objects, object); };
         for (std::size_t i = 0; i < objects.size(); ++i) {
             for (const draft::Dependencies* links : {&followers_, &sequences_}) {
                 if (const auto linked = links->find(objects[i]); linked != links->end()) {
-                    std::ranges::copy_if(
-                        linked->second,
-                        std::back_inserter(objects),
-                        [&](const std::string& object) { return !has_item(objects, object); }
-                    );
+                    std::ranges::copy_if(linked->second, std::back_inserter(objects), is_new);
                 }
             }
         }
