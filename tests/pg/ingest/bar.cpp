@@ -230,6 +230,8 @@ void wait_ready(const settle::Settler& settler) {
 std::vector<settle::Outcome> send_all(
     settle::Settler& settler, const std::vector<std::pair<std::string, wire::Batch>>& batches
 ) {
+    // Central rounds the arrival down to a millisecond. It must come after the test's last write.
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
     asio::io_context io;
     std::vector<settle::Outcome> outcomes(batches.size());
     std::size_t answered = 0;
