@@ -40,6 +40,14 @@ class Replaced(unittest.TestCase):
         except sqlite3.OperationalError:
             return False
 
+    def times_opened(self):
+        return self.agent.log_text().count(", acked through ")
+
+    def wait_reopened(self, times_before):
+        # Until then a query succeeds only if it happens to need no page of the removed -wal.
+        wait_until(lambda: self.times_opened() > times_before, 20, "the agent has reopened it")
+        wait_until(self.opens, 20, "others can open it")
+
     def copy(self):
         path = self.stage.path("copy.db")
         sql(self.journal, "VACUUM INTO ?", (path,))
@@ -85,7 +93,7 @@ class Replaced(unittest.TestCase):
         wait_until(lambda: self.stage.settled() > before + 400, 30, "its pours go on arriving")
         self.assertIn("its -wal was removed", self.agent.log_text())
         self.stage.finish_taps()
-        wait_until(self.opens, 20, "the agent has opened it anew, and so can others")
+        self.wait_reopened(1)
         self.all_arrives()
         self.pour(5)
         self.all_arrives()
@@ -94,6 +102,7 @@ class Replaced(unittest.TestCase):
         for suffixes in (["-shm"], ["-wal", "-shm"], ["", "-wal", "-shm"]):
             with self.subTest(suffixes=suffixes):
                 tap = self.keep_pouring()
+                times_before = self.times_opened()
                 for suffix in suffixes:
                     os.remove(self.journal + suffix)
                 poured = self.stage.oracle.written + len(tap.lines())
@@ -105,7 +114,7 @@ class Replaced(unittest.TestCase):
                 wait_until(lambda: self.stage.settled() == self.stage.oracle.written, 30,
                            lambda: f"{self.stage.settled()} of {self.stage.oracle.written} arrive")
                 if "" not in suffixes:
-                    wait_until(self.opens, 20, "the agent has opened it anew, and so can others")
+                    self.wait_reopened(times_before)
         verdict = self.stage.compare()
         self.assertTrue(verdict["ok"], json.dumps(verdict, indent=1))
 
