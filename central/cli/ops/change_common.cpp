@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/hold/hold.hpp"
+#include "central/ops/plan/checkout.hpp"
 #include "central/ops/plan/plan_validation.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -14,6 +15,10 @@ namespace tapline::cli {
 void ChangeOptions::add_to(Command& verb, bool with_id) {
     if (with_id) {
         verb.add_option("change", id, "an id from `change list`; default: the newest");
+        verb.add_option(
+                "--revisions", revisions, "the revision files, if they are in another checkout now"
+        )
+            ->type_name("DIR");
     }
     verb.add_option("--changes", directory, "the directory of the change records")
         ->type_name("DIR")
@@ -31,15 +36,18 @@ change::Record ChangeOptions::record(const Context& context, change::Record::Tru
             ErrorKind::usage,
             "unknown_change",
             fmt::format("there is no change in {}", where),
-            "run `tapline-central change plan` to create one"
+            "run `tapline-central change apply` to create one"
         );
     }
     const auto connect = [&context] { return context.connect_options(); };
-    return {
+    change::Record opened(
         where,
         id.empty() ? change::default_change_id(connect, where) : id,
-        change::change_author(),
-        trust};
+        change::change_author(context.settings().change),
+        trust
+    );
+    change::locate_revisions(opened, revisions);
+    return opened;
 }
 
 change::ChangeContext ChangeOptions::site(const Context& context) const {
@@ -94,9 +102,9 @@ void add_change_verbs(Command& app, Context& context) {
     );
     family->require_subcommand();
     family->footer(
-        "`change status` shows the next step. Runbooks: docs/runbooks/.\n"
-        "The steps are: plan, rehearse, approve (once per role), run. If the run fails, use "
-        "`change recover`."
+        "`change apply` runs all stages, and continues where it stopped. `change undo` rolls "
+        "back.\n"
+        "`change status` shows the next step. Runbooks: docs/runbooks/."
     );
     add_change_plan(*family, context);
     add_change_rehearse(*family, context);

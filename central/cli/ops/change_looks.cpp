@@ -8,6 +8,7 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/ops/change/approve.hpp"
 #include "central/ops/change/notice.hpp"
+#include "central/ops/change/pause.hpp"
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
@@ -45,11 +46,13 @@ std::string too_few_people(const Context& context, const change::Change& found) 
 
 void approve_change(const Context& context, const LookOptions& options) {
     const change::Lock lock(
-        options.common.changes(context), "approve", change::change_author().who
+        options.common.changes(context),
+        "approve",
+        change::change_author(context.settings().change).who
     );
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record);
-    const change::Author me = change::change_author();
+    const change::Author me = change::change_author(context.settings().change);
     change::check_approval(found, options.role, me.who, context.settings().change);
     std::cerr << change::review_text(record, found);
     change::approve(record, found, options.role);
@@ -70,7 +73,9 @@ void approve_change(const Context& context, const LookOptions& options) {
 
 void abandon(const Context& context, const LookOptions& options) {
     const change::Lock lock(
-        options.common.changes(context), "abandon", change::change_author().who
+        options.common.changes(context),
+        "abandon",
+        change::change_author(context.settings().change).who
     );
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record);
@@ -85,13 +90,20 @@ void abandon(const Context& context, const LookOptions& options) {
 }
 
 void remind(const Context& context, const LookOptions& options) {
-    const change::Lock lock(options.common.changes(context), "remind", change::change_author().who);
+    const change::Lock lock(
+        options.common.changes(context),
+        "remind",
+        change::change_author(context.settings().change).who
+    );
     if (options.common.id.empty() &&
         change::list_changes(options.common.changes(context)).empty()) {
         return;
     }
     change::Record record = options.common.record(context);
     change::send_due_reminder(context.settings().change, record);
+    change::remind_of_pause(
+        [&context] { return context.connect_options(); }, context.settings().change, record
+    );
 }
 
 void status(Context& context, const LookOptions& options) {
@@ -229,7 +241,7 @@ void add_change_looks(Command& family, Context& context) {
         ->required();
     add("remind",
         "send a notice if the change's window opens within a day; for a key conversion, also a "
-        "week ahead",
+        "week ahead; and while settling is paused",
         remind);
     add("status", "show a change's state and what to do next", status);
     add("list", "list all changes", print_changes);

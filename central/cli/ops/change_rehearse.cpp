@@ -57,7 +57,9 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
 }
 
 void run_rehearsal(Context& context, const ChangeOptions& options) {
-    const change::Lock lock(options.changes(context), "rehearse", change::change_author().who);
+    const change::Lock lock(
+        options.changes(context), "rehearse", change::change_author(context.settings().change).who
+    );
     change::Record record = options.record(context);
     const change::Change found = change::fold(record);
     change::refuse_finished_change(found, "rehearsed");
@@ -71,8 +73,12 @@ void run_rehearsal(Context& context, const ChangeOptions& options) {
         "next: tapline-central change approve {} --as reviewer (operator, incident-owner)\n",
         found.id
     );
-    if (result.passed && change::is_blocked_by_lint(plan)) {
-        advice = fmt::format("next: {}\n", change::blocked_advice);
+    if (result.passed && change::is_blocked_by_lint(plan, result)) {
+        advice.clear();
+        for (const std::string& violation : change::lock_limit_violations(plan, result)) {
+            advice += violation + "\n";
+        }
+        advice += fmt::format("next: {}\n", change::blocked_advice);
     } else if (!result.passed) {
         // A change that has started can't be abandoned.
         advice = fmt::format(

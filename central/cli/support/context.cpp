@@ -168,6 +168,7 @@ change::Settings read_change(ConfigFile& file) {
     change.directory = file.text("change.dir").value_or(change.directory);
     change.one_person = file.boolean("change.one_person").value_or(false);
     change.people = file.integer("change.people", 1, 4).value_or(change.people);
+    change.ci_users = file.texts("change.ci_users");
     change.contacts = file.texts("change.contacts");
     std::erase_if(change.contacts, [](const std::string& contact) {
         return contact.find_first_not_of(" \t") == std::string::npos;
@@ -182,6 +183,9 @@ change::Settings read_change(ConfigFile& file) {
         file.integer("change.rehearsal_age_h", 1, most_hours).value_or(change.rehearsal_age_h);
     change.growth_percent =
         file.integer("change.growth_percent", 0, 1'000).value_or(change.growth_percent);
+    change.lock_limit_ms =
+        file.integer("change.lock_limit_ms", 0, 600'000).value_or(change.lock_limit_ms);
+    change.keep_frozen = file.boolean("change.keep_frozen").value_or(false);
     change.freeze_role = file.text("change.freeze_role").value_or("");
     change.app_role = file.text("change.app_role").value_or("");
     change.gateway_role = file.text("change.gateway_role").value_or("");

@@ -10,13 +10,20 @@
 
 namespace tapline::change {
 
-/// Fills the plan's members about the hold. statements: of preflight::dry_run_json.
+/// Fills the plan's members about the hold, and warns if held pours may be charged in the wrong
+/// unit. statements: of preflight::dry_run_json.
 void place_long_steps(
     pg::Session& session,
     const revision::LineageSet& set,
     const std::vector<revision::PartStep>& steps,
     const Json& statements,
     Plan& plan
+);
+
+/// Returns the ids of the plan's steps from the first one on that may write to settling's tables.
+/// It isn't stored in the plan, so that it also protects the plans of older releases.
+[[nodiscard]] std::vector<std::string> steps_that_pause(
+    pg::Session& session, const revision::LineageSet& set, const Plan& plan
 );
 
 }  // namespace tapline::change

@@ -12,6 +12,7 @@
 #include "central/db/sql/text.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/take.hpp"
+#include "central/ops/change/lock_limit.hpp"
 #include "central/ops/change/long_steps.hpp"
 #include "central/ops/change/phases.hpp"
 #include "central/ops/rollback/carrier.hpp"
@@ -22,11 +23,13 @@
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/preflight/settling.hpp"
 #include "central/schema/preflight/utc_values.hpp"
+#include "central/schema/rekey/files.hpp"
 #include "central/schema/revision/alone.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::change {
 
@@ -95,36 +98,6 @@ std::string read_time(pg::Session& session, const std::string& text) {
         }
     }
     refuse_time(text, "isn't a valid time");
-}
-
-Window read_window(pg::Session& session, const std::string& from, const std::string& until) {
-    Window window{read_time(session, from), read_time(session, until)};
-    // "22.12.26" is a day of 2022; 'yesterday' is a way to say now.
-    const pg::Result past = session.query(
-        "SELECT coalesce(nullif($1, '')::timestamptz < now() - interval '7 days', false)",
-        window.from
-    );
-    if (past[0].boolean(0)) {
-        refuse_time(from, fmt::format("is {}, which is in the past", window.from).c_str());
-    }
-    const pg::Result never = session.query(
-        "SELECT coalesce(nullif($2, '')::timestamptz <= "
-        "greatest(now(), nullif($1, '')::timestamptz), false)",
-        window.from,
-        window.until
-    );
-    if (never[0].boolean(0)) {
-        throw Error(
-            ErrorKind::usage,
-            "window",
-            fmt::format(
-                "the maintenance window ends at {}, which is in the past or not after its start",
-                window.until
-            ),
-            "--until must be later than --from and in the future"
-        );
-    }
-    return window;
 }
 
 /// A wrong name would fail the change in the night, with its steps done.
@@ -328,6 +301,9 @@ void refuse_templates(const LineageSet& set, const std::vector<revision::PartSte
 
 /// Adds what the review needs to know, because the revision files may be gone when it is read.
 void add_review_facts(const revision::Revision& file, Json& step) {
+    if (rekey::is_sealed(file)) {
+        step["generated"] = true;
+    }
     Json& allowances = step["allowances"] = Json::array();
     for (const revision::Allowance& allowance : file.upgrade.allowances) {
         allowances.push_back(fmt::format("{}: {}", allowance.hazard, allowance.reason));
@@ -364,7 +340,46 @@ std::string plan_sql(const LineageSet& set, const std::vector<revision::PartStep
     return text;
 }
 
+std::string default_title(const LineageSet& set, const std::vector<revision::PartStep>& steps) {
+    std::vector<std::string> messages;
+    for (const auto& step : steps) {
+        const auto& file = set[step.part].lineage.at(step.step.id);
+        messages.push_back(file.message.empty() ? file.id : file.message);
+    }
+    return messages.empty() ? "record the current schema" : first_few(messages, 2, "; ");
+}
+
 }  // namespace
+
+Window read_window(pg::Session& session, const std::string& from, const std::string& until) {
+    Window window{read_time(session, from), read_time(session, until)};
+    // "22.12.26" is a day of 2022; 'yesterday' is a way to say now.
+    const pg::Result past = session.query(
+        "SELECT coalesce(nullif($1, '')::timestamptz < now() - interval '7 days', false)",
+        window.from
+    );
+    if (past[0].boolean(0)) {
+        refuse_time(from, fmt::format("is {}, which is in the past", window.from).c_str());
+    }
+    const pg::Result never = session.query(
+        "SELECT coalesce(nullif($2, '')::timestamptz <= "
+        "greatest(now(), nullif($1, '')::timestamptz), false)",
+        window.from,
+        window.until
+    );
+    if (never[0].boolean(0)) {
+        throw Error(
+            ErrorKind::usage,
+            "window",
+            fmt::format(
+                "the maintenance window ends at {}, which is in the past or not after its start",
+                window.until
+            ),
+            "--until must be later than --from and in the future"
+        );
+    }
+    return window;
+}
 
 Planned make_plan(
     const pg::ConnectOptions& connect,
@@ -374,7 +389,6 @@ Planned make_plan(
 ) {
     Planned made;
     Plan& plan = made.plan;
-    plan.title = printable(request.title);
     if (!request.files.empty()) {
         plan.files = std::filesystem::weakly_canonical(request.files).string();
     }
@@ -405,6 +419,7 @@ Planned make_plan(
             "nothing was planned"
         );
     }
+    plan.title = printable(request.title.empty() ? default_title(set, steps) : request.title);
     refuse_templates(set, steps);
     preflight::refuse_without_rules(session, set, plan.begins_at, steps);
     preflight::refuse_ambiguous_zones(session, set, steps);
@@ -412,6 +427,11 @@ Planned make_plan(
     made.statements = describe_statements(session, set, plan.begins_at, steps);
     plan.findings = preflight::lint_json(preflight::upgrade_findings(set, plan.begins_at, steps))
                         .at("findings");
+    for (const auto& step : steps) {
+        place_under_lock_limit(
+            set[step.part].lineage.at(step.step.id), settings.lock_limit_ms, plan
+        );
+    }
     plan.blockers = preflight::blockers_of(session, set, steps);
     plan.database_bytes = session.run("SELECT pg_database_size(current_database())")[0].integer(0);
     check_roles(session, settings);
@@ -421,7 +441,8 @@ Planned make_plan(
         settings.freeze_role,
         settings.app_role,
         settings.gateway_role,
-        settings.page_role};
+        settings.page_role,
+        settings.keep_frozen};
     plan.writes = written_tables(session, made.statements);
     place_long_steps(session, set, steps, made.statements, plan);
     place_phases(set, steps, plan);

@@ -9,7 +9,9 @@
 
 #include <fmt/format.h>
 
+#include "central/db/sql/parse_tree.hpp"
 #include "central/ops/plan/legacy_record.hpp"
+#include "common/counted.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
@@ -18,6 +20,9 @@
 namespace tapline::change {
 
 namespace {
+
+constexpr std::size_t max_summary_step_lines = 40;
+constexpr std::size_t max_summary_repeats = 3;
 
 /// Returns null if the record lacks the statements.
 Json read_planned_steps(const Record& record) {
@@ -101,6 +106,75 @@ std::string statements_text(const Json& statements, const Plan& plan, const std:
     return text + locks_text(together);
 }
 
+/// Whether the statement only defines a new table, index, view or comment.
+bool is_plain_definition(const std::string& text) {
+    const sql::Tree tree = sql::Tree::parse(text);
+    const sql::Node node = tree.problem() ? sql::Node() : tree.statement();
+    return node.is("CreateStmt") || node.is("IndexStmt") || node.is("CommentStmt") ||
+           (node.is("ViewStmt") && !node["replace"].flag());
+}
+
+/// A step that doesn't fit on a screen shows its definitions in one line each. No statement that a
+/// person wrote is left out, because it could change prices or balances.
+std::string step_summary(const Json& step, const Plan& plan) {
+    const auto id = step.at("id").get<std::string>();
+    Json statements = step.at("statements");
+    std::string text = statements_text(statements, plan, id);
+    if (split_at(text, '\n').size() <= max_summary_step_lines) {
+        return text;
+    }
+    LockWarnings locks;
+    for (Json& statement : statements) {
+        add_locks(statement, locks);
+        if (is_plain_definition(statement.value("text", ""))) {
+            statement.erase("text");
+        }
+    }
+    if (step.value("generated", false)) {
+        return fmt::format(
+            "  `rekey write` generated {}; `change report` shows the SQL\n{}",
+            counted(statements.size(), "statement"),
+            locks_text(locks)
+        );
+    }
+    return statements_text(statements, plan, id) + "  (`change report` shows the whole SQL)\n";
+}
+
+std::string conversion_summary(const Record& record) {
+    const std::set<std::string> tables = lock_warnings(record).unusable;
+    std::string text = "  `rekey write` generated these phases; `change report` shows the SQL\n";
+    if (!tables.empty()) {
+        text += fmt::format(
+            "    at times nobody can use {}\n", first_few({tables.begin(), tables.end()}, 8)
+        );
+    }
+    return text;
+}
+
+struct ReviewNote {
+    std::string kind;
+    std::string text;
+};
+
+/// In a summary, the first note of a frequent kind stands for the others.
+std::string review_notes_text(const std::vector<ReviewNote>& notes, ReviewDetail detail) {
+    std::map<std::string, std::size_t> counts;
+    for (const ReviewNote& note : notes) {
+        ++counts[note.kind];
+    }
+    std::set<std::string> shown;
+    std::string text;
+    for (const ReviewNote& note : notes) {
+        const std::size_t count = counts.at(note.kind);
+        if (detail == ReviewDetail::full || count <= max_summary_repeats) {
+            text += note.text + "\n";
+        } else if (shown.insert(note.kind).second) {
+            text += fmt::format("{} (and {} more like this)\n", note.text, count - 1);
+        }
+    }
+    return text;
+}
+
 /// Returns the hazards that the author told lint to ignore, with the reasons.
 std::vector<std::string> lint_allowances(const Record& record, const Json& steps) {
     std::vector<std::string> allowances;
@@ -139,24 +213,56 @@ std::string stamp_text(const Plan& plan) {
     return text;
 }
 
-std::string grants_and_lint_text(const Plan& plan) {
+std::string database_roles_text(const Plan& plan) {
     std::string text;
+    if (!plan.settings.freeze_role.empty()) {
+        text = fmt::format(
+            "{} is read-only during a hold; after a failure, {}\n",
+            printable(plan.settings.freeze_role),
+            plan.settings.keep_frozen ? "until the change is resumed or undone"
+                                      : "at most until --hold has elapsed"
+        );
+    }
     for (const std::string& role :
          {plan.settings.app_role, plan.settings.gateway_role, plan.settings.page_role}) {
         text += role.empty()
                     ? ""
                     : fmt::format("afterwards, the role {} gets its grants\n", printable(role));
     }
+    return text;
+}
+
+std::vector<ReviewNote> review_notes(
+    const Record& record, const Change& change, const Json& steps
+) {
+    const Plan& plan = change.planned();
+    std::vector<ReviewNote> notes;
     for (const Json& finding : plan.findings) {
-        text += fmt::format(
-            "lint {}: {} line {}: {}\n",
-            finding.at("severity").get<std::string>(),
-            finding.at("file").get<std::string>(),
-            finding.at("line").get<int>(),
-            finding.at("message").get<std::string>()
+        const std::string level =
+            finding.contains(limited_step_key) ? "lock" : finding.at("severity").get<std::string>();
+        notes.push_back(
+            {level + " " + finding.value("hazard", ""),
+             fmt::format(
+                 "lint {}: {} line {}: {}",
+                 level,
+                 finding.at("file").get<std::string>(),
+                 finding.at("line").get<int>(),
+                 finding.at("message").get<std::string>()
+             )}
         );
     }
-    return text;
+    if (change.rehearsal) {
+        for (const std::string& violation : lock_limit_violations(plan, *change.rehearsal)) {
+            notes.push_back({"lock limit", "lint block: " + violation});
+        }
+    }
+    for (const std::string& line : plan.kept_in_hold) {
+        notes.push_back({"hold", printable(line)});
+    }
+    for (const std::string& allowance : lint_allowances(record, steps)) {
+        notes.push_back({allowance, "lint was silenced: " + printable(allowance)});
+    }
+    return notes;
 }
 
 std::string rollback_text(const Change& change) {
@@ -192,14 +298,15 @@ std::string fenced_section(const char* title, const char* language, const std::s
 
 }  // namespace
 
-std::string review_text(const Record& record, const Change& change) {
+std::string review_text(const Record& record, const Change& change, ReviewDetail detail) {
     const Json steps = read_planned_steps(record);
     if (steps.is_null()) {
         return {};
     }
     const auto times = rehearsed_ms(change);
-    std::string text = stamp_text(change.planned());
-    if (change.planned().keeps_alembic) {
+    const Plan& plan = change.planned();
+    std::string text = stamp_text(plan);
+    if (plan.keeps_alembic) {
         text += "the bar's tables and alembic_version are left to the bar's own Alembic\n";
     }
     std::vector<std::string> own;
@@ -215,7 +322,20 @@ std::string review_text(const Record& record, const Change& change) {
             continue;
         }
         text += fmt::format("{}{}\n", id, took);
-        text += statements_text(step.at("statements"), change.planned(), id);
+        if (detail == ReviewDetail::full) {
+            text += statements_text(step.at("statements"), plan, id);
+        } else if (plan.conversion.empty()) {
+            text += step_summary(step, plan);
+        }
+        if (is_under_lock_limit(plan, id)) {
+            text += fmt::format(
+                "    the run rolls this step back if it takes {} ms (lock_limit_ms)\n",
+                plan.lock_limit_ms
+            );
+        }
+    }
+    if (detail == ReviewDetail::summary && !plan.conversion.empty()) {
+        text += conversion_summary(record);
     }
     if (!own.empty()) {
         text += fmt::format(
@@ -225,18 +345,15 @@ std::string review_text(const Record& record, const Change& change) {
             change.rehearsal ? fmt::format(", {} ms in the rehearsal", own_ms) : ""
         );
     }
-    text += grants_and_lint_text(change.planned());
-    for (const std::string& line : change.planned().kept_in_hold) {
-        text += printable(line) + "\n";
-    }
-    for (const std::string& allowance : lint_allowances(record, steps)) {
-        text += fmt::format("lint was silenced: {}\n", printable(allowance));
-    }
+    text +=
+        database_roles_text(plan) + review_notes_text(review_notes(record, change, steps), detail);
     return text + rollback_text(change) + change.several_roles();
 }
 
 std::string review_sections(const Record& record, const Change& change) {
-    return fenced_section("Locks and rollback", "", review_text(record, change)) +
+    return fenced_section(
+               "Locks and rollback", "", review_text(record, change, ReviewDetail::full)
+           ) +
            fenced_section("SQL", "sql", read_record_file(record.directory() / "plan.sql"));
 }
 

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
+#include "central/schema/lint/hazard.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/row_hash.hpp"
@@ -10,7 +13,9 @@ namespace tapline::change {
 
 // The digest of a plan depends on the order of these members.
 TAPLINE_JSON_WITH_DEFAULTS(PlannedStep, lineage, id, digest)
-TAPLINE_JSON_WITH_DEFAULTS(PlannedSettings, smoke, freeze_role, app_role, gateway_role, page_role)
+TAPLINE_JSON_WITH_DEFAULTS(
+    PlannedSettings, smoke, freeze_role, app_role, gateway_role, page_role, keep_frozen
+)
 TAPLINE_JSON_WITH_DEFAULTS(ReplayedPours, revision, rows, settled, quarantined, refused, broken)
 
 namespace always_stored {
@@ -42,9 +47,9 @@ TAPLINE_JSON_WITH_DEFAULTS(
 
 namespace {
 
-/// Format 2 adds keeps_alembic. Other plans are still written as format 1, which has no number, so
-/// that earlier releases can run them.
-constexpr int newest_plan_format = 2;
+/// Format 2 adds keeps_alembic, and format 3 the lock limit and keep_frozen. A plan is written in
+/// the oldest format that can hold it, so that earlier releases can run it. Format 1 has no number.
+constexpr int newest_plan_format = 3;
 
 template <typename Value>
 void take(const Json& json, const char* key, Value& value) {
@@ -53,11 +58,14 @@ void take(const Json& json, const char* key, Value& value) {
     }
 }
 
-/// Omits an empty page_role, so that plans from before that setting keep their digests.
+/// Omits newer settings that are unused, so that plans from before them keep their digests.
 Json settings_json(const PlannedSettings& settings) {
     Json json = settings;
     if (settings.page_role.empty()) {
         json.erase("page_role");
+    }
+    if (!settings.keep_frozen) {
+        json.erase("keep_frozen");
     }
     return json;
 }
@@ -77,6 +85,9 @@ std::string digest_of(const Plan& plan) {
     if (plan.keeps_alembic) {
         what["keeps_alembic"] = true;
     }
+    if (plan.lock_limit_ms > 0) {
+        what["lock_limit_ms"] = plan.lock_limit_ms;
+    }
     return to_hex(sha256(exact_json_text(what)));
 }
 
@@ -85,10 +96,47 @@ bool is_outside_hold(const Plan& plan, const std::string& step, std::size_t stat
     return open != plan.outside_hold.end() && open->second.contains(statement);
 }
 
-bool is_blocked_by_lint(const Plan& plan) {
-    return std::ranges::any_of(plan.findings, [](const Json& finding) {
-        return finding.value("severity", "") == "block";
+bool is_under_lock_limit(const Plan& plan, const std::string& step) {
+    return std::ranges::any_of(plan.findings, [&step](const Json& finding) {
+        return finding.value(limited_step_key, "") == step;
     });
+}
+
+std::vector<std::string> lock_limit_violations(const Plan& plan, const Rehearsal& rehearsal) {
+    std::vector<std::string> violations;
+    for (const TimedStep& step : rehearsal.steps) {
+        if (step.ms >= plan.lock_limit_ms && is_under_lock_limit(plan, step.id)) {
+            violations.push_back(fmt::format(
+                "{} took {} ms in the rehearsal, and lock_limit_ms is {}",
+                step.id,
+                step.ms,
+                plan.lock_limit_ms
+            ));
+        }
+    }
+    // Lint doesn't know what every cast or trigger does to the rows.
+    for (const Json& finding : plan.findings) {
+        const auto hazard = lint::parse_hazard(finding.value("hazard", ""));
+        if (!rehearsal.downgrade_proven && finding.contains(limited_step_key) &&
+            (hazard == lint::Hazard::table_rewrite || hazard == lint::Hazard::whole_table_write)) {
+            violations.push_back(fmt::format(
+                "{} line {} writes rows and no downgrade is proven, so it needs `-- tapline: allow "
+                "{}: REASON`",
+                finding.value("file", ""),
+                finding.value("line", 0),
+                lint::to_string(*hazard)
+            ));
+        }
+    }
+    return violations;
+}
+
+bool is_blocked_by_lint(const Plan& plan, const std::optional<Rehearsal>& rehearsal) {
+    const auto blocks = [](const Json& finding) {
+        return finding.value("severity", "") == "block" && !finding.contains(limited_step_key);
+    };
+    return std::ranges::any_of(plan.findings, blocks) ||
+           (rehearsal && !lock_limit_violations(plan, *rehearsal).empty());
 }
 
 bool brings_tapline(const Plan& plan) {
@@ -114,8 +162,14 @@ void to_json(Json& json, const Plan& plan) {
         json["kept_in_hold"] = plan.kept_in_hold;
     }
     if (plan.keeps_alembic) {
-        json["format"] = newest_plan_format;
+        json["format"] = 2;
         json["keeps_alembic"] = true;
+    }
+    if (plan.lock_limit_ms > 0 || plan.settings.keep_frozen) {
+        json["format"] = newest_plan_format;
+    }
+    if (plan.lock_limit_ms > 0) {
+        json["lock_limit_ms"] = plan.lock_limit_ms;
     }
     if (!plan.conversion.empty()) {
         json["conversion"] = plan.conversion;
@@ -133,6 +187,7 @@ void from_json(const Json& json, Plan& plan) {
     }
     always_stored::from_json(json, plan);
     take(json, "keeps_alembic", plan.keeps_alembic);
+    take(json, "lock_limit_ms", plan.lock_limit_ms);
     take(json, "conversion", plan.conversion);
     take(json, "backup_outside_hold", plan.backup_outside_hold);
     take(json, "outside_hold", plan.outside_hold);

@@ -13,10 +13,10 @@
 #include "central/schema/preflight/parity.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/ledger.hpp"
-#include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/revision/digest.hpp"
+#include "common/revision/errors.hpp"
 #include "common/strings.hpp"
 
 namespace tapline::change {
@@ -52,12 +52,6 @@ std::string describe_drift(const catalog::Finding& finding) {
 
 std::string strip_error_detail(std::string_view text) {
     return printable(std::string(text.substr(0, text.find('\n'))));
-}
-
-Author change_author() {
-    // "192.0.2.7 50022 192.0.2.1 22" (ssh(1), ENVIRONMENT)
-    const std::string ssh = process_environment()("SSH_CONNECTION").value_or("");
-    return {revision::who(), printable(ssh.substr(0, ssh.find(' ')), 60)};
 }
 
 DatabaseIdentity identify(pg::Session& session) {
@@ -199,7 +193,17 @@ LineageSet planned_files(const Plan& plan) {
 }
 
 LineageSet files_to_run(const Plan& plan) {
-    LineageSet set = planned_files(plan);
+    LineageSet set;
+    try {
+        set = planned_files(plan);
+    } catch (const Error& error) {
+        if (error.code() != "revision_directory") {
+            throw;
+        }
+        throw revision::with_hint(
+            error, "if the files are in another checkout, pass --revisions DIR"
+        );
+    }
     if (set.back().name != revision::LineageName::tapline || set.size() != plan.begins_at.size() ||
         steps_to_do(plan, set, plan.begins_at)) {
         return set;

@@ -6,9 +6,11 @@
 #include <fmt/format.h>
 
 #include "central/db/compat/blockers.hpp"
+#include "central/db/sql/text.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/rollback/carry_page.hpp"
 #include "central/ops/rollback/carry_rollouts.hpp"
+#include "central/ops/rollback/change_effects.hpp"
 #include "central/ops/rollback/edited_pours.hpp"
 #include "central/ops/rollback/external_write_tracker.hpp"
 #include "common/counted.hpp"
@@ -32,6 +34,36 @@ void print_lost_lines(const std::vector<std::string>& lines, const std::string& 
             "  and {} of {}\n", counted(lines.size() - most_shown, "more row"), table
         );
     }
+}
+
+/// Returns the new names of the tables and columns that the change renamed, and whether the
+/// downgrade is certain to keep their values.
+std::map<std::string, bool> find_renamed(
+    pg::Session& session, const Record& record, const Change& change, const Columns& now
+) {
+    const auto renames = read_effects(session, record).renames;
+    if (renames.empty()) {
+        return {};
+    }
+    const auto base = change.columns.get<Columns>();
+    const sql::StatementInfo downgrade = analyze_downgrades(change.planned());
+    const bool keeps_values = downgrade.writes.empty() && !downgrade.may_write_anything;
+    std::map<std::string, bool> renamed;
+    for (const Rename& rename : renames) {
+        const std::string schema =
+            rename.table.schema.empty() ? "public." : sql::quote(rename.table.schema) + ".";
+        const auto table = base.find(schema + sql::quote(rename.table.name));
+        if (table == base.end()) {
+            continue;
+        }
+        if (rename.column.empty()) {
+            const std::string name = schema + sql::quote(rename.new_name);
+            renamed[name] = keeps_values && now.contains(name) && now.at(name) == table->second;
+        } else if (has_item(table->second, sql::quote(rename.column))) {
+            renamed[table->first + "." + sql::quote(rename.new_name)] = keeps_values;
+        }
+    }
+    return renamed;
 }
 
 }  // namespace
@@ -84,10 +116,19 @@ void Losses::check_before_step(pg::Session& session) {
     }
     const auto base = change_.columns.get<Columns>();
     const Columns columns = read_columns(session);
-    lock_writers_out(session, columns);
+    if (mode_ == Mode::enforce) {
+        lock_writers_out(session, columns);
+    }
+    const auto renamed = find_renamed(session, record_, change_, columns);
+    std::set<std::string> only_renamed;
     for (const auto& [table, kept] : common(base, columns)) {
         if (kept != base.at(table)) {
-            narrowed_.insert(table);
+            const auto comes_back = [prefix = table + "."](const auto& entry) {
+                return entry.second && entry.first.starts_with(prefix);
+            };
+            const auto missing = std::ssize(base.at(table)) - std::ssize(kept);
+            (std::ranges::count_if(renamed, comes_back) == missing ? only_renamed : narrowed_)
+                .insert(table);
         }
     }
     const Fingerprint now = fingerprint(session, base, [&](const auto& name) {
@@ -103,9 +144,20 @@ void Losses::check_before_step(pg::Session& session) {
             if (written && !change_.planned().keeps_alembic) {
                 lost.push_back({name, {}, dropped(session, name, now)});
             }
-        } else if (checked_ || is_newer(name, sum, same)) {
+        } else if (!only_renamed.contains(name) && (checked_ || is_newer(name, sum, same))) {
             newer_[name] = sum;
             before_step_.insert_or_assign(name, at_risk(name)).first->second.remember(session);
+        }
+    }
+    std::erase_if(lost, [&renamed](const Loss& loss) {
+        return renamed.contains(loss.name) && renamed.at(loss.name);
+    });
+    for (Loss& loss : lost) {
+        if (renamed.contains(loss.name)) {
+            loss.remark =
+                "it gets its old name back; only what the downgrade cuts or rounds is lost";
+            loss.rows->doubt =
+                "these values are only renamed, and writing them again would undo later updates";
         }
     }
     checked_ = true;
@@ -200,7 +252,7 @@ void Losses::check_restored(
     }
     const std::vector<std::string> none;
     std::vector<Loss> all;
-    const auto settled = own_settled_tables(copy);
+    const auto settled = tables_with_resent_pours(failed, copy);
     for (const std::string& name : lost) {
         const auto reason = reasons.find(name);
         all.push_back(
@@ -343,13 +395,56 @@ void Losses::show(const Loss& loss) {
         rows.doubt =
             "the change also wrote to this table, so it may have caused some of these differences";
     }
-    print_lost_lines(lines, loss.name);
+    if (!previewed_.contains(loss.name + confirmation_token(rows))) {
+        print_lost_lines(lines, loss.name);
+    }
     if (!rows.doubt.empty()) {
         std::cerr << fmt::format(
             "  {}: {}; the saved SQL is commented out\n", loss.name, rows.doubt
         );
     }
-    files_.save(fmt::format("{} {}", loss.name, steps_down_), rows, added);
+    if (files_) {
+        files_->save(fmt::format("{} {}", loss.name, steps_down_), rows, added);
+    }
+}
+
+/// Offers the name where a token would be stale again before it can be typed.
+std::string Losses::flag_to_accept(const Loss& loss, const std::string& token) const {
+    std::string by_name = " --lose " + in_shell_quotes(loss.name);
+    if (token.empty() || loss.rows->includes_pours) {
+        return by_name;
+    }
+    std::set<std::string> earlier;
+    std::string stale;
+    for (const Event& event : record_.events()) {
+        if (event.kind() == EventKind::left_behind && event.data.value("name", "") == loss.name) {
+            const std::string listed = event.data.value("listed", "");
+            earlier.insert(listed);
+            stale = has_item(signed_off_, listed) ? listed : stale;
+        }
+    }
+    earlier.erase(token);
+    if (!stale.empty()) {
+        std::cerr << fmt::format(
+            "{} has changed since it was listed; to accept whatever is written there, add{}\n",
+            loss.name,
+            by_name
+        );
+        // One more row may be a single sale. New values in as many rows look like a heartbeat.
+        if (earlier.size() > 1 || stale.starts_with(fmt::format("{}-", loss.rows->lines.size()))) {
+            return by_name;
+        }
+    }
+    return " --lose " + token;
+}
+
+void Losses::collect(const Loss& loss, bool is_accepted) {
+    if (!loss.remark.empty()) {
+        std::cerr << fmt::format("  {}: {}\n", loss.name, printable_message(loss.remark));
+    }
+    if (!is_accepted && !has_item(unaccepted_, loss.name)) {
+        unaccepted_.push_back(loss.name);
+    }
 }
 
 void Losses::refuse(const std::vector<Loss>& lost) {
@@ -360,19 +455,21 @@ void Losses::refuse(const std::vector<Loss>& lost) {
         const std::string word = loss.rows ? confirmation_token(*loss.rows) : "";
         const bool signed_off =
             has_item(signed_off_, loss.name) || (!word.empty() && has_item(signed_off_, word));
+        if (mode_ == Mode::preview) {
+            collect(loss, signed_off);
+            continue;
+        }
         const std::string what =
             loss.remark.empty() ? loss.name : fmt::format("{} ({})", loss.name, loss.remark);
         if (reported_.insert(what).second) {
             record_.add(
                 EventKind::left_behind,
-                {{"what", what}, {"signed_off", signed_off}, {"listed", word}}
+                {{"what", what}, {"signed_off", signed_off}, {"listed", word}, {"name", loss.name}}
             );
         }
         if (!signed_off) {
             refused.push_back(what);
-            // Each new pour would change the word before it can be typed.
-            const bool by_name = word.empty() || loss.rows->includes_pours;
-            flags += " --lose " + (by_name ? in_shell_quotes(loss.name) : word);
+            flags += flag_to_accept(loss, word);
         }
     }
     if (refused.empty()) {

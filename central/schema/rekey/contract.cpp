@@ -7,10 +7,12 @@
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/texts.hpp"
 #include "central/schema/autogenerate/name.hpp"
+#include "central/schema/rekey/hazards.hpp"
 #include "central/schema/rekey/phases.hpp"
 #include "central/schema/rekey/settling.hpp"
 #include "central/schema/rekey/triggers.hpp"
 #include "central/schema/rekey/verify.hpp"
+#include "central/schema/rekey/views.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -19,7 +21,7 @@ namespace tapline::rekey {
 namespace {
 
 // DROP COLUMN would silently take along every index and constraint that has no copy. NOT NULL,
-// which is a constraint from PostgreSQL 18 on, was set on the new column before the promotion.
+// which is a constraint from PostgreSQL 18 on, was set on the new column in dual mode.
 constexpr std::string_view dependents_sql = R"sql(
         SELECT format('%s depends on %s.%s', pg_describe_object(d.classid, d.objid, d.objsubid), m.name, p.old_column)
         FROM {schema}.pair p JOIN {schema}.member m USING (member)
@@ -30,9 +32,12 @@ constexpr std::string_view dependents_sql = R"sql(
         LEFT JOIN pg_constraint k ON d.classid = 'pg_constraint'::regclass AND k.oid = d.objid
         LEFT JOIN pg_trigger g ON d.classid = 'pg_trigger'::regclass AND g.oid = d.objid
         LEFT JOIN pg_attrdef f ON d.classid = 'pg_attrdef'::regclass AND f.oid = d.objid
+        LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid
+        LEFT JOIN pg_class v ON v.oid = r.ev_class
         WHERE (c.relkind = 'S' OR f.adnum = a.attnum OR k.contype = 'n'
+                OR {recreates_views} AND v.relkind = 'v' AND v.relpersistence <> 't'
                 OR coalesce(c.relname, g.tgname) ~ '^[!~]?{name}_') IS NOT TRUE
-            AND NOT EXISTS (SELECT FROM {schema}.twin w JOIN {schema}.member o USING (member)
+            AND NOT EXISTS (SELECT FROM {twins} w JOIN {schema}.member o USING (member)
                 WHERE to_regclass(o.name) = coalesce(i.indrelid, k.conrelid)
                     AND w.old_name = quote_ident(coalesce(c.relname, k.conname))))sql";
 
@@ -44,39 +49,6 @@ constexpr std::string_view users_sql = R"sql(
             UNION ALL SELECT member, program, how, seen_at FROM {schema}.old_sessions()) u
         JOIN {schema}.member m USING (member)
         WHERE u.seen_at > now() - interval '{quiet} seconds' AND u.program <> ALL ({ignored}))sql";
-
-constexpr std::string_view functions_sql = R"sql(
-        UNION SELECT format('the function %s names an old column of %s', p.oid::regproc, m.name)
-        FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
-        LEFT JOIN pg_trigger g ON g.tgfoid = p.oid AND g.tgrelid = to_regclass(m.name)
-        WHERE p.pronamespace::regnamespace::text !~ '^tapline_rekey' AND p.oid::regproc::text <> ALL ({ignored})
-            AND (replace(encode(g.tgargs, 'escape'), chr(92) || '000', ' ') ~* m.old_pattern
-                OR p.pronamespace::regnamespace::text <> 'tapline' AND p.prosrc ~* m.old_pattern
-                    AND (g.oid IS NOT NULL OR concat_ws(' ', p.prosrc, pg_get_function_arguments(p.oid),
-                        pg_get_function_result(p.oid)) ~* m.name_pattern)))sql";
-
-// The new columns are the last ones, so such an INSERT would put its values into other columns.
-constexpr std::string_view positional_pattern =
-    R"sql(('insert[[:space:]]+into([[:space:]]+[^[:space:](]*)?' || m.name_pattern
-                || '[[:space:](]*(as[[:space:]]+[^[:space:](]+[[:space:](]+)?'
-                || '(overriding[[:space:]]|(values|select|table|with)[[:>:]])'
-                || '|merge[[:space:]]+into([[:space:]]+only)?([[:space:]]+[^[:space:](]*)?' || m.name_pattern
-                || '[^;]*[[:<:]]insert[[:space:]]+(overriding|values)[[:>:]]'))sql";
-constexpr std::string_view positional_sql = R"sql(
-        UNION SELECT format('the function %s inserts into %s without a column list', p.oid::regproc, m.name)
-        FROM {schema}.member m JOIN pg_proc p ON p.oid >= 16384
-        WHERE p.pronamespace::regnamespace::text !~ '^tapline($|_rekey)' AND p.oid::regproc::text <> ALL ({ignored})
-            AND p.prosrc ~* {positional})sql";
-
-// The old column takes its sequence along. PostgreSQL records no use of it in a function's text.
-constexpr std::string_view sequences_sql = R"sql(
-        UNION SELECT format('the function %s uses the sequence %I, which the contract drops', f.oid::regproc, s.relname)
-        FROM {schema}.pair p JOIN {schema}.member m USING (member)
-        JOIN pg_attribute a ON a.attrelid = to_regclass(m.name) AND quote_ident(a.attname) = p.old_column
-        JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = a.attrelid AND d.refobjsubid = a.attnum
-        JOIN pg_class s ON d.classid = 'pg_class'::regclass AND s.oid = d.objid AND s.relkind = 'S'
-        JOIN pg_proc f ON f.oid >= 16384 AND strpos(lower(f.prosrc), lower(s.relname)) > 0
-        WHERE f.pronamespace::regnamespace::text !~ '^tapline_rekey' AND f.oid::regproc::text <> ALL ({ignored}))sql";
 
 constexpr std::string_view guard_sql = R"sql(
 DECLARE
@@ -97,7 +69,8 @@ SELECT quote_literal(col_description(a.attrelid, a.attnum)), pg_get_expr(f.adbin
     concat('START ', s.seqstart, ' INCREMENT ', s.seqincrement, ' MINVALUE ', s.seqmin, ' CACHE ', s.seqcache,
         ' MAXVALUE ' || nullif(nullif(s.seqmax, 2147483647), 32767), CASE WHEN s.seqcycle THEN ' CYCLE' END),
     (SELECT d.refobjid::regclass FROM pg_depend d JOIN pg_sequence ON seqrelid = d.refobjid
-        WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid LIMIT 1)
+        WHERE d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid LIMIT 1),
+    quote_literal(obj_description(s.seqrelid, 'pg_class')), nullif(a.attstattarget, -1), array_to_string(a.attoptions, ', ')
 FROM pg_attribute a LEFT JOIN pg_attrdef f ON f.adrelid = a.attrelid AND f.adnum = a.attnum
 LEFT JOIN pg_sequence s ON s.seqrelid = pg_get_serial_sequence($1, $2)::regclass
 WHERE a.attrelid = $1::text::regclass AND a.attname = $2::text
@@ -111,6 +84,9 @@ struct OldColumn {
     std::string identity;
     std::string sequence_options;
     std::string default_sequence;
+    std::string sequence_comment;
+    std::string statistics_target;
+    std::string options;
 };
 
 // An identity's sequence can't move to another column.
@@ -136,19 +112,17 @@ FROM named o, named n WHERE o.attname = $2::text AND n.attname = $3::text
 )sql";
 
 std::string blockers_sql(const Conversion& conversion, const ContractTerms& terms) {
-    // A bigint takes over the old name, so programs go on. A function may declare an integer.
-    return fmt::format(
-        fmt::runtime(std::string(dependents_sql)
-                         .append(functions_sql)
-                         .append(positional_sql)
-                         .append(conversion.is_uuid() ? users_sql : "")
-                         .append(conversion.is_uuid() ? sequences_sql : "")),
-        fmt::arg("positional", positional_pattern),
+    // A bigint takes over the old name, so programs go on.
+    const std::string sql = fmt::format(
+        fmt::runtime(std::string(dependents_sql).append(conversion.is_uuid() ? users_sql : "")),
         fmt::arg("schema", conversion.schema()),
+        fmt::arg("twins", conversion.stored_twins()),
+        fmt::arg("recreates_views", !conversion.is_uuid()),
         fmt::arg("name", conversion.name),
         fmt::arg("quiet", terms.quiet.count()),
         fmt::arg("ignored", text_array(terms.ignored))
     );
+    return conversion.is_uuid() ? sql : sql + "\n        UNION " + view_blockers_sql(conversion);
 }
 
 std::string unpaired_sql(const Conversion& conversion) {
@@ -172,22 +146,39 @@ std::string guard(const std::string& blockers) {
     return "DO " + draft::body_literal(fmt::format(guard_sql, blockers)) + ";\n";
 }
 
+std::string comment_on(const std::string& object, const std::string& comment) {
+    return comment.empty() ? "" : fmt::format("    COMMENT ON {} IS {};\n", object, comment);
+}
+
+std::string copy_column_settings(const Member& member, const Pair& pair, const OldColumn& old) {
+    std::string sql = comment_on("COLUMN " + member.name + "." + pair.new_column, old.comment);
+    if (!old.statistics_target.empty()) {
+        sql +=
+            alter(member, "ALTER " + pair.new_column + " SET STATISTICS " + old.statistics_target);
+    }
+    if (!old.options.empty()) {
+        sql += alter(member, "ALTER " + pair.new_column + " SET (" + old.options + ")");
+    }
+    return sql;
+}
+
 /// A bigint goes on counting where the integer stopped.
 std::string move_default(const Member& member, const Pair& pair, const OldColumn& old) {
     if (!old.identity.empty()) {
         return fmt::format(
-            move_identity_sql,
-            member.name,
-            pair.old_column,
-            pair.new_column,
-            fmt::format(
-                "{} AS IDENTITY (SEQUENCE NAME {} {})",
-                old.identity,
-                old.owned_sequence,
-                old.sequence_options
-            ),
-            draft::literal(old.owned_sequence)
-        );
+                   move_identity_sql,
+                   member.name,
+                   pair.old_column,
+                   pair.new_column,
+                   fmt::format(
+                       "{} AS IDENTITY (SEQUENCE NAME {} {})",
+                       old.identity,
+                       old.owned_sequence,
+                       old.sequence_options
+                   ),
+                   draft::literal(old.owned_sequence)
+               ) +
+               comment_on("SEQUENCE " + old.owned_sequence, old.sequence_comment);
     }
     std::string sql;
     if (!old.default_value.empty()) {
@@ -210,21 +201,19 @@ std::string move_default(const Member& member, const Pair& pair, const OldColumn
 }
 
 std::string replace_column(
-    pg::Session& session, const Conversion& conversion, const Member& member, const Pair& pair
+    pg::Session& session,
+    const Conversion& conversion,
+    const Member& member,
+    const Pair& pair,
+    const OldColumn& old
 ) {
-    const auto old =
-        pg::decode<OldColumn>(session.query(old_column_sql, member.name, bare(pair.old_column))[0]);
     const bool random = conversion.is_uuid() && member.is_key(pair);
     std::string sql = conversion.copy_grants(member, pair);
     sql += alter(
         member,
         "ALTER " + pair.new_column + (random ? " SET DEFAULT gen_random_uuid()" : " DROP DEFAULT")
     );
-    if (!old.comment.empty()) {
-        sql += fmt::format(
-            "    COMMENT ON COLUMN {}.{} IS {};\n", member.name, pair.new_column, old.comment
-        );
-    }
+    sql += copy_column_settings(member, pair, old);
     const std::string drop = alter(member, "DROP " + pair.old_column);
     if (conversion.is_uuid()) {
         return sql + drop;
@@ -237,7 +226,7 @@ std::string replace_column(
 }
 
 /// Programs recognise violations by the constraint's name.
-std::string take_over_name(const Member& member, const Twin& twin) {
+std::string take_over_name(const Conversion& conversion, const Member& member, const Twin& twin) {
     switch (twin.kind) {
         case Twin::Kind::index:
             return fmt::format(
@@ -252,27 +241,65 @@ std::string take_over_name(const Member& member, const Twin& twin) {
         case Twin::Kind::foreign:
             return alter(member, "RENAME CONSTRAINT " + twin.new_name + " TO " + twin.old_name);
         case Twin::Kind::primary:
-            break;
+            return conversion.early_promotion ? ""
+                                              : alter(
+                                                    member,
+                                                    "ADD CONSTRAINT " + twin.old_name +
+                                                        " PRIMARY KEY USING INDEX " + twin.new_name
+                                                );
     }
     return {};
 }
 
+/// Returns the comments and CLUSTER ON of the original, for the copy that has taken its name.
+std::string settings_of_original(const Table& table, const Twin& twin) {
+    const auto among = [&twin](const auto& originals) {
+        for (const auto& original : originals) {
+            if (original.name == twin.old_name && !original.extras.empty()) {
+                return "   " + original.extras + "\n";
+            }
+        }
+        return std::string();
+    };
+    return twin.kind == Twin::Kind::foreign ? among(table.references) : among(table.indexes);
+}
+
+/// Keys and names move in one transaction, so no program sees a key that isn't the primary one.
 std::string drop_old_columns(pg::Session& session, const Conversion& conversion) {
+    const Schema schema = read_schema(session);
+    const RecreatedViews views =
+        conversion.is_uuid() ? RecreatedViews{} : recreate_views(session, conversion);
     const pg::Transaction qualified(session, "SET LOCAL search_path = pg_catalog");
+    Names tables;
+    Names recreated = views.names;
     std::string links, columns, names;
     for (const Member& member : conversion.members) {
+        tables.insert(tables.begin(), member.name);
         links += drop_triggers(conversion, member);
         for (const Twin& twin : member.twins) {
-            links += twin.kind == Twin::Kind::foreign
-                         ? alter(member, "DROP CONSTRAINT " + twin.old_name)
-                         : "";
-            names += take_over_name(member, twin);
+            if (twin.kind == Twin::Kind::foreign) {
+                links += alter(member, "DROP CONSTRAINT " + twin.old_name);
+            } else if (twin.kind == Twin::Kind::primary && !conversion.early_promotion) {
+                columns += alter(member, "DROP CONSTRAINT " + twin.old_name);
+            }
+            names += take_over_name(conversion, member, twin);
+            names += settings_of_original(schema.tables.at(find_table(schema, member.name)), twin);
         }
         for (const Pair& pair : member.pairs) {
-            columns += replace_column(session, conversion, member, pair);
+            const auto old = pg::decode<OldColumn>(
+                session.query(old_column_sql, member.name, bare(pair.old_column))[0]
+            );
+            columns += replace_column(session, conversion, member, pair, old);
+            if (!conversion.is_uuid() && !old.identity.empty()) {
+                recreated.push_back(old.owned_sequence);
+            }
         }
     }
-    return links + columns + names;
+    const Bracket rights = keep_rights(recreated);
+    // A query locks a view before its tables. In the other order, a busy view would never be free.
+    return under_lock(
+        tables, links + columns + names + views.create + rights.after, rights.before + views.drop
+    );
 }
 
 void require_ready(pg::Session& session, const Position& position, const ContractTerms& terms) {
@@ -301,9 +328,14 @@ void require_ready(pg::Session& session, const Position& position, const Contrac
             ErrorKind::refused,
             "old_key_in_use",
             "the old columns are still needed: " + printable(joined(blockers, "; "), 4'000),
-            "nothing was written; switch everything listed to the new columns, and see `rekey "
-            "repair`. Pass --ignore NAME for a program or function that only seems to use an old "
-            "column"
+            fmt::format(
+                "nothing was written; {}, and see `rekey repair`. Pass --ignore NAME for a program "
+                "or function that is listed but won't break",
+                conversion.is_uuid()
+                    ? "switch everything listed to the new columns"
+                    : "keep the old column names, which the bigints take over. Correct the listed "
+                      "functions, drop the other objects until the contract has run"
+            )
         );
     }
 }
@@ -318,6 +350,9 @@ Names contract_blockers(
         blockers_sql(conversion, terms),
         max_old_uses
     )));
+    std::ranges::move(
+        function_blockers(session, conversion, terms.ignored), std::back_inserter(blockers)
+    );
     for (const std::string& table : positional_inserts_in_rules(session, conversion)) {
         blockers.push_back("the settling rules insert into " + table + " without a column list");
     }
@@ -332,10 +367,6 @@ revision::NewRevision contract_of(
 ) {
     require_ready(session, position, terms);
     const Conversion& conversion = position.conversion;
-    Names tables;
-    for (const Member& member : conversion.members) {
-        tables.insert(tables.begin(), member.name);
-    }
     revision::NewRevision contract;
     contract.id = conversion.steps().back();
     contract.message = "drop the integer keys";
@@ -343,11 +374,12 @@ revision::NewRevision contract_of(
     contract.irreversible = conversion.is_uuid()
                                 ? "the old ids remain only in the maps of " + conversion.schema()
                                 : "new ids may not fit the old type";
+    const std::string blockers = blockers_sql(conversion, terms) + "\n        UNION " +
+                                 function_guard_sql(session, conversion, terms.ignored);
     // The rows are read before any lock is taken. The guard for programs comes after that long
     // read, and before the locks, so that a refusal never holds up the bar.
-    contract.sql = guard(unpaired_sql(conversion)) + guard(blockers_sql(conversion, terms)) +
-                   under_lock(tables, drop_old_columns(session, conversion)) +
-                   drop_trigger_functions(conversion);
+    contract.sql = guard(unpaired_sql(conversion)) + guard(blockers) +
+                   drop_old_columns(session, conversion) + drop_trigger_functions(conversion);
     return contract;
 }
 

@@ -38,6 +38,9 @@ std::string_view reason_to_allow(lint::Hazard hazard, Stage stage) {
     if (contract && (hazard == Hazard::data_loss || hazard == Hazard::breaks_clients)) {
         return "the guard above has checked that the new columns can take over";
     }
+    if (contract && hazard == Hazard::cannot_be_checked) {
+        return "this gives recreated views and sequences their former owners and grants";
+    }
     return {};
 }
 
@@ -79,10 +82,13 @@ std::vector<revision::SourceFile> files_of(
     return files;
 }
 
+bool is_sealed(const revision::Revision& revision) {
+    return revision.upgrade.raw.find(seal_of(revision)) != std::string::npos;
+}
+
 bool is_generated_phase(const revision::Revision& revision) {
     const auto step = read_step_name(revision.id);
-    return step && step->stage != Stage::contract &&
-           revision.upgrade.raw.find(seal_of(revision)) != std::string::npos;
+    return step && step->stage != Stage::contract && is_sealed(revision);
 }
 
 }  // namespace tapline::rekey
