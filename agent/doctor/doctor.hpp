@@ -30,7 +30,7 @@ struct Scope {
 
 /// The warnings and failures, failures first, of `more` and of those checks that may run unattended
 /// beside a pouring tap: they take no lock, search no directories and say no hello.
-[[nodiscard]] Report find_troubles(const Scope& scope, std::vector<Group> more);
+[[nodiscard]] Report find_troubles(const Scope& scope, std::vector<Group> more = {});
 
 /// Error{usage, "not_enrolled"}; Error{unreachable} unless central has stored them.
 void send_findings(const service::Settings& settings, const Report& troubles);

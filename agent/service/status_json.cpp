@@ -24,7 +24,11 @@ TAPLINE_JSON_WITH_DEFAULTS(
     acked_pours,
     quarantined_pours,
     last_error,
+    error_code,
     hint,
+    pending_approval,
+    quarantine_waiting,
+    quarantine_code,
     newest_quarantined,
     locked_by,
     left_wal_mode,
@@ -51,6 +55,9 @@ TAPLINE_JSON_WITH_DEFAULTS(
     certificate_until,
     written_at,
     refused_settings,
+    state_dir,
+    renewal_error,
+    renewal_hint,
     wear
 )
 

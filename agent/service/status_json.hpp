@@ -18,6 +18,9 @@ struct AgentStatus {
     std::string certificate_until;  ///< UTC; empty without TLS
     std::string written_at;         ///< UTC
     std::string refused_settings;   ///< why a reload kept the old ones; empty: it didn't
+    std::string state_dir;          ///< absolute
+    std::string renewal_error;      ///< why the certificate wasn't renewed or saved; empty: it was
+    std::string renewal_hint;
     WearFigures wear;
     std::vector<sync::SyncStatus> journals;
 };

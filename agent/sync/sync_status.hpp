@@ -77,11 +77,16 @@ struct SyncStatus {
     std::optional<UtcTime> last_ack;
     std::optional<UtcTime> last_error_at;
     std::string last_error;
+    std::string error_code;          ///< of the last error
     std::string hint;                ///< of the last error
     std::string newest_quarantined;  ///< its code; empty: the newest acked pour isn't
     std::string locked_by;           ///< who keeps everybody from writing; empty: nobody
     bool left_wal_mode = false;      ///< when it was opened; until the next pour
     std::string hold_reason;         ///< central's words
+    bool pending_approval = false;
+    /// Central's count of this journal's pours that wait in quarantine; nullopt until it gives one.
+    std::optional<std::int64_t> quarantine_waiting;
+    std::string quarantine_code;  ///< of the newest of them
     std::optional<UtcTime> next_try;
     std::optional<UtcTime> asked_at;  ///< central; until it answers
     /// Compared with central's clock; nullopt unless it is known to be more than a minute off.

@@ -1,0 +1,274 @@
+#include "common/problem_catalog.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "common/system/shell.hpp"
+
+namespace tapline {
+
+namespace {
+
+namespace problem_table {
+
+constexpr auto notice = ProblemSeverity::notice;
+constexpr auto warning = ProblemSeverity::warning;
+constexpr auto critical = ProblemSeverity::critical;
+
+constexpr auto rows = std::to_array<ProblemType>({
+    // The device's hardware and system. These codes are also the ids of the doctor's checks.
+    {"settings", critical},
+    {"memory_available",
+     warning,
+     "Find what uses the memory (top -o %MEM) and restart that service."},
+    {"memory_limit",
+     warning,
+     "Raise MemoryMax= of the unit (or the container's), or find what uses the memory: "
+     "systemd-cgtop -m."},
+    {"temperature", warning, "Ventilate the case and keep it away from the cooler's exhaust."},
+    {"under_voltage",
+     warning,
+     "Change the power supply or its cable: 5.1 V, 3 A, short and thick."},
+    {"throttled", warning, "Fix under_voltage first, then look at temperature."},
+    {"clock_year",
+     warning,
+     "Connect the network and wait for NTP, or set the clock: sudo date -s."},
+    {"clock_synchronized", notice, "See timedatectl; allow UDP port 123 to the time server."},
+    {"clock_offset",
+     warning,
+     "Check the time and the time server, on the device and at central:",
+     "timedatectl"},
+    {"rtc_time",
+     warning,
+     "Change the clock module's battery. Once the system time is right, run sudo hwclock "
+     "--systohc."},
+    {"filesystem_errors",
+     warning,
+     "See dmesg. Copy the journal with its -wal to a safe place, then run fsck at the next boot."},
+    {"card_wear",
+     warning,
+     "Replace the card now, and copy the journal with its -wal to the new one."},
+    {"service_state", critical},
+    {"service_restarts",
+     warning,
+     "The service keeps exiting. See why: journalctl -u tapline-agent -e."},
+
+    // The connection to central.
+    {"network_link", warning, "Plug the cable in, or check the Wi-Fi: ip link; nmcli device."},
+    {"network_address",
+     warning,
+     "No address was assigned. Check the router's DHCP and `ip address`, or set a static address."},
+    {"default_route", warning, "Set the gateway, or check the router's DHCP: ip route."},
+    {"central_name",
+     warning,
+     "Check /etc/resolv.conf and the router. You can also give central's IP address instead of its "
+     "name, if central's certificate lists that address."},
+    {"central_reachable",
+     critical,
+     "Pours are kept meanwhile. Check the network, and that tapline-central is running and its "
+     "port is open."},
+    {"central_not_ready",
+     critical,
+     "Pours are kept meanwhile. Central's operator can find the cause in its /readyz and its log."},
+    {"not_tapline",
+     critical,
+     "Another server answers in place of tapline-central. If it is a proxy, check that central "
+     "runs behind it. Otherwise check the address of central."},
+    {"central_accepts", critical},
+    {"identity", critical},
+    {"not_enrolled",
+     critical,
+     "If the device should have enrolled from tapline.toml on the boot partition, `sudo "
+     "tapline-agent enroll --unattended` tries again and prints the cause. Otherwise get a token "
+     "and run:",
+     "sudo tapline-agent enroll {}"},
+    {"identity_mode",
+     warning,
+     "Others may have read the key, so enrol this device again. First run:",
+     "sudo chmod 600 {}"},
+    {"certificate_dates", critical},
+    {"certificate_renewal",
+     warning,
+     "Once the certificate has expired, pours wait on the device until it is renewed. To find the "
+     "cause, run on the device:",
+     "tapline-agent doctor"},
+    {"authority_dates", critical},
+    {"pending",
+     critical,
+     "If the device is yours, run on the server:",
+     "tapline-central controllers approve {}"},
+    {"revoked",
+     critical,
+     "Ask central's operator for a token, and run on the device:",
+     "sudo tapline-agent enroll URL --again"},
+    {"not_yours",
+     critical,
+     "If this device was enrolled with another tap's token, get the right one and run `sudo "
+     "tapline-agent enroll URL --again`. If the journal belongs in this device, run at central: "
+     "`tapline-central controllers move JOURNAL --to NAME --reason WHY`, with the journal's id "
+     "from the error and this device's name."},
+    {"fork",
+     critical,
+     "An SD card was copied, moved or restored. Keep the journal; no pour is lost. To choose the "
+     "right device, run on the server:",
+     "tapline-central controllers forks"},
+
+    // The journal and its disk.
+    {"stray_journal",
+     critical,
+     "A tap's program may have been started in another directory, and the pours in that file are "
+     "not sent. Stop that program, run `tapline-agent journal adopt` on the file, and add the file "
+     "to agent.toml (journal = [\"ONE\", \"OTHER\"]). If the file is only an old copy, rename it."},
+    {"unsent_copy", critical},
+    {"journal_file", critical},
+    {"disk_space",
+     critical,
+     "Make room on the journal's file system: see df, du -xh; never delete a journal or its -wal."},
+    {"disk_inodes",
+     critical,
+     "The file system has too many small files: find the directory that holds them and empty it."},
+    {"mount_read_only",
+     critical,
+     "If dmesg shows errors of the card, copy the journal with its -wal and replace the card. "
+     "Otherwise somebody mounted it read-only: `findmnt -T` on the journal shows where."},
+    {"journal_in_memory", warning},
+    {"journal_hard_links",
+     critical,
+     "A -wal beside another name of the file may hold pours: save those first (docs/forks.md, "
+     "\"Pours in another -wal\"). Then remove the other names, and make the tap's program use this "
+     "path. To find them, run:",
+     "find / -samefile {}"},
+    {"journal_mounted_alone", critical},
+    {"companion_owner", critical},
+    {"wal_size",
+     warning,
+     "The WAL could not be checkpointed. See wal_pinned. If no process pins the WAL, start "
+     "tapline-agent."},
+    {"wal_pinned",
+     warning,
+     "End that process, or its open transaction; it may be a forgotten sqlite3 shell."},
+    {"journal_swapped", critical},
+    {"journal_adopted", critical},
+    {"journal_integrity",
+     critical,
+     "The running agent salvages the journal by itself. If no agent is running, run:",
+     "tapline-agent journal salvage {}"},
+    {"schema_drift", critical, "List the changes:", "tapline-agent journal check {}"},
+    {"migration", warning},
+    {"backlog",
+     warning,
+     "Nothing is lost. See service_state and central_reachable, then run `tapline-agent status`. "
+     "To carry the pours to central by hand, use `journal export`."},
+    {"quarantined",
+     critical,
+     "Nobody is charged for these pours until central's operator reviews them:",
+     "tapline-central quarantine list"},
+    {"tap_not_yours",
+     critical,
+     "Central has other taps registered for this device. Its operator must run `tapline-central "
+     "controllers taps NAME --tap N`, then:",
+     "tapline-central quarantine retry --all"},
+    {"oversized_pours",
+     critical,
+     "Move those files off this device, and have the tap's program store smaller values."},
+
+    // The tap's program.
+    {"tap_can_pour", critical},
+    {"journal_mode",
+     critical,
+     "Take PRAGMA journal_mode out of the tap's program and restart it. Ignore this if the journal "
+     "was just restored from a backup. The tap's next pour clears the message."},
+    {"pour_trigger",
+     critical,
+     "Drop that trigger; the agent prunes old pours by itself (docs/room.md)."},
+    {"revision_not_reverted",
+     critical,
+     "See the agent's log for what keeps it from reverting:",
+     "journalctl -u tapline-agent"},
+    {"foreign_status",
+     warning,
+     "If central was restored from a backup, the agent made these marks itself, and the warning "
+     "ends once the pours are sent again. Otherwise the tap's old sync loop is running, or has "
+     "run. Stop it with:",
+     "tapline-agent journal handover {}"},
+    {"writer_sqlite",
+     warning,
+     "With this SQLite version, pours can be lost if two programs checkpoint the journal: see "
+     "other_programs, and keep only one of them."},
+    {"other_programs",
+     warning,
+     "Stop every such process except the tap's program. It may be a forgotten sqlite3 shell, or "
+     "another forwarder, which would change `status` too (journal handover --check detects that)."},
+    {"old_loop_settings", warning},
+    {"endpoint", critical},
+    {"second_sender",
+     critical,
+     "Point the tap at the local endpoint:",
+     "sudo tapline-agent journal handover {}"},
+
+    // The agent. `status` means that it is stopped; older agents use that code for other faults
+    // too.
+    {"status", critical},
+    {"agent_state", critical},
+    {"agent_stalled",
+     critical,
+     "Run systemctl restart tapline-agent. If that hangs, the SD card is not responding: see "
+     "dmesg."},
+});
+
+}  // namespace problem_table
+
+constexpr std::array<std::string_view, 3> severity_names{"notice", "warning", "critical"};
+
+}  // namespace
+
+std::span<const ProblemType> problem_types() noexcept {
+    return problem_table::rows;
+}
+
+const ProblemType* find_problem_type(std::string_view code) noexcept {
+    const auto types = problem_types();
+    const auto found = std::ranges::find(types, code, &ProblemType::code);
+    return found == types.end() ? nullptr : &*found;
+}
+
+ProblemSeverity problem_severity(std::string_view code) noexcept {
+    const ProblemType* type = find_problem_type(code);
+    return type == nullptr ? ProblemSeverity::warning : type->severity;
+}
+
+std::string problem_command(std::string_view code, const std::string& subject) {
+    const ProblemType* type = find_problem_type(code);
+    std::string command(type == nullptr ? "" : type->command);
+    const auto at = command.find("{}");
+    if (at == std::string::npos) {
+        return command;
+    }
+    return command.substr(0, at) + in_shell_quotes(subject) + command.substr(at + 2);
+}
+
+std::string problem_remedy(std::string_view code, const std::string& subject) {
+    const ProblemType* type = find_problem_type(code);
+    if (type == nullptr) {
+        return {};
+    }
+    std::string remedy(type->advice);
+    if (!remedy.empty() && !type->command.empty()) {
+        remedy += ' ';
+    }
+    return remedy + problem_command(code, subject);
+}
+
+std::string_view severity_name(ProblemSeverity severity) noexcept {
+    return severity_names[static_cast<std::size_t>(severity)];
+}
+
+std::optional<ProblemSeverity> parse_severity(std::string_view name) noexcept {
+    const auto* found = std::ranges::find(severity_names, name);
+    if (found == severity_names.end()) {
+        return std::nullopt;
+    }
+    return static_cast<ProblemSeverity>(found - severity_names.begin());
+}
+
+}  // namespace tapline
