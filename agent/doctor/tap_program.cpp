@@ -24,8 +24,8 @@ constexpr const char* interval_name = "SYNC_INTERVAL_SECONDS";
 constexpr const char* server_name = "SERVER_URL";
 constexpr const char* file_name_name = "DEVICE_ENV_PATH";
 constexpr const char* phase_file_name = "DISPLAY_RUNTIME_PATH";
-constexpr std::array<std::string_view, 4> wanted{
-    interval_name, server_name, file_name_name, phase_file_name};
+constexpr std::array<std::string_view, 5> wanted{
+    interval_name, server_name, file_name_name, phase_file_name, "TAP_ID"};
 constexpr std::array<std::string_view, 4> shells{
     "sqlite3", "sqlitebrowser", "litecli", "sqlitestudio"};
 constexpr std::size_t max_programs = 8;

@@ -44,7 +44,7 @@ struct TapProgram {
 };
 
 /// Of the names that matter only: SYNC_INTERVAL_SECONDS, SERVER_URL, DEVICE_ENV_PATH,
-/// DISPLAY_RUNTIME_PATH.
+/// DISPLAY_RUNTIME_PATH, TAP_ID.
 using Variables = std::map<std::string, std::string>;
 /// /proc/PID/environ.
 [[nodiscard]] Variables variables_of_process(const std::string& environ);
