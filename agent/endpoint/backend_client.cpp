@@ -13,6 +13,7 @@ namespace {
 
 /// Longer than any timeout of the tap, so that the tap decides when to give up.
 constexpr std::chrono::seconds backend_deadline{12};
+constexpr std::chrono::seconds backend_connect_timeout{5};
 /// The backend closes a connection after 5 idle seconds, and a request must not race with that.
 constexpr std::chrono::seconds max_idle{4};
 /// Early releases of the tap download the list of all guests.
@@ -60,6 +61,8 @@ std::unique_ptr<sync::HttpsTransport> BackendClient::acquire() {
     }
     sync::TransportLimits limits;
     limits.max_answer_bytes = max_response_bytes;
+    limits.connect = backend_connect_timeout;
+    limits.min_bytes_per_s = 0;
     sync::TransportTrust trust;
     trust.context = tls_;
     const sync::CentralAddress address{url_.tls, url_.host, url_.port};

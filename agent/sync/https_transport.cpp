@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <vector>
 
 #include <sys/socket.h>
 
@@ -12,11 +11,15 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <fmt/format.h>
+#include <netinet/tcp.h>
 #include <openssl/ssl.h>
 
+#include "agent/sync/connector.hpp"
+#include "agent/sync/transport_errors.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/net/http_stream.hpp"
+#include "common/strings.hpp"
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;
@@ -24,6 +27,8 @@ namespace beast = boost::beast;
 namespace tapline::sync {
 
 namespace {
+
+constexpr int max_interim_responses = 16;
 
 /// Somebody's password has no place in a log.
 std::string without_user(const std::string& url) {
@@ -45,39 +50,36 @@ std::string without_user(const std::string& url) {
     );
 }
 
-Error unreachable(const CentralAddress& address, const std::string& what) {
-    return Error(
-        ErrorKind::unreachable,
-        "central_unreachable",
-        fmt::format("{}:{} {}", address.host, address.port, what),
-        "check the network and the address, and that `tapline-central serve` is running; pours are "
-        "kept meanwhile"
-    );
+HttpStream::Request to_message(http::Request request, const CentralAddress& address) {
+    HttpStream::Request message;
+    message.method_string(request.method);
+    message.target(request.target);
+    message.version(11);
+    if (http::find(request.headers, "Host").empty()) {
+        message.set(beast::http::field::host, host_and_port(address.host, address.port));
+    }
+    for (const auto& header : request.headers) {
+        message.insert(header.name, header.value);
+    }
+    message.body() = std::move(request.body);
+    message.prepare_payload();
+    return message;
 }
 
-Error no_handshake(
-    const CentralAddress& address, const ServerCheck& check, const std::string& failure
-) {
-    if (check.code.empty()) {
-        return unreachable(address, fmt::format("failed the TLS handshake: {}", failure));
+http::Response from_message(HttpStream::Response message) {
+    http::Response response(static_cast<int>(message.result_int()));
+    for (const auto& field : message) {
+        response.headers.push_back({std::string(field.name_string()), std::string(field.value())});
     }
-    const char* hint =
-        "another server answers at that address, or central's certificate authority has changed: "
-        "ask the operator before enrolling again";
-    if (check.code == "wrong_host") {
-        hint = "use a host name from central's certificate; `tapline-central tls show` lists them";
-    } else if (check.code == "server_certificate_dates") {
-        hint =
-            "compare the date of this device with central's; if both are right, run "
-            "`tapline-central tls renew`";
-    }
-    return Error(
-        ErrorKind::unreachable,
-        check.code,
-        fmt::format("the server at {}:{} isn't trusted: {}", address.host, address.port, check.why),
-        hint
-    );
+    response.body = std::move(message.body());
+    return response;
 }
+
+struct HttpExchange {
+    boost::system::error_code failure;
+    HttpStream::Response response;
+    bool reusable = false;
+};
 
 }  // namespace
 
@@ -88,6 +90,10 @@ bool is_loopback(const std::string& host) {
     boost::system::error_code not_an_address;
     const auto address = asio::ip::make_address(host, not_an_address);
     return !not_an_address && address.is_loopback();
+}
+
+std::string host_and_port(const std::string& host, const std::string& port) {
+    return (has_item(host, ':') ? '[' + host + ']' : host) + ':' + port;
 }
 
 std::variant<CentralAddress, std::string> parse_origin(const std::string& url) {
@@ -144,38 +150,153 @@ class HttpsTransport::Connection {
   public:
     Connection(
         const asio::any_io_executor& executor,
+        const HttpsTransport& transport,
         std::shared_ptr<const Credentials> credentials,
-        ServerCheck check,
-        const TlsContext& context
+        ServerCheck check
     )
-        : credentials_(std::move(credentials)),
+        : address_(transport.address_),
+          limits_(transport.limits_),
+          credentials_(std::move(credentials)),
           check_(std::move(check)),
-          stream_(executor, credentials_ ? make_client_context(*credentials_, check_) : context) {}
-
-    [[nodiscard]] HttpStream& stream() noexcept { return stream_; }
-
-    [[nodiscard]] beast::tcp_stream& tcp() noexcept { return stream_.tcp(); }
-
-    [[nodiscard]] const ServerCheck& check() const noexcept { return check_; }
+          context_(
+              credentials_ ? make_client_context(*credentials_, check_) : transport.trust_.context
+          ),
+          connector_(executor),
+          stream_(executor, nullptr) {}
 
     [[nodiscard]] const Credentials* credentials() const noexcept { return credentials_.get(); }
 
-    [[nodiscard]] beast::flat_buffer& buffer() noexcept { return buffer_; }
-
-    /// False when the other side has closed it, or sent something nobody asked for.
+    /// False when it was idle too long, or the other side has closed it or sent something unasked.
     [[nodiscard]] bool usable() {
         char byte = 0;
-        const auto seen =
-            ::recv(stream_.tcp().socket().native_handle(), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
-        return seen < 0 && errno == EAGAIN && buffer_.size() == 0;
+        const auto seen = ::recv(socket().native_handle(), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+        return seen < 0 && errno == EAGAIN && buffer_.size() == 0 &&
+               std::chrono::steady_clock::now() - last_used_ < limits_.max_idle;
     }
 
+    void abandon() {
+        connector_.cancel();
+        boost::system::error_code not_connected;
+        socket().shutdown(asio::socket_base::shutdown_both, not_connected);
+    }
+
+    /// Starts the deadline of a request, which includes open() on a new connection.
+    void set_deadline(std::chrono::milliseconds deadline) {
+        deadline_ = deadline;
+        // Sent bytes may still wait in the kernel or a proxy, so a long silence is no stall.
+        const MinimumRate rate{
+            limits_.min_bytes_per_s, deadline + max_transfer_time, max_transfer_time};
+        stream_.expires_after(deadline, rate);
+    }
+
+    asio::awaitable<void> open(std::optional<Proxy> proxy);
+    asio::awaitable<HttpExchange> exchange(HttpStream::Request request);
+
   private:
+    asio::ip::tcp::socket& socket() noexcept { return stream_.tcp().socket(); }
+
+    asio::awaitable<void> open_tunnel(Proxy proxy);
+    asio::awaitable<void> handshake();
+
+    CentralAddress address_;
+    TransportLimits limits_;
     std::shared_ptr<const Credentials> credentials_;
-    ServerCheck check_;  // the stream's context refers to it
+    ServerCheck check_;  // the context refers to it
+    TlsContext context_;
+    Connector connector_;
     HttpStream stream_;
     beast::flat_buffer buffer_;
+    std::chrono::milliseconds deadline_{0};
+    std::chrono::steady_clock::time_point last_used_;
 };
+
+asio::awaitable<void> HttpsTransport::Connection::open(std::optional<Proxy> proxy) {
+    const std::string host = proxy ? proxy->host : address_.host;
+    const std::string port = proxy ? proxy->port : address_.port;
+    auto result = co_await connector_.connect(host, port, std::min(limits_.connect, deadline_));
+    if (const auto* why = std::get_if<std::string>(&result)) {
+        throw proxy ? proxy_unreachable(*proxy, *why) : central_unreachable(address_, *why);
+    }
+    socket() = std::get<asio::ip::tcp::socket>(std::move(result));
+    boost::system::error_code ignored;  // without it answers only take a little longer
+    socket().set_option(asio::ip::tcp::no_delay(true), ignored);
+    if (proxy) {
+        co_await open_tunnel(*proxy);
+    }
+    if (context_) {
+        co_await handshake();
+    }
+}
+
+/// RFC 9110, 9.3.6. The proxy resolves central's name.
+asio::awaitable<void> HttpsTransport::Connection::open_tunnel(Proxy proxy) {
+    const std::string target = host_and_port(address_.host, address_.port);
+    HttpStream::Request request(beast::http::verb::connect, target, 11);
+    request.set(beast::http::field::host, target);
+    request.set(beast::http::field::user_agent, "tapline-agent");
+    if (!proxy.authorization.empty()) {
+        request.set(beast::http::field::proxy_authorization, proxy.authorization);
+    }
+    const HttpExchange result = co_await exchange(std::move(request));
+    if (result.failure) {
+        throw proxy_unreachable(
+            proxy, fmt::format("opened no tunnel to {}: {}", target, result.failure.message())
+        );
+    }
+    if (result.response.result_int() / 100 != 2) {
+        throw tunnel_error(proxy, address_, result.response.result_int());
+    }
+    // Nothing that arrived before the handshake may pass for an answer from central.
+    buffer_.clear();
+}
+
+asio::awaitable<void> HttpsTransport::Connection::handshake() {
+    stream_.start_tls(context_);
+    SSL* const tls = stream_.tls();
+    if (!is_ip_address(address_.host)) {
+        // What SSL_set_tlsext_host_name does, without its C cast.
+        SSL_ctrl(
+            tls, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, address_.host.data()
+        );
+    }
+    boost::system::error_code failure;
+    auto token = asio::redirect_error(asio::use_awaitable, failure);
+    co_await stream_.async_client_handshake(token);
+    if (failure) {
+        throw handshake_error(address_, check_, tls, failure);
+    }
+}
+
+asio::awaitable<HttpExchange> HttpsTransport::Connection::exchange(HttpStream::Request request) {
+    // Only the kernel can tell a dead link from a slow one while a large request is on its way.
+    const auto timeout_ms = static_cast<unsigned>(deadline_.count());
+    ::setsockopt(
+        socket().native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms
+    );
+    // A refusal (413) may be on its way although not all of the request was read: read it anyway.
+    const boost::system::error_code write_failure = co_await stream_.write(request);
+    const auto method = request.method();
+    HttpExchange result;
+    for (int interim = 0; interim <= max_interim_responses; ++interim) {
+        beast::http::response_parser<beast::http::string_body> parser;
+        parser.skip(method == beast::http::verb::head || method == beast::http::verb::connect);
+        parser.body_limit(limits_.max_answer_bytes);
+        parser.header_limit(static_cast<std::uint32_t>(limits_.max_header_bytes));
+        const boost::system::error_code failure = co_await stream_.read(buffer_, parser);
+        if (failure) {
+            result.failure = write_failure ? write_failure : failure;
+            co_return result;
+        }
+        if (parser.get().result_int() / 100 != 1) {
+            result.reusable = parser.keep_alive() && request.keep_alive() && !write_failure;
+            result.response = parser.release();
+            last_used_ = std::chrono::steady_clock::now();
+            co_return result;
+        }
+    }
+    result.failure = beast::http::error::header_limit;
+    co_return result;
+}
 
 HttpsTransport::HttpsTransport(CentralAddress address, TransportLimits limits, TransportTrust trust)
     : address_(std::move(address)), limits_(limits), trust_(std::move(trust)) {}
@@ -184,8 +305,7 @@ HttpsTransport::~HttpsTransport() = default;
 
 void HttpsTransport::abandon() {
     if (const auto connection = latest_.lock()) {
-        boost::system::error_code not_connected;
-        connection->tcp().socket().shutdown(asio::socket_base::shutdown_both, not_connected);
+        connection->abandon();
     }
 }
 
@@ -211,96 +331,42 @@ asio::awaitable<void> HttpsTransport::connect(std::chrono::milliseconds deadline
         check.pin = shown->pin;
         check.dates_count = !trust_.dates_count || trust_.dates_count();
     }
-    auto connection =
-        std::make_shared<Connection>(executor, shown, std::move(check), trust_.context);
+    // Plain HTTP names the device without proof, so it must never leave this machine.
+    std::optional<Proxy> proxy;
+    if (address_.tls) {
+        proxy = choose_proxy(trust_.proxy, address_.host);
+    }
+    auto connection = std::make_shared<Connection>(executor, *this, shown, std::move(check));
     latest_ = connection;
-    boost::system::error_code failure;
-    auto token = asio::redirect_error(asio::use_awaitable, failure);
-    std::vector<asio::ip::tcp::endpoint> endpoints;
-    const auto literal = asio::ip::make_address(address_.host, failure);
-    const bool is_literal = !failure;
-    if (is_literal) {
-        const auto port = static_cast<std::uint16_t>(std::stoi(address_.port));
-        endpoints.emplace_back(literal, port);
-    } else {
-        // Asio resolves on a thread of its own, which an agent with a literal address never starts.
-        asio::ip::tcp::resolver resolver(executor);
-        const auto found = co_await resolver.async_resolve(address_.host, address_.port, token);
-        if (failure) {
-            throw unreachable(address_, fmt::format("can't be resolved: {}", failure.message()));
-        }
-        endpoints.assign(found.begin(), found.end());
-    }
-    connection->tcp().expires_after(std::min(limits_.connect, deadline));
-    co_await connection->stream().async_connect(endpoints, token);
-    if (failure) {
-        throw unreachable(address_, fmt::format("can't be reached: {}", failure.message()));
-    }
-    boost::system::error_code ignored;  // without it answers only take a little longer
-    connection->tcp().socket().set_option(asio::ip::tcp::no_delay(true), ignored);
-    if (SSL* tls = connection->stream().tls(); tls != nullptr) {
-        if (!is_literal) {
-            // What SSL_set_tlsext_host_name does, without its C cast.
-            std::string name = address_.host;
-            SSL_ctrl(tls, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name.data());
-        }
-        co_await connection->stream().async_client_handshake(token);
-        if (failure) {
-            throw no_handshake(address_, connection->check(), failure.message());
-        }
-    }
+    connection->set_deadline(deadline);
+    co_await connection->open(std::move(proxy));
     connection_ = std::move(connection);
 }
 
 asio::awaitable<http::Response> HttpsTransport::send(
     http::Request request, std::chrono::milliseconds deadline
 ) {
-    const auto until = std::chrono::steady_clock::now() + deadline;
     const auto newest = credentials();
-    if (connection_ && (!connection_->usable() || connection_->credentials() != newest.get())) {
+    if (connection_ && connection_->usable() && connection_->credentials() == newest.get()) {
+        connection_->set_deadline(deadline);
+    } else {
         connection_.reset();
-    }
-    if (!connection_) {
         co_await connect(deadline);
     }
     // Only a whole exchange gives the connection back: after anything else it is unusable.
     std::shared_ptr<Connection> connection = std::move(connection_);
-    HttpStream& stream = connection->stream();
-    connection->tcp().expires_at(until);
-
-    HttpStream::Request message;
-    message.method_string(request.method);
-    message.target(request.target);
-    message.version(11);
-    if (http::find(request.headers, "Host").empty()) {
-        message.set(beast::http::field::host, fmt::format("{}:{}", address_.host, address_.port));
+    HttpStream::Request message = to_message(std::move(request), address_);
+    HttpExchange result = co_await connection->exchange(std::move(message));
+    if (result.failure) {
+        throw central_unreachable(address_, "gave no complete answer: " + result.failure.message());
     }
-    for (const auto& header : request.headers) {
-        message.insert(header.name, header.value);
+    http::Response response = from_message(std::move(result.response));
+    if (newest && !newest->certificate.empty()) {
+        if (const auto error = termination_error(address_, response)) {
+            throw Error(*error);
+        }
     }
-    message.body() = std::move(request.body);
-    message.prepare_payload();
-
-    auto writing = stream.write(message);
-    // A refusal (413) may be on its way although not all of the request was read: read it anyway.
-    const boost::system::error_code write_failure = co_await std::move(writing);
-    beast::http::response_parser<beast::http::string_body> parser;
-    parser.skip(request.method == "HEAD");
-    parser.body_limit(limits_.max_answer_bytes);
-    parser.header_limit(static_cast<std::uint32_t>(limits_.max_header_bytes));
-    const boost::system::error_code failure = co_await stream.read(connection->buffer(), parser);
-    if (failure) {
-        const auto& why = write_failure ? write_failure : failure;
-        throw unreachable(address_, fmt::format("gave no complete answer: {}", why.message()));
-    }
-    auto answer = parser.release();
-    http::Response response(static_cast<int>(answer.result_int()));
-    for (const auto& field : answer) {
-        response.headers.push_back({std::string(field.name_string()), std::string(field.value())});
-    }
-    response.body = std::move(answer.body());
-    if (answer.keep_alive() && !write_failure) {
-        connection->tcp().expires_never();
+    if (result.reusable) {
         connection_ = std::move(connection);
     }
     co_return response;

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "agent/sync/credentials.hpp"
+#include "agent/sync/proxy.hpp"
 #include "agent/sync/transport.hpp"
 
 namespace tapline::sync {
@@ -23,23 +24,32 @@ struct CentralAddress {
 
 [[nodiscard]] bool is_loopback(const std::string& host);
 
+/// "HOST:PORT", with brackets around an IPv6 address.
+[[nodiscard]] std::string host_and_port(const std::string& host, const std::string& port);
+
 /// "https://central.example:8443", "http://127.0.0.1:8080". Error{usage, "central_url"} for
 /// anything else: another scheme, a path, a user, http to another host than the loopback.
 [[nodiscard]] CentralAddress parse_central_url(const std::string& url);
 
 struct TransportLimits {
-    std::chrono::milliseconds connect{5'000};
+    /// For the TCP connection. The tunnel and the handshake count against the request's deadline.
+    std::chrono::milliseconds connect{10'000};
+    /// So many bytes, sent or received, extend the deadline by a second. 0 keeps it fixed.
+    std::size_t min_bytes_per_s = 500;
+    /// A connection that was idle for longer is replaced, because a NAT may have forgotten it.
+    std::chrono::milliseconds max_idle{120'000};
     /// An answer holds at most 500 items; anything larger isn't central.
     std::size_t max_answer_bytes = 1024 * 1024;
     std::size_t max_header_bytes = 16 * 1024;
 };
 
-/// For https: who we are, and whether this device's clock can be relied on.
+/// For https: who we are, whether this device's clock can be relied on, and the proxy.
 struct TransportTrust {
     CredentialSource credentials;
     std::function<bool()> dates_count;
     /// Takes the place of credentials for a server outside the fleet, and verifies it by itself.
     TlsContext context{};
+    ProxySettings proxy{};
 };
 
 /// Retries nothing. A kept connection that central has closed meanwhile is replaced before the

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <span>
+#include <utility>
 
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/ssl/stream.hpp>
@@ -48,10 +49,38 @@ class Pieces {
 
 }  // namespace
 
-HttpStream::HttpStream(asio::ip::tcp::socket socket, TlsContext context)
-    : tcp_(std::move(socket)),
-      context_(std::move(context)),
-      tls_(context_ ? std::make_unique<Tls>(tcp_, *context_) : nullptr) {}
+/// The layer below TLS. One TLS record can take longer than the deadline on a slow link, so the
+/// deadline has to move with each piece of it.
+class HttpStream::TimedSocket {
+  public:
+    using executor_type = beast::tcp_stream::executor_type;
+    using lowest_layer_type = beast::tcp_stream::socket_type;
+
+    explicit TimedSocket(HttpStream* stream) : stream_(stream) {}
+
+    executor_type get_executor() noexcept { return stream_->tcp_.get_executor(); }
+
+    lowest_layer_type& lowest_layer() noexcept { return stream_->tcp_.socket(); }
+
+    template <typename Buffers, typename Handler>
+    void async_read_some(const Buffers& buffers, Handler&& handler) {
+        stream_->timed_tcp().async_read_some(buffers, std::forward<Handler>(handler));
+    }
+
+    template <typename Buffers, typename Handler>
+    void async_write_some(const Buffers& buffers, Handler&& handler) {
+        stream_->timed_tcp().async_write_some(buffers, std::forward<Handler>(handler));
+    }
+
+  private:
+    HttpStream* stream_;
+};
+
+HttpStream::HttpStream(asio::ip::tcp::socket socket, TlsContext context) : tcp_(std::move(socket)) {
+    if (context) {
+        start_tls(std::move(context));
+    }
+}
 
 HttpStream::HttpStream(const asio::any_io_executor& executor, TlsContext context)
     : HttpStream(asio::ip::tcp::socket(executor), std::move(context)) {}
@@ -62,10 +91,35 @@ SSL* HttpStream::tls() noexcept {
     return tls_ ? tls_->native_handle() : nullptr;
 }
 
-asio::awaitable<asio::ip::tcp::endpoint> HttpStream::async_connect(
-    const Endpoints& endpoints, Token token
-) {
-    return tcp_.async_connect(endpoints, token);
+void HttpStream::start_tls(TlsContext context) {
+    context_ = std::move(context);
+    tls_ = std::make_unique<Tls>(this, *context_);
+}
+
+void HttpStream::expires_at(TransferDeadline::Time expiry, MinimumRate rate) {
+    take_new_bytes();  // Earlier bytes don't extend this deadline.
+    deadline_.emplace(expiry, rate);
+}
+
+void HttpStream::expires_after(std::chrono::milliseconds timeout, MinimumRate rate) {
+    expires_at(std::chrono::steady_clock::now() + timeout, rate);
+}
+
+std::uint64_t HttpStream::take_new_bytes() {
+    if (!tls_) {
+        return std::exchange(message_bytes_, 0);
+    }
+    const std::uint64_t total =
+        BIO_number_read(SSL_get_rbio(tls())) + BIO_number_written(SSL_get_wbio(tls()));
+    return total - std::exchange(taken_tls_bytes_, total);
+}
+
+beast::tcp_stream& HttpStream::timed_tcp() {
+    if (deadline_) {
+        deadline_->add_bytes(take_new_bytes(), std::chrono::steady_clock::now());
+        tcp_.expires_at(deadline_->expiry());
+    }
+    return tcp_;
 }
 
 asio::awaitable<void> HttpStream::async_client_handshake(Token token) {
@@ -80,11 +134,11 @@ asio::awaitable<std::size_t> HttpStream::async_server_handshake(
 }
 
 asio::awaitable<std::size_t> HttpStream::async_read_below(asio::mutable_buffer space, Token token) {
-    return tcp_.async_read_some(space, token);
+    return timed_tcp().async_read_some(space, token);
 }
 
 asio::awaitable<std::size_t> HttpStream::async_read_some(asio::mutable_buffer space, Token token) {
-    return tls_ ? tls_->async_read_some(space, token) : tcp_.async_read_some(space, token);
+    return tls_ ? tls_->async_read_some(space, token) : async_read_below(space, token);
 }
 
 /// What http::async_read() does, but as a coroutine, which needs no type of its own for each layer.
@@ -110,6 +164,7 @@ asio::awaitable<HttpStream::Failure> HttpStream::read_until(
         const auto space = buffer.prepare(room);
         const std::size_t bytes = co_await async_read_some(space, token);
         buffer.commit(bytes);
+        message_bytes_ += bytes;
         if (failure == asio::error::eof) {
             if (!parser.got_some()) {
                 co_return beast::http::error::end_of_stream;
@@ -159,10 +214,11 @@ asio::awaitable<HttpStream::Failure> HttpStream::write_all(const Message& messag
             break;
         }
         auto writing = tls_ ? tls_->async_write_some(pieces.get(), token)
-                            : tcp_.async_write_some(pieces.get(), token);
+                            : timed_tcp().async_write_some(pieces.get(), token);
         const std::size_t bytes = co_await std::move(writing);
         if (!failure) {
             serializer.consume(bytes);
+            message_bytes_ += bytes;
         }
     }
     co_return failure;

@@ -4,7 +4,7 @@
 
 #include <functional>
 #include <memory>
-#include <vector>
+#include <optional>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/buffer.hpp>
@@ -19,6 +19,7 @@
 #include <openssl/types.h>
 
 #include "common/net/tls_context.hpp"
+#include "common/net/transfer_deadline.hpp"
 
 namespace boost::asio::ssl {
 class verify_context;
@@ -28,14 +29,13 @@ class stream;
 
 namespace tapline {
 
-/// Every deadline is the socket's: tcp().expires_after(). Like Asio's, its operations use what they
-/// are given by reference until they are done, and one reads and one writes at a time.
+/// Like Asio's, its operations use what they are given by reference until they are done. One of
+/// them runs at a time.
 class HttpStream {
   public:
     /// redirect_error(use_awaitable, failure)
     using Token = boost::asio::redirect_error_t<boost::asio::use_awaitable_t<>>;
     using Failure = boost::system::error_code;
-    using Endpoints = std::vector<boost::asio::ip::tcp::endpoint>;
     using Request = boost::beast::http::request<boost::beast::http::string_body>;
     using Response = boost::beast::http::response<boost::beast::http::string_body>;
     using RequestParser = boost::beast::http::basic_parser<true>;
@@ -56,10 +56,12 @@ class HttpStream {
     /// nullptr: plain.
     [[nodiscard]] SSL* tls() noexcept;
 
-    /// Tries one endpoint after the other.
-    boost::asio::awaitable<boost::asio::ip::tcp::endpoint> async_connect(
-        const Endpoints& endpoints, Token token
-    );
+    /// Turns a plain stream into one with TLS, such as after a proxy has opened its tunnel.
+    void start_tls(TlsContext context);
+
+    /// Sets the deadline of all further operations. From then on it overrides those of tcp().
+    void expires_at(TransferDeadline::Time expiry, MinimumRate rate = {});
+    void expires_after(std::chrono::milliseconds timeout, MinimumRate rate = {});
 
     /// Bytes of the socket itself, below TLS.
     boost::asio::awaitable<std::size_t> async_read_below(
@@ -92,7 +94,13 @@ class HttpStream {
     [[nodiscard]] boost::asio::awaitable<Failure> write(const Response& message);
 
   private:
-    using Tls = boost::asio::ssl::stream<boost::beast::tcp_stream&>;
+    class TimedSocket;
+    using Tls = boost::asio::ssl::stream<TimedSocket>;
+
+    /// Bytes sent and received since the last call.
+    std::uint64_t take_new_bytes();
+    /// Returns the socket with its timer set for the next operation.
+    boost::beast::tcp_stream& timed_tcp();
 
     template <bool is_request>
     boost::asio::awaitable<Failure> read_until(
@@ -106,6 +114,9 @@ class HttpStream {
     boost::beast::tcp_stream tcp_;
     TlsContext context_;
     std::unique_ptr<Tls> tls_;
+    std::optional<TransferDeadline> deadline_;
+    std::uint64_t message_bytes_ = 0;  ///< not yet taken
+    std::uint64_t taken_tls_bytes_ = 0;
 };
 
 }  // namespace tapline

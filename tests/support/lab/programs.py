@@ -25,6 +25,7 @@ def program(name):
 def clean_environment(extra=None):
     """Neither the caller's database nor settings of his may leak into a program under test."""
     env = {k: v for k, v in os.environ.items() if not k.startswith(("PG", "POSTGRES_", "TAPLINE_"))}
+    env = {k: v for k, v in env.items() if not k.lower().endswith("_proxy")}
     env.pop("DATABASE_URL", None)
     env.setdefault("ASAN_OPTIONS", "abort_on_error=0")
     env.update(extra or {})
