@@ -32,6 +32,8 @@ struct ServerLimits {
     std::chrono::milliseconds write_deadline{10'000};      ///< of a whole answer
     std::chrono::milliseconds idle_timeout{90'000};        ///< longer than an agent's heartbeat
     std::chrono::milliseconds drain_deadline{10'000};
+    /// So many bytes of a device's request or answer extend its deadline by a second.
+    std::size_t min_bytes_per_s = 500;
     /// Retry-After of an overloaded central lies between 1 s and this.
     std::chrono::seconds retry_spread{15};
 };

@@ -13,15 +13,15 @@ namespace tapline::gateway {
 
 /// Why a connection was not served, or not further.
 enum class Refusal { connections, address, device, handshakes };
-/// How a handshake failed.
-enum class HandshakeFault { silent, not_tls, too_slow, broken };
+/// How a handshake failed. `rejected`: the client doesn't accept the server's certificate.
+enum class HandshakeFault { silent, not_tls, too_slow, broken, rejected };
 /// Which deadline ended a connection.
 enum class Deadline { idle, request, answer };
 
 inline constexpr std::array<std::string_view, 4> refusal_names{
     "connections", "address", "device", "handshakes"};
-inline constexpr std::array<std::string_view, 4> handshake_fault_names{
-    "silent", "not_tls", "too_slow", "broken"};
+inline constexpr std::array<std::string_view, 5> handshake_fault_names{
+    "silent", "not_tls", "too_slow", "broken", "rejected"};
 inline constexpr std::array<std::string_view, 3> deadline_names{"idle", "request", "answer"};
 
 struct Tally {
