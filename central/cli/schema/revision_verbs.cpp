@@ -126,7 +126,8 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     print(context, report_json(report), report_text(set, report));
     update_settling_roles(context);
     const auto needs_grants = [](const revision::StepDone& step) {
-        return step.id == "t0014_periods" || step.id == "t0017_pour_values";
+        return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
+               step.id == "t0018_fleet";
     };
     if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(context);

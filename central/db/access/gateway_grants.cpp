@@ -29,6 +29,7 @@ struct Right {
 constexpr const char* since_t0014 = "tapline.period";
 constexpr const char* since_t0016 = "tapline.rollout";
 constexpr const char* since_t0017 = "tapline.pour_value";
+constexpr const char* since_t0018 = "tapline.alert";
 
 constexpr Right rights[] = {
     {"tapline.alembic_version", "SELECT"},
@@ -68,6 +69,14 @@ constexpr Right rights[] = {
     {"tapline.journal_report", "INSERT, UPDATE", since_t0016},
     {"tapline.rollout_event", "INSERT (action, revision, who, detail)", since_t0016},
     {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
+    {"tapline.alert, tapline.alert_outbox", "SELECT, INSERT, UPDATE, DELETE", since_t0018},
+    {"tapline.alert_check", "SELECT, INSERT, UPDATE, DELETE", since_t0018},
+    {"tapline.image_token", "SELECT, UPDATE (used_devices)", since_t0018},
+    {"tapline.image_token_use, tapline.controller_tap", "SELECT, INSERT", since_t0018},
+    {"tapline.device_trust, tapline.served_trust", "SELECT, INSERT, UPDATE", since_t0018},
+    {"tapline.certificate", "UPDATE (root_ids, issuer_id)", since_t0018},
+    {"tapline.backup", "SELECT (verified_at)", since_t0018},
+    {"tapline.controller_event", "SELECT (event_id, controller, action, detail)", since_t0018},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -94,6 +103,7 @@ constexpr Right page_rights[] = {
     {"tapline.bar, tapline.user_revision, tapline.user_journal_minimum", "SELECT", since_t0016},
     {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
     {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
+    {"tapline.device_trust, tapline.served_trust, tapline.image_token_use", "SELECT", since_t0018},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(
