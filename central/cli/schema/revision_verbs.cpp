@@ -34,7 +34,8 @@ constexpr std::string_view outdated_roles_sql = R"sql(
 SELECT r.rolname, CASE WHEN has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT') THEN 'gateway' ELSE 'page' END
 FROM pg_roles r
 WHERE r.rolname !~ '^pg_'
-AND NOT has_table_privilege(r.oid, coalesce(to_regclass('tapline.rollout'), to_regclass('tapline.correction')), 'SELECT')
+AND NOT has_table_privilege(r.oid,
+    coalesce(to_regclass('tapline.device_trust'), to_regclass('tapline.rollout'), to_regclass('tapline.correction')), 'SELECT')
 AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
     OR has_any_column_privilege(r.oid, to_regclass('tapline.page_event'), 'INSERT'))
 ORDER BY 1
