@@ -177,15 +177,22 @@ class Pause(ChangeCase):
         self.assertIsNone(self.hold())
 
     @only_long(SHORT)
-    def test_the_gateway_role_reports_a_role_that_it_cannot_release(self):
+    def test_the_gateway_role_releases_a_frozen_role_only_after_the_deadline(self):
         restricted = {"DATABASE_URL": self.stage.as_gateway_role()}
         self.repricing_is_approved()
         self.stage.central.stop()
         self.failed_run("fail bbbb")
-        self.stage.cluster.rows(AN_HOUR_PASSES)
+        cluster = self.stage.cluster
+        self.addCleanup(psycopg2.connect(cluster.url(), user="till").close)
+        self.assertEqual((cluster.one("SELECT tapline.thaw_overdue_roles()"), cluster.one(FROZEN)), (0, True))
+        cluster.rows(AN_HOUR_PASSES)
+        cluster.rows("ALTER FUNCTION tapline.thaw_overdue_roles RENAME TO not_installed")
         self.assertIn("till is still read-only", self.verb("change", "remind", env=restricted)[2])
-        self.verb("hold", "status")
+        cluster.rows("ALTER FUNCTION tapline.not_installed RENAME TO thaw_overdue_roles")
         self.assertNotIn("read-only", self.verb("change", "remind", env=restricted)[2])
+        self.assertEqual((self.hold(), cluster.one(FROZEN)), ("change c0001", False))
+        wait_until(lambda: not cluster.rows("SELECT 1 FROM pg_stat_activity WHERE usename = 'till'"), 60,
+                   "the till's read-only session is ended")
 
     @only_long(SHORT)
     def test_keep_frozen_outlasts_the_deadline_and_an_override_is_recorded_and_keeps_a_happy_hour(self):

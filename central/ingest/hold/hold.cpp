@@ -32,10 +32,12 @@ constexpr std::string_view peek_sql =
     "FROM tapline.hold h WHERE h.closed_at IS NULL";
 // The gateway's role can't read frozen_role, but anybody can read the settings of roles.
 constexpr std::string_view may_thaw_sql =
-    "SELECT has_table_privilege('tapline.hold', 'UPDATE'), string_agg(r.rolname, ', ') "
+    "SELECT has_table_privilege('tapline.hold', 'UPDATE'), string_agg(r.rolname, ', '), "
+    "to_regprocedure('tapline.thaw_overdue_roles()') IS NOT NULL "
     "FROM pg_db_role_setting s JOIN pg_roles r ON r.oid = s.setrole "
     "JOIN pg_database d ON d.oid = s.setdatabase AND d.datname = current_database() "
     "WHERE 'default_transaction_read_only=on' = ANY (s.setconfig)";
+constexpr std::string_view thaw_overdue_sql = "SELECT tapline.thaw_overdue_roles()";
 constexpr std::string_view find_sql =
     "SELECT h.hold_id, h.reason, h.opened_by, "
     "to_char(h.opened_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"'), "
@@ -105,7 +107,8 @@ SELECT j.controller, j.journal_id, coalesce(j.depth, 0), nullif(j.free_bytes, 0)
         SELECT count(*) AS pours FROM (
             SELECT coalesce(r.corrected_at, r.recorded_at) AS at FROM tapline.receipt r
             WHERE r.journal_id = j.journal_id ORDER BY r.epoch DESC, r.seq DESC LIMIT 500) l
-        WHERE l.at IS NOT NULL GROUP BY date_trunc('hour', l.at)) b), 0)
+        WHERE l.at IS NOT NULL GROUP BY date_trunc('hour', l.at)) b), 0),
+    coalesce((to_jsonb(j) ->> 'heartbeat_s')::bigint, 0)
 FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller
 WHERE c.status NOT IN ('retired', 'revoked') AND ($1::text[] IS NULL OR c.name = ANY ($1))
 AND (to_jsonb(j) ->> 'retired_at' IS NULL OR j.reported_at > (to_jsonb(j) ->> 'retired_at')::timestamptz)
@@ -288,7 +291,8 @@ std::vector<Keeper> read_keepers(pg::Session& session, const char* only = nullpt
             free_bytes,
             one.seen_seconds,
             one.told,
-            pours_per_hour
+            pours_per_hour,
+            one.heartbeat_s
         );
         if (free_bytes) {
             one.buffer_seconds = buffer_seconds(*free_bytes, pours_per_hour);
@@ -478,6 +482,11 @@ std::string enforce_deadline(pg::Session& session) {
     const pg::Result rights = session.run(may_thaw_sql);
     if (rights[0].boolean(0)) {
         static_cast<void>(current(session));
+    } else if (rights[0].boolean(2)) {
+        // The second call ends the sessions that the first has left read-only.
+        if (session.run(thaw_overdue_sql)[0].integer(0) > 0) {
+            session.run(thaw_overdue_sql);
+        }
     } else if (const auto roles = rights[0].optional_text(1)) {
         return fmt::format(
             "The hold's deadline has passed, but {} is still read-only. To release a role that the "

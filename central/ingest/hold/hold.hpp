@@ -50,9 +50,12 @@ struct Keeper {
     std::optional<std::int64_t> buffer_seconds;  ///< how long it can go on; absent: it didn't say
     std::int64_t seen_seconds = 0;               ///< ago
     bool told = false;                           ///< has said hello since the hold began
+    std::int64_t heartbeat_s = 0;                ///< 0 unless its link is metered
 
     /// Nobody drains it anyway, so a hold costs it nothing and needn't wait for it.
-    [[nodiscard]] bool is_away() const noexcept { return seen_seconds > away_after.count(); }
+    [[nodiscard]] bool is_away() const noexcept {
+        return seen_seconds > away_after.count() + heartbeat_s;
+    }
 };
 
 /// Refused, with the journals that would be full.
@@ -116,8 +119,8 @@ Hold open(pg::Session& session, const OpenOptions& options);
 /// The hold that hasn't been closed, even if it has expired. The gateway's role may call this.
 [[nodiscard]] std::optional<Summary> peek(pg::Session& session);
 
-/// Does what current() does about a passed deadline, if the session's role may. Otherwise it
-/// returns a warning if a role may have been left read-only. Returns "" if all is well.
+/// Releases the frozen role once the deadline has passed. Before t0018 the gateway's role can't,
+/// and gets a warning if a role may have been left read-only. Returns "" if all is well.
 [[nodiscard]] std::string enforce_deadline(pg::Session& session);
 
 /// The SQL that undoes the freeze of the open hold; empty if nothing is frozen.

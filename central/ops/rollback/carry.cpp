@@ -46,7 +46,8 @@ constexpr std::string_view cursors_sql = R"sql(
 SELECT c.journal_id, c.epoch, c.cursor, c.prunable_through,
     j.retired_at IS NOT NULL OR k.status IN ('retired', 'revoked'), j.controller,
     -- A card that died: its controller goes on with another one, or isn't heard any more.
-    coalesce(j.reported_at < greatest(clock_timestamp() - interval '7 minutes',
+    coalesce(j.reported_at + make_interval(secs => coalesce((to_jsonb(j) ->> 'heartbeat_s')::integer, 0))
+        < greatest(clock_timestamp() - interval '7 minutes',
         (SELECT max(o.reported_at) FROM tapline.journal o WHERE o.controller = j.controller)) - interval '3 minutes', true),
     coalesce(to_char(j.reported_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), 'never')
 FROM tapline.cursor c JOIN tapline.journal j USING (journal_id)
