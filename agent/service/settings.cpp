@@ -28,6 +28,7 @@ constexpr std::int64_t max_retry_ms = 3'600'000;
 constexpr std::int64_t max_spread_s = 3'600;
 constexpr std::int64_t max_keep_days = 3'650;
 constexpr std::int64_t max_probation_s = 3'600;
+constexpr std::int64_t max_heartbeat_s = 3'600;
 
 Error usage(const std::string& what, const std::string& hint) {
     return Error(ErrorKind::usage, "setting", what, hint);
@@ -130,13 +131,16 @@ std::string host_name() {
     return name.data();
 }
 
-void check_name(const std::string& name) {
+bool is_valid_name(const std::string& name) {
     const auto fits = [](char c) {
         return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
                c == '.' || c == '_' || c == '-';
     };
-    if (name.empty() || name.size() > max_name_chars ||
-        !std::all_of(name.begin(), name.end(), fits)) {
+    return !name.empty() && name.size() <= max_name_chars && std::ranges::all_of(name, fits);
+}
+
+void check_name(const std::string& name) {
+    if (!is_valid_name(name)) {
         throw usage(
             fmt::format("\"{}\" can't be this controller's name", printable(name)),
             "give --name with 1 to 64 characters from A-Z a-z 0-9 . _ -"
@@ -193,7 +197,7 @@ std::vector<std::string> checked_statements(std::vector<std::string> statements)
     return statements;
 }
 
-void check_complete(const Settings& settings) {
+void check_journals(const Settings& settings) {
     if (settings.journals.empty()) {
         throw usage(
             "no journal is named", "give --journal FILE, or journal = \"FILE\" in agent.toml"
@@ -207,6 +211,10 @@ void check_complete(const Settings& settings) {
             )
         );
     }
+}
+
+void check_complete(const Settings& settings) {
+    check_journals(settings);
     if (settings.central.empty()) {
         throw usage(
             "central's address is missing",
@@ -214,10 +222,6 @@ void check_complete(const Settings& settings) {
         );
     }
     check_name(settings.name);
-}
-
-std::optional<std::string> config_named(const Flags& flags, const Environment& environment) {
-    return flags.config ? flags.config : environment("TAPLINE_CONFIG");
 }
 
 /// Empty: nowhere, or it can't be told; who needs the identity says why.
@@ -269,6 +273,11 @@ Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubl
     if (const auto seconds = integer("revision_probation_s", std::nullopt, max_probation_s)) {
         settings.revision_probation = std::chrono::seconds(*seconds);
     }
+    settings.idle_heartbeat =
+        std::chrono::seconds(integer("heartbeat_s", std::nullopt, max_heartbeat_s).value_or(0));
+    const auto proxy = source.text("proxy", std::nullopt);
+    const Environment variables = [&](const std::string& name) { return source.variable(name); };
+    settings.proxy = troubles.without([&] { return sync::read_proxy_settings(proxy, variables); });
     const auto statements = file.texts("writer_statements");
     settings.writer_statements = troubles.without([&] { return checked_statements(statements); });
     file.finish();
@@ -276,6 +285,49 @@ Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubl
 }
 
 }  // namespace
+
+std::optional<std::string> config_named(const Flags& flags, const Environment& environment) {
+    return flags.config ? flags.config : environment("TAPLINE_CONFIG");
+}
+
+void check_flags(const Flags& flags) {
+    auto no_file = ConfigFile::parse("", "");
+    const Environment no_variables = [](const std::string&) { return std::nullopt; };
+    Source source(no_file, no_variables);
+    std::ignore = read(source, no_file, flags, Troubles(nullptr));
+    if (flags.name) {
+        check_name(*flags.name);
+    }
+    if (flags.central && !flags.central->empty()) {
+        std::ignore = sync::parse_central_url(*flags.central);
+    }
+}
+
+void check_servable(const Settings& settings) {
+    check_journals(settings);
+    check_name(settings.name);
+    if (!settings.central.empty()) {
+        std::ignore = sync::parse_central_url(settings.central);
+    }
+}
+
+Settings with_safe_defaults(Settings readable) {
+    readable.is_partial = true;
+    readable.remote_revisions = false;
+    readable.keep_pours = std::chrono::hours(24 * max_keep_days);
+    readable.journals.resize(std::min(readable.journals.size(), max_journals));
+    if (readable.log_level.empty()) {
+        readable.log_level = "info";
+    }
+    if (!is_valid_name(readable.name)) {
+        readable.name = "unnamed";
+    }
+    // Without TLS the name is the identity, and a guessed one could register the journal wrongly.
+    if (!readable.central.empty() && !sync::parse_central_url(readable.central).tls) {
+        readable.central.clear();
+    }
+    return readable;
+}
 
 Settings load_settings(const Flags& flags, const Environment& environment, bool complete) {
     const auto named = config_named(flags, environment);

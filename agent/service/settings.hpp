@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/sync/proxy.hpp"
 #include "common/config.hpp"
 #include "common/error.hpp"
 #include "common/net/backoff.hpp"
@@ -44,18 +45,36 @@ struct Settings {
     std::chrono::seconds keep_pours{30 * 86'400};  ///< how long acked pours stay at least
     bool remote_revisions = true;                  ///< whether central may order user revisions
     std::chrono::seconds revision_probation{10};
+    std::chrono::seconds idle_heartbeat{};  ///< heartbeat_s; 0: as central says
+    sync::ProxySettings proxy;
+    bool is_partial = false;  ///< invalid lines were left out, so journals aren't upgraded
 };
 
 /// Keys of the file: journal (a text or a list), central (default: where it is enrolled), name,
 /// tap_gate, log_level, status_file, state_dir, retry_base_ms, retry_cap_ms, first_retry_spread_s,
-/// keep_days, remote_revisions, revision_probation_s, writer_statements (a list). Variables:
-/// TAPLINE_ and the key in capitals; TAPLINE_JOURNAL holds several paths with ':' between them,
-/// TAPLINE_CONFIG names another file. Throws Error{usage} that names the key, where it stands, and
-/// what was expected; usage/"writer_sql" for SQL that can't be registered. complete: what `run`
-/// can't go without must be there.
+/// keep_days, remote_revisions, revision_probation_s, heartbeat_s, proxy, writer_statements (a
+/// list). Variables: TAPLINE_ and the key in capitals; TAPLINE_JOURNAL holds several paths with ':'
+/// between them, TAPLINE_CONFIG names another file. Throws Error{usage} that names the key, where
+/// it stands, and what was expected; usage/"writer_sql" for SQL that can't be registered. complete:
+/// what `run` can't go without must be there.
 [[nodiscard]] Settings load_settings(
     const Flags& flags, const Environment& environment, bool complete
 );
+
+/// The file named by --config or TAPLINE_CONFIG, if any.
+[[nodiscard]] std::optional<std::string> config_named(
+    const Flags& flags, const Environment& environment
+);
+
+/// Throws Error{usage} if a flag's value is invalid.
+void check_flags(const Flags& flags);
+
+/// Throws Error{usage} unless the journals, the name and central's address (if any) are usable.
+void check_servable(const Settings& settings);
+
+/// Makes the result of readable_settings() safe to run with. The invalid line may have been meant
+/// to forbid pruning or migrating, so both are turned off.
+[[nodiscard]] Settings with_safe_defaults(Settings readable);
 
 struct ReadableSettings {
     Settings settings;
