@@ -28,6 +28,11 @@ inline constexpr std::size_t max_absent_ranges = 1000;
 inline constexpr std::size_t max_chain_points = 256;
 inline constexpr std::size_t max_unseen_ranges = 32;    ///< of one boot
 inline constexpr std::size_t max_evidence_bytes = 384;  ///< of one pour, before base64
+inline constexpr std::size_t max_reported_roots = 16;
+inline constexpr std::int64_t max_heartbeat_s = 3'600;
+
+/// In Hello::capabilities: the sender acts on Problem::new_journal.
+inline constexpr std::string_view new_journal_capability = "new_journal";
 
 /// How fast a device's clock is assumed to drift from central's at most: 0.36 s in an hour.
 inline constexpr std::int64_t max_clock_drift_ppm = 100;
@@ -104,6 +109,22 @@ struct ClockSample {
     bool operator==(const ClockSample&) const = default;
 };
 
+/// What a device has stored about central. A root's id is the first 16 hex digits of its SHA-256.
+struct TrustReport {
+    std::vector<std::string> roots;  ///< ids; at most max_reported_roots
+    std::string issuer;              ///< id of the root that signed the device's certificate
+    std::string address;             ///< central's URL
+    bool operator==(const TrustReport&) const = default;
+};
+
+/// Each member is empty if the device's report already agrees with central.
+struct TrustUpdate {
+    std::string roots;    ///< PEM, at most pki::max_bundle_bytes; replaces the device's roots
+    std::string issuer;   ///< id of the root that signs now: the device should renew
+    std::string address;  ///< the announced URL
+    bool operator==(const TrustUpdate&) const = default;
+};
+
 struct Hello {
     int protocol_min = protocol_version;
     int protocol_max = protocol_version;
@@ -124,6 +145,9 @@ struct Hello {
     std::vector<std::string> capabilities;
     Seq acked_before = 0;                                ///< as in Batch
     std::optional<UserRevisionReport> user_revisions{};  ///< nullopt: an older agent
+    /// The idle interval of a metered agent; 0 if it follows central's.
+    std::int64_t heartbeat_s = 0;
+    std::optional<TrustReport> trust{};
 };
 
 struct Directives {
@@ -160,6 +184,11 @@ struct HelloReply {
     std::vector<Released> released;
     Directives directives;
     std::optional<UserRevisionDirectives> user_revisions{};  ///< nullopt: central has no rollouts
+    std::optional<TrustUpdate> trust{};
+    /// This journal's pours that wait in quarantine, up to 10,000; nullopt from an older central.
+    std::optional<std::int64_t> quarantine_waiting{};
+    std::string quarantine_code{};  ///< of the newest of them
+    bool pending_approval = false;
 };
 
 using AbsentRange = SeqRange;
@@ -205,6 +234,13 @@ struct Ack {
     std::vector<ChargeEvidence> evidence{};
 };
 
+/// The identity under which a copy of another controller's journal continues.
+struct NewJournal {
+    std::string journal_id;
+    std::int64_t epoch = 1;
+    bool operator==(const NewJournal&) const = default;
+};
+
 /// RFC 9457. `action` tells the agent what to do: retry, hold, resync, fork, split, upgrade, renew,
 /// wait.
 struct Problem {
@@ -218,6 +254,7 @@ struct Problem {
     // With a refused hello, as its reply would tell them: an agent may raise its journal by them.
     std::string central_revision;
     std::string journal_minimum;
+    std::optional<NewJournal> new_journal{};  ///< with a hello's "not_yours"
 };
 
 /// A place in a journal's chain.
@@ -254,6 +291,9 @@ struct EnrollRequest {
     std::string code;
     std::string csr;  ///< PKCS #10 as PEM
     std::string agent_version;
+    // What the device asks for. Only an image token uses them.
+    std::string name{};
+    std::vector<std::int64_t> taps{};
 };
 
 /// `POST /v1/renew`, over a connection with the certificate that is to be renewed.
@@ -268,6 +308,7 @@ struct Enrolled {
     std::string roots;        ///< PEM; who signs central's certificate from now on
     std::vector<std::int64_t> taps;
     std::int64_t server_utc_ms = 0;
+    bool pending = false;  ///< the device waits for an operator's approval
 };
 
 /// Encoders never fail: every value SQLite can hold has a form (docs/wire.md, Values).

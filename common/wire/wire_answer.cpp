@@ -1,4 +1,5 @@
 #include "common/error.hpp"
+#include "common/hex.hpp"
 #include "common/wire/wire_parts.hpp"
 
 namespace tapline::wire {
@@ -8,6 +9,17 @@ namespace {
 Quarantined read_quarantined(const Json& json) {
     const Reader reader(json);
     return Quarantined{reader.number("seq", 1), reader.text("code"), reader.text_or("detail")};
+}
+
+NewJournal read_new_journal(const Json& json) {
+    const Reader reader(json);
+    NewJournal journal;
+    journal.journal_id = reader.text("id");
+    journal.epoch = reader.number("epoch", 1);
+    if (!is_uuid(journal.journal_id)) {
+        malformed("the new journal's id isn't a UUID");
+    }
+    return journal;
 }
 
 }  // namespace
@@ -60,6 +72,9 @@ std::string encode(const Problem& problem) {
         json["central_revision"] = problem.central_revision;
         json["journal_minimum"] = problem.journal_minimum;
     }
+    if (const auto& journal = problem.new_journal) {
+        json["new_journal"] = {{"id", journal->journal_id}, {"epoch", journal->epoch}};
+    }
     return dump(json);
 }
 
@@ -84,6 +99,9 @@ Problem decode_problem(int status, std::string_view body) {
         }
         if (json.contains("expected_seq")) {
             read.expected_seq = reader.number("expected_seq", 0);
+        }
+        if (const auto* journal = reader.child("new_journal")) {
+            read.new_journal = read_new_journal(*journal);
         }
         return read;
     } catch (const Error&) {

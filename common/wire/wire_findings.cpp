@@ -17,7 +17,8 @@ std::string encode(const Findings& findings) {
             {{"check", printable(one.check, longest_bytes)},
              {"subject", printable(one.subject, longest_bytes)},
              {"text", printable(one.text, longest_bytes)},
-             {"advice", printable(one.advice, longest_bytes)}}
+             {"advice", printable(one.advice, longest_bytes)},
+             {"severity", printable(one.severity, longest_bytes)}}
         );
     }
     return dump({{"findings", list}});
@@ -40,6 +41,7 @@ Findings decode_findings(std::string_view text) {
         finding.subject = one.text_or("subject");
         finding.text = one.text("text");
         finding.advice = one.text_or("advice");
+        finding.severity = one.text_or("severity");
         return finding;
     })};
 }

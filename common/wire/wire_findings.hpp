@@ -15,6 +15,7 @@ struct Finding {
     std::string subject;  ///< a journal's path; empty: the machine
     std::string text;
     std::string advice;
+    std::string severity{};  ///< notice, warning or critical; empty from older agents
 };
 
 /// The gravest first. Empty: all is well.

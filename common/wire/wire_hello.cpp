@@ -1,8 +1,62 @@
 #include <algorithm>
 
+#include "common/net/pki.hpp"
 #include "common/wire/wire_parts.hpp"
 
 namespace tapline::wire {
+
+namespace {
+
+/// Empty members are left out, because hellos are most of an idle device's traffic.
+void add_unless_empty(Json& json, const char* name, const std::string& text) {
+    if (!text.empty()) {
+        json[name] = text;
+    }
+}
+
+std::string read_word(const Json& item) {
+    if (!item.is_string() || item.get_ref<const std::string&>().size() > max_text_bytes) {
+        malformed("a capability or a root's id isn't a short text");
+    }
+    return item.get<std::string>();
+}
+
+Json write_trust(const TrustReport& report) {
+    Json json = {{"roots", report.roots}};
+    add_unless_empty(json, "issuer", report.issuer);
+    add_unless_empty(json, "address", report.address);
+    return json;
+}
+
+Json write_trust(const TrustUpdate& update) {
+    Json json = Json::object();
+    add_unless_empty(json, "roots", update.roots);
+    add_unless_empty(json, "issuer", update.issuer);
+    add_unless_empty(json, "address", update.address);
+    return json;
+}
+
+TrustReport read_trust_report(const Json& json) {
+    const Reader reader(json);
+    TrustReport report;
+    report.roots = reader.list<std::string>("roots", max_reported_roots, read_word);
+    report.issuer = reader.text_or("issuer");
+    report.address = reader.text_or("address");
+    return report;
+}
+
+TrustUpdate read_trust_update(const Json& json) {
+    const Reader reader(json);
+    TrustUpdate update;
+    if (json.contains("roots")) {
+        update.roots = reader.text("roots", pki::max_bundle_bytes);
+    }
+    update.issuer = reader.text_or("issuer");
+    update.address = reader.text_or("address");
+    return update;
+}
+
+}  // namespace
 
 std::string encode(const Hello& hello) {
     Json json = {
@@ -27,6 +81,12 @@ std::string encode(const Hello& hello) {
     };
     if (hello.user_revisions) {
         json["user_revisions"] = write(*hello.user_revisions);
+    }
+    if (hello.heartbeat_s > 0) {
+        json["heartbeat_s"] = hello.heartbeat_s;
+    }
+    if (hello.trust) {
+        json["trust"] = write_trust(*hello.trust);
     }
     return dump(json);
 }
@@ -59,13 +119,12 @@ Hello decode_hello(std::string_view text) {
     hello.depth = reader.number_or("depth", 0);
     hello.free_bytes = reader.number_or("free_bytes", 0);
     hello.clock = read_clock(reader.child("clock"));
-    hello.capabilities = reader.list<std::string>("capabilities", 64, [](const Json& item) {
-        if (!item.is_string()) {
-            malformed("a capability isn't a text");
-        }
-        return item.get<std::string>();
-    });
+    hello.capabilities = reader.list<std::string>("capabilities", 64, read_word);
     hello.user_revisions = read_revision_report(reader.child("user_revisions"));
+    hello.heartbeat_s = std::min(reader.number_or("heartbeat_s", 0), max_heartbeat_s);
+    if (const auto* trust = reader.child("trust")) {
+        hello.trust = read_trust_report(*trust);
+    }
     return hello;
 }
 
@@ -85,6 +144,16 @@ std::string encode(const HelloReply& reply) {
     };
     if (reply.user_revisions) {
         json["user_revisions"] = write(*reply.user_revisions);
+    }
+    if (reply.trust) {
+        json["trust"] = write_trust(*reply.trust);
+    }
+    if (reply.quarantine_waiting) {
+        json["quarantine_waiting"] = *reply.quarantine_waiting;
+    }
+    add_unless_empty(json, "quarantine_code", reply.quarantine_code);
+    if (reply.pending_approval) {
+        json["pending_approval"] = true;
     }
     return dump(json);
 }
@@ -113,6 +182,14 @@ HelloReply decode_hello_reply(std::string_view text) {
     reply.released = reader.list<Released>("released", max_answer_items, read_released);
     reply.directives = read_directives(reader.child("directives"));
     reply.user_revisions = read_revision_directives(reader.child("user_revisions"));
+    if (const auto* trust = reader.child("trust")) {
+        reply.trust = read_trust_update(*trust);
+    }
+    if (json.contains("quarantine_waiting")) {
+        reply.quarantine_waiting = reader.number("quarantine_waiting", 0);
+    }
+    reply.quarantine_code = reader.text_or("quarantine_code");
+    reply.pending_approval = reader.flag_or("pending_approval", false);
     return reply;
 }
 

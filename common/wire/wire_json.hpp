@@ -60,10 +60,10 @@ class Reader {
         return json_.contains(name) ? number(name, min) : fallback;
     }
 
-    [[nodiscard]] std::string text(const char* name) const {
+    [[nodiscard]] std::string text(const char* name, std::size_t max_bytes = max_text_bytes) const {
         const auto& member = required(name);
-        if (!member.is_string() || member.get_ref<const std::string&>().size() > max_text_bytes) {
-            malformed(fmt::format("{} isn't a text of at most {} bytes", name, max_text_bytes));
+        if (!member.is_string() || member.get_ref<const std::string&>().size() > max_bytes) {
+            malformed(fmt::format("{} isn't a text of at most {} bytes", name, max_bytes));
         }
         return member.get<std::string>();
     }
