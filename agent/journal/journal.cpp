@@ -67,6 +67,7 @@ constexpr std::string_view sql_newest_taps =
     "poured AS (SELECT tap_id, count(*) AS n FROM newest "
     "WHERE typeof(tap_id) = 'integer' AND card_uid IS NOT ?1 GROUP BY tap_id) "
     "SELECT tap_id FROM poured WHERE n * 10 >= (SELECT max(n) FROM poured) ORDER BY tap_id";
+constexpr std::string_view sql_change_id = "UPDATE tapline_journal SET journal_id = ?1, epoch = ?2";
 constexpr std::string_view sql_journal_mode_now = "PRAGMA journal_mode";
 constexpr std::string_view sql_use_wal = "PRAGMA journal_mode=WAL";
 
@@ -285,6 +286,7 @@ class SqliteJournal final : public Journal {
     void move_cursor(Seq cursor, const RowHash& hash) override;
     std::vector<wire::ChainPoint> chain_points(std::int64_t limit) override;
     void start_epoch(const wire::EpochGrant& grant) override;
+    void change_id(const wire::NewJournal& granted) override;
     void note_prunable(Seq through) override;
 
     std::int64_t checkpoint() override;
@@ -771,6 +773,30 @@ void SqliteJournal::start_epoch(const wire::EpochGrant& grant) {
     transaction.commit();
     witness_.wrote(written);
     salvaged_ = false;
+}
+
+void SqliteJournal::change_id(const wire::NewJournal& granted) {
+    const ChainPoint acked{witness_.known().acked_through, witness_.known().acked_hash};
+    witness_.check(acked);
+    // Statuses come first, because nothing repeats this call once the id has changed.
+    Seq after = 0;
+    while (const Seq first = rows_.first_quarantined(after, acked.seq)) {
+        after = std::min(acked.seq, first - 1 + rows_per_mark);
+        Transaction step(database_, Manners::readers_first);
+        rows_.requeue(first - 1, after);
+        rows_.confirm(first - 1, after);
+        step.commit();
+    }
+    Transaction transaction(database_, Manners::readers_first);
+    witness_.check(acked);
+    database_.prepare(sql_change_id)
+        .bind(1, std::string_view(granted.journal_id))
+        .bind(2, granted.epoch)
+        .run();
+    const auto written = cursor_.read();
+    transaction.commit();
+    witness_.wrote(written);
+    retention_ = Retention(database_.file(), granted.journal_id);
 }
 
 void SqliteJournal::note_prunable(Seq through) {

@@ -128,6 +128,10 @@ class Journal : public JournalReader {
     /// time. grant.hash is this file's chain at grant.cursor (the caller has compared them).
     virtual void start_epoch(const wire::EpochGrant& grant) = 0;
 
+    /// This file is a copy of another controller's journal, and continues under its own id. Its
+    /// quarantined pours become `confirmed`, because the original answers for them.
+    virtual void change_id(const wire::NewJournal& granted) = 0;
+
     /// How far central allows pruning; never past the cursor.
     virtual void note_prunable(Seq through) = 0;
 

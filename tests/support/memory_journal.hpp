@@ -220,6 +220,12 @@ class MemoryJournal final : public journal::Journal {
         file_.identity.prunable_through = grant.prunable_through;
     }
 
+    void change_id(const wire::NewJournal& granted) override {
+        write();
+        file_.identity.journal_id = granted.journal_id;
+        file_.identity.epoch = granted.epoch;
+    }
+
     void note_prunable(Seq through) override {
         write();
         file_.identity.prunable_through = through;
