@@ -40,7 +40,8 @@ std::string what_now(const fleet::ListedFork& fork) {
         return fmt::format(
             "two devices report it at once; both keep their pours. Switch one off, or run: "
             "tapline-central controllers forks grant {} --side N --reason WHY (give --side twice "
-            "to let both continue)",
+            "to let both continue). If both came from an SD card image that held identity.pem, "
+            "give one its own name with `sudo tapline-agent enroll URL --again`",
             fork.journal_id
         );
     }

@@ -11,6 +11,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/compat.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/copies.hpp"
 #include "central/ingest/fleet/registry.hpp"
 #include "central/ingest/fleet/showing.hpp"
 #include "central/ingest/fleet/silence.hpp"
@@ -47,10 +48,23 @@ constexpr pg::Statement note_controller{
     " ON CONFLICT (name) DO UPDATE SET last_seen = now(), agent_version = excluded.agent_version"
     " RETURNING (SELECT o.agent_version FROM tapline.controller o WHERE o.name = $1::text)"};
 
-// -> whose journal it is; no row: it is new
-constexpr pg::Statement find_journal{
-    "hello_journal",
-    "SELECT j.controller FROM tapline.journal j WHERE j.journal_id = $1::uuid FOR NO KEY UPDATE"};
+struct HelloJournal {
+    std::string controller;
+    bool has_fleet_columns = false;  ///< the database is at t0018 or later
+    bool has_copy_mark = false;
+    bool never_reported = false;
+    std::int64_t heartbeat_s = 0;
+};
+
+// The columns of t0018 are read through JSON, so that this works without them too.
+constexpr pg::Statement find_journal{"hello_journal", R"sql(
+SELECT j.controller, to_jsonb(j) ? 'copied_through', to_jsonb(j) ->> 'copied_through' IS NOT NULL, j.reported_at IS NULL,
+    coalesce((to_jsonb(j) ->> 'heartbeat_s')::bigint, 0)
+FROM tapline.journal j WHERE j.journal_id = $1::uuid FOR NO KEY UPDATE
+)sql"};
+
+constexpr std::string_view note_heartbeat_sql =
+    "UPDATE tapline.journal SET heartbeat_s = nullif($2::int, 0) WHERE journal_id = $1::uuid";
 
 // A centre restored from a backup may have forgotten releases that the agent has written down:
 // their ids aren't given again.
@@ -77,8 +91,13 @@ constexpr pg::Statement find_cursor{
     " tapline.hold_reason(), tapline.release_wait_s(c.journal_id),"
     // Unknown before the first ANALYZE, which fifty journals bring about.
     " (SELECT CASE WHEN t.reltuples < 0 THEN (SELECT count(*) FROM tapline.journal)"
-    "  ELSE t.reltuples::bigint END FROM pg_class t WHERE t.oid = 'tapline.journal'::regclass)"
-    " FROM tapline.cursor c WHERE c.journal_id = $1::uuid AND c.epoch = $2::bigint"};
+    "  ELSE t.reltuples::bigint END FROM pg_class t WHERE t.oid = 'tapline.journal'::regclass),"
+    " w.pours, w.code FROM tapline.cursor c CROSS JOIN ("
+    "  SELECT count(*) AS pours,"
+    "  coalesce((array_agg(q.code ORDER BY q.epoch DESC, q.seq DESC))[1], '') AS code"
+    "  FROM (SELECT code, epoch, seq FROM tapline.quarantine WHERE journal_id = $1::uuid"
+    "   AND state = 'waiting' ORDER BY epoch DESC, seq DESC LIMIT 10000) q) w"
+    " WHERE c.journal_id = $1::uuid AND c.epoch = $2::bigint"};
 
 wire::Problem unknown_epoch(const wire::Hello& hello) {
     const auto detail = fmt::format("journal {}, epoch {}", hello.journal_id, hello.epoch);
@@ -99,15 +118,50 @@ std::optional<wire::Problem> check_hello(const std::string& controller, const wi
     return std::nullopt;
 }
 
-/// The controller's name when the journal belongs to somebody else.
-bool is_foreign(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
-    const auto known = session.exec(find_journal, hello.journal_id);
-    if (!known.empty()) {
-        return known[0].text(0) != controller;
+/// Registers the journal first if it is new.
+HelloJournal lock_hello_journal(
+    pg::Session& session, const std::string& controller, const wire::Hello& hello
+) {
+    if (const auto known = session.exec(find_journal, hello.journal_id); !known.empty()) {
+        return pg::decode<HelloJournal>(known[0]);
     }
     register_journal(session, controller, hello.journal_id, hello.epoch);
-    const auto made = session.exec(find_journal, hello.journal_id);
-    return made.empty() || made[0].text(0) != controller;
+    return pg::decode<HelloJournal>(session.exec(find_journal, hello.journal_id)[0]);
+}
+
+wire::Problem refuse_foreign(
+    pg::Session& session,
+    const std::string& controller,
+    const wire::Hello& hello,
+    const HelloJournal& journal
+) {
+    note_foreign(session, controller, hello);
+    wire::Problem problem = settle::problems::foreign_journal(hello.journal_id);
+    if (!journal.has_fleet_columns) {
+        problem.detail +=
+            ". A copy gets its own id once `tapline-central upgrade` has applied t0018";
+        return problem;
+    }
+    problem.new_journal = offer_new_journal(session, controller, hello);
+    if (problem.new_journal) {
+        problem.detail = fmt::format(
+            "journal {} is a copy of another controller's. A current tapline-agent gives it its "
+            "own id when it runs; upgrade an older one",
+            hello.journal_id
+        );
+    }
+    return problem;
+}
+
+void update_fleet_columns(
+    pg::Session& session, const wire::Hello& hello, const HelloJournal& journal
+) {
+    if (!journal.has_copy_mark && (journal.never_reported || is_copy_id(hello.journal_id))) {
+        restore_copy_marks(session, hello);
+    }
+    if (journal.heartbeat_s != hello.heartbeat_s) {
+        session.query(note_heartbeat_sql, hello.journal_id, hello.heartbeat_s);
+    }
 }
 
 void note_agent(pg::Session& session, const std::string& controller, const wire::Hello& hello) {
@@ -169,7 +223,9 @@ HelloOutcome reply_to(pg::Session& session, const wire::Hello& hello, std::int64
         reply.central_revision,
         hold_reason,
         release_wait_s,
-        journals
+        journals,
+        reply.quarantine_waiting,
+        reply.quarantine_code
     );
     reply.hash_at_cursor = settle::stored_hash(hash.value);
     if (hold_reason) {
@@ -233,10 +289,14 @@ std::optional<HelloOutcome> answer_hello(
         );
     }
     note_agent(session, controller, hello);
-    if (is_foreign(session, controller, hello)) {
-        note_foreign(session, controller, hello);
+    const HelloJournal journal = lock_hello_journal(session, controller, hello);
+    if (journal.controller != controller) {
+        wire::Problem problem = refuse_foreign(session, controller, hello, journal);
         transaction.commit();
-        return settle::problems::foreign_journal(hello.journal_id);
+        return problem;
+    }
+    if (journal.has_fleet_columns) {
+        update_fleet_columns(session, hello, journal);
     }
     const auto tables = bar::optional_tables(session);
     const bool records_gaps = tables.charge_records;

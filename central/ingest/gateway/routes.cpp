@@ -364,6 +364,7 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
     reply.directives.heartbeat_s =
         reply.directives.hold ? std::min(soon_s, heartbeat_s) : heartbeat_s;
     if (admitted.pending) {
+        reply.pending_approval = true;
         reply.directives.hold = true;
         reply.directives.hold_reason = fleet::problems::pending_words(admitted.controller);
     }

@@ -48,7 +48,8 @@ std::map<JournalKey, Cursor> lock_cursors(
             cursor.last_release,
             cursor.contested,
             cursor.closed,
-            cursor.many_epochs
+            cursor.many_epochs,
+            cursor.copied_through
         );
         cursor.hash = stored_hash(hash.value);
         cursors[std::move(key)] = std::move(cursor);
@@ -159,6 +160,7 @@ SettleRow row_of(const Part& part, std::size_t index) {
     row.epoch = batch.batch.epoch;
     row.revision = &batch.batch.revision;
     row.raw = &batch.batch.rows[index];
+    row.maybe_copied = row.raw->seq <= part.cursor.copied_through;
     row.hash = &batch.rows[index].hash;
     row.pour = part.kept ? &*part.kept : &batch.rows[index].pour;
     row.time = part.times.empty() ? &batch.rows[index].time : &part.times[index];

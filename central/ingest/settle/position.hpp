@@ -19,6 +19,7 @@ struct Cursor {
     bool contested = false;    ///< two devices show this journal at once
     bool closed = false;       ///< an operator decided for another side
     bool many_epochs = false;  ///< a row of it may have been settled in another epoch
+    Seq copied_through = 0;    ///< rows up to it may be in related journals too
 };
 
 /// Index of the first row that isn't settled yet (rows.size(): none), or why the batch can't be

@@ -13,6 +13,7 @@
 #include "central/ingest/settle/charge.hpp"
 #include "central/ingest/settle/claims.hpp"
 #include "central/ingest/settle/closed_period.hpp"
+#include "central/ingest/settle/copied_rows.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/other_epochs.hpp"
@@ -300,6 +301,7 @@ void settle_rows(
         rows[i].narrowed.reset();
     }
     decide_quarantined_twins(session, rows, facts);
+    const auto reclaimed = decide_copied_rows(session, rows, facts);
     assign_rows(session, rows, found, options);
     add_obstacles(session, rows, found, options);
     auto open = open_pours(session, *rules, facts);
@@ -323,6 +325,7 @@ void settle_rows(
     charge_rows(session, *rules, rows);
     settle_added_values(session, *rules, rows);
     release_visits(session, *rules, rows, review);
+    release_reclaimed_rows(session, rows, reclaimed);
 }
 
 std::int64_t keep_rows(

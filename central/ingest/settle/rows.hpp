@@ -26,7 +26,8 @@ struct SettleRow {
     const RowHash* hash = nullptr;
     const std::variant<CleanPour, Rejection>* pour = nullptr;
     const PourTime* time = nullptr;
-    bool many_epochs = false;  ///< it may have been settled in another epoch of its journal
+    bool many_epochs = false;   ///< it may have been settled in another epoch of its journal
+    bool maybe_copied = false;  ///< a copy of its journal, or the original, may hold it too
     Assignment given{};
     Flags extra_flags = 0;          ///< added to the receipt's flags
     bool was_acknowledged = false;  ///< the agent says that a central has acknowledged it before

@@ -43,7 +43,9 @@ inline constexpr pg::Statement lock_cursors{
     "SELECT c.journal_id, c.epoch, j.controller, c.cursor, c.hash, c.prunable_through,"
     " j.last_release, j.contested_at IS NOT NULL, c.closed_at IS NOT NULL,"
     " EXISTS (SELECT FROM tapline.cursor o"
-    "  WHERE o.journal_id = c.journal_id AND o.epoch <> c.epoch)"
+    "  WHERE o.journal_id = c.journal_id AND o.epoch <> c.epoch),"
+    // Read through JSON because the column exists only from t0018.
+    " coalesce((to_jsonb(j) ->> 'copied_through')::bigint, 0)"
     " FROM unnest($1::uuid[], $2::bigint[]) AS i(journal_id, epoch)"
     " JOIN tapline.cursor c ON c.journal_id = i.journal_id AND c.epoch = i.epoch"
     " JOIN tapline.journal j ON j.journal_id = c.journal_id"
