@@ -1,5 +1,6 @@
 #include "agent/sync/client.hpp"
 
+#include <algorithm>
 #include <array>
 #include <string_view>
 #include <utility>
@@ -7,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/parse_integer.hpp"
 
 namespace asio = boost::asio;
 
@@ -14,13 +16,20 @@ namespace tapline::sync {
 
 namespace {
 
+/// One wrong answer from a proxy must not stop the charging for days.
+constexpr std::chrono::seconds max_retry_after{600};
+
 /// A proxy's problem may lack Retry-After in its body; the header counts then.
 wire::Problem problem_of(const http::Response& response) {
     wire::Problem problem = wire::decode_problem(response.status, response.body);
     const std::string_view header = http::find(response.headers, "Retry-After");
-    if (!problem.retry_after && !header.empty() && header.size() <= 6 &&
+    if (!problem.retry_after && !header.empty() &&
         header.find_first_not_of("0123456789") == std::string_view::npos) {
-        problem.retry_after = std::chrono::seconds(std::stoi(std::string(header)));
+        problem.retry_after =
+            std::chrono::seconds(parse_integer(header).value_or(max_retry_after.count()));
+    }
+    if (problem.retry_after) {
+        problem.retry_after = std::min(*problem.retry_after, max_retry_after);
     }
     return problem;
 }

@@ -212,6 +212,10 @@ asio::awaitable<void> Syncer::round() {
     if (!damage_.empty()) {
         throw Error(ErrorKind::storage_corrupt, "damaged", options_.file + ": " + damage_, "");
     }
+    if (options_.offline) {
+        const Error& why = *options_.offline;
+        throw Error(ErrorKind::unreachable, why.code(), why.what(), why.hint());
+    }
     if (states_.needs_hello()) {
         co_await greet();
     }
@@ -339,7 +343,27 @@ asio::awaitable<void> Syncer::wait_for_central(Error failure) {
     }
     upkeep_.expect_ack(false);
     co_await write_down();
-    co_await pause(backoff_.next());
+    const RetryCost cost = is_handshake_failure(failure) ? RetryCost::high : RetryCost::low;
+    co_await pause_before_retry(backoff_.next(), cost);
+}
+
+asio::awaitable<void> Syncer::pause_before_retry(std::chrono::milliseconds rest, RetryCost cost) {
+    const auto now = clock_.now_mono();
+    failing_since_ = failing_since_.value_or(now);
+    const std::chrono::milliseconds outage = now - *failing_since_;
+    // `rest` is random, so adding it keeps the fleet's retries apart.
+    const auto room = std::max(0ms, options_.backoff.cap - rest);
+    rest += outage_pause(outage, cost, room);
+    co_await pause(rest);
+    // A metered link waits longer still, but only until there is a pour to send.
+    const auto more = outage_pause(outage, RetryCost::high, options_.idle_heartbeat) - rest;
+    if (more > 0ms && status_.depth == 0 && states_.running() && states_.is(FileState::open)) {
+        progress_.step("pause", more);
+        status_.next_try = clock_.now_utc() + more;
+        on_change_();
+        static_cast<void>(co_await rows_.wait(more));
+        status_.next_try.reset();
+    }
 }
 
 /// An ack that wasn't stored is dropped: the next hello brings the cursor back.
@@ -457,7 +481,8 @@ asio::awaitable<void> Syncer::wait_for_rows() {
         co_await look_at_card();
     }
     const auto now = clock_.now_mono();
-    if (now >= heartbeat_at_) {
+    const MonoTime hello_at = next_idle_hello();
+    if (now >= hello_at) {
         states_.on(SyncEvent::hello_needed);
         co_return;
     }
@@ -467,7 +492,7 @@ asio::awaitable<void> Syncer::wait_for_rows() {
         const SyncState rest = trouble ? SyncState::storage_error : SyncState::idle;
         enter(states_.is(LinkState::held) ? SyncState::held : rest);
     }
-    auto limit = std::chrono::milliseconds(std::min(heartbeat_at_, look_at_card_at_) - now);
+    auto limit = std::chrono::milliseconds(std::min(hello_at, look_at_card_at_) - now);
     if (unmoved_ || unwritten_) {
         limit = std::min<std::chrono::milliseconds>(limit, full_disk_retry);
     }
@@ -540,6 +565,18 @@ void Syncer::schedule_heartbeat(std::int64_t heartbeat_s) {
     const auto now = clock_.now_mono();
     const std::int64_t since = (now.time_since_epoch().count() + hash % period) % period;
     heartbeat_at_ = now + std::chrono::milliseconds(outcome_unreported_ ? 0 : period - since);
+    // Central shows the backlog of the last hello, so only one that reported none may stand long.
+    quiet_until_ = status_.depth == 0 ? now + options_.idle_heartbeat : now;
+    failing_since_.reset();
+}
+
+MonoTime Syncer::next_idle_hello() const {
+    const bool busy = states_.is(LinkState::held) || outcome_unreported_ || order_running_;
+    return busy ? heartbeat_at_ : std::max(heartbeat_at_, quiet_until_);
+}
+
+std::chrono::milliseconds Syncer::request_limit() const {
+    return options_.request_deadline + max_transfer_time + disk_limit;
 }
 
 }  // namespace tapline::sync

@@ -17,6 +17,7 @@
 #include <boost/asio/awaitable.hpp>
 
 #include "agent/sync/client.hpp"
+#include "agent/sync/link_pace.hpp"
 #include "agent/sync/order_runner.hpp"
 #include "agent/sync/progress.hpp"
 #include "agent/sync/signal.hpp"
@@ -98,6 +99,10 @@ struct SyncOptions {
     std::chrono::milliseconds first_pause{};
     /// How often central is asked again while an operator has to act.
     std::chrono::milliseconds slow_poll{60'000};
+    /// For a metered link: the time between hellos while nothing happens. 0: as central says.
+    std::chrono::seconds idle_heartbeat{};
+    /// Why central can't be contacted at all. The journal is looked after as in an outage.
+    std::optional<Error> offline;
     /// Central says that this device's certificate has to be renewed first; may be empty.
     std::function<void()> renewal_wanted;
     /// The journal's directory was put there anew, where the sandbox of this process doesn't let it
@@ -105,6 +110,9 @@ struct SyncOptions {
     std::function<void()> fresh_start_wanted;
     /// Central's time, UTC milliseconds, with every hello; may be empty.
     std::function<void(std::int64_t)> central_time;
+    /// The roots and address that a hello reports, and central's newer ones; both may be empty.
+    std::function<wire::TrustReport()> trust_report;
+    std::function<void(const wire::TrustUpdate&)> trust_update;
     Raising raising;
     /// User revisions run on `raising.thread`. nullopt: orders are ignored.
     std::optional<OrderSettings> orders;
@@ -230,6 +238,8 @@ class Syncer {
     [[nodiscard]] boost::asio::awaitable<std::optional<wire::Problem>> repair(std::string reason);
     [[nodiscard]] boost::asio::awaitable<wire::EpochRequest> compose_epoch_request();
     boost::asio::awaitable<void> take_epoch(wire::EpochGrant grant);
+    /// Continues a copied journal under the id that comes with the refusal.
+    boost::asio::awaitable<void> take_new_id(wire::Problem refusal);
 
     boost::asio::awaitable<void> drain();
     [[nodiscard]] boost::asio::awaitable<std::optional<Parcel>> read_after(Position position);
@@ -252,10 +262,15 @@ class Syncer {
     boost::asio::awaitable<void> wait_for_rows();
     boost::asio::awaitable<void> look_at_card();
     boost::asio::awaitable<void> pause(std::chrono::milliseconds duration);
+    /// Pauses for longer than `rest` once the link has been failing for a while.
+    boost::asio::awaitable<void> pause_before_retry(std::chrono::milliseconds rest, RetryCost cost);
     boost::asio::awaitable<void> wait_for_copy(MonoTime until);
     void enter(SyncState state);
     void complain(SyncState state, const Error& failure);
     void schedule_heartbeat(std::int64_t heartbeat_s);
+    [[nodiscard]] MonoTime next_idle_hello() const;
+    /// The time that the watchdog allows for a step with one request.
+    [[nodiscard]] std::chrono::milliseconds request_limit() const;
 
     SyncOptions options_;
     Clock& clock_;
@@ -279,7 +294,10 @@ class Syncer {
     std::optional<Parcel> ready_;
     journal::BatchLimits limits_;
     journal::BatchLimits limits_of_central_;
+    BatchSize batch_size_;
     MonoTime heartbeat_at_;
+    MonoTime quiet_until_;  ///< a metered link skips heartbeats until then
+    std::optional<MonoTime> failing_since_;
     int resyncs_ = 0;  ///< in a row, without an ack between them
     int repairs_ = 0;  ///< in a row, without an agreement on the cursor between them
 

@@ -32,6 +32,10 @@ void add_evidence(journal::AckRecord& record, Seq seq, const std::string& bytes)
     }
 }
 
+bool is_timeout(const wire::Problem& problem) {
+    return problem.status == 408 || problem.status == 504;
+}
+
 Error error_of(const wire::Problem& problem) {
     if (advise(problem) == Step::upgrade && !problem.title.empty() && !problem.detail.empty()) {
         // What to install is central's to say; it is what the technician reads.
@@ -50,9 +54,7 @@ Error error_of(const wire::Problem& problem) {
         hint = not_yours_advice;
     } else if (problem.code == "revoked") {
         hint =
-            "if this device has been enrolled again, restart the agent so that it uses the new "
-            "key: sudo systemctl restart tapline-agent. Otherwise ask central's operator for a "
-            "token, run `sudo tapline-agent enroll URL --again`, and then restart the agent";
+            "ask central's operator for a token, and run `sudo tapline-agent enroll URL --again`";
     }
     return Error(
         ErrorKind::unreachable,
@@ -81,7 +83,7 @@ asio::awaitable<void> Syncer::drain() {
         if (ready_ && clock_.now_mono() - ready_->read_at > longest_sample_age) {
             ready_.reset();
         }
-        if (!ready_) {
+        if (!ready_ || ready_->rows > batch_size_.rows()) {
             const auto before = upkeep_.custody().glance(clock_.now_mono());
             ready_ = co_await read_after(position_);
             if (!ready_) {
@@ -91,7 +93,7 @@ asio::awaitable<void> Syncer::drain() {
         }
         status_.asked_at = clock_.now_utc();
         enter(SyncState::sending);
-        progress_.step("batch", options_.request_deadline + disk_limit);
+        progress_.step("batch", request_limit());
         std::optional<Position> next;
         if (ready_->more) {
             next = Position{ready_->last_seq, ready_->hash};
@@ -125,7 +127,8 @@ asio::awaitable<void> Syncer::drain() {
 }
 
 asio::awaitable<std::optional<Syncer::Parcel>> Syncer::read_after(Position position) {
-    const journal::BatchLimits limits = limits_;
+    journal::BatchLimits limits = limits_;
+    limits.rows = std::min(limits.rows, batch_size_.rows());
     const wire::ClockSample now{
         clock_.now_utc().time_since_epoch().count(), options_.upkeep.boot.id()};
     const auto read_at = clock_.now_mono();
@@ -152,6 +155,7 @@ asio::awaitable<std::optional<Syncer::Parcel>> Syncer::read_after(Position posit
 // send and prepare run side by side; each keeps its failure, so that neither cancels the other.
 asio::awaitable<Syncer::Answered> Syncer::send(Parcel parcel) {
     Answered answered;
+    const MonoTime sent_at = clock_.now_mono();
     try {
         test_stop_at("send");
         answered.answer =
@@ -159,6 +163,12 @@ asio::awaitable<Syncer::Answered> Syncer::send(Parcel parcel) {
         test_stop_at("sent");
     } catch (const Error& failure) {
         answered.failure = failure;
+    }
+    const auto* problem = answered.answer ? std::get_if<wire::Problem>(&*answered.answer) : nullptr;
+    if (answered.failure || (problem != nullptr && is_timeout(*problem))) {
+        batch_size_.lost(parcel.rows);
+    } else if (problem == nullptr) {
+        batch_size_.acked(parcel.rows, clock_.now_mono() - sent_at);
     }
     co_return answered;
 }
@@ -183,7 +193,7 @@ asio::awaitable<void> Syncer::write_down() {
     if (!unwritten_ || unmoved_) {
         co_return;
     }
-    progress_.step("write an ack down", options_.request_deadline + disk_limit);
+    progress_.step("write an ack down", request_limit());
     auto work = [record = *unwritten_](journal::Journal& journal) {
         test_stop_at("mark");
         test_slow_at("mark");
@@ -251,6 +261,7 @@ void Syncer::accept(const Parcel& sent, const wire::Ack& ack) {
     limits_.bytes = std::min(limits_.bytes * 2, limits_of_central_.bytes);
     resyncs_ = 0;
     backoff_.worked();
+    failing_since_.reset();
     status_.acked_through = sent.last_seq;
     status_.depth = std::max<std::int64_t>(0, status_.depth - sent.rows);
     status_.acked_pours += sent.rows;
@@ -364,7 +375,14 @@ asio::awaitable<void> Syncer::back_off(SyncState state, Error why, std::chrono::
     complain(state, why);
     upkeep_.expect_ack(false);
     co_await write_down();
-    if (!states_.is(FileState::replaced)) {
+    if (states_.is(FileState::replaced)) {
+        co_return;
+    }
+    // An operator may take days. In the other states, central says when to come back.
+    if (options_.idle_heartbeat > 0s && state != SyncState::away && state != SyncState::held) {
+        co_await pause_before_retry(rest, RetryCost::low);
+    } else {
+        failing_since_.reset();
         co_await pause(rest);
     }
 }

@@ -90,7 +90,7 @@ asio::awaitable<void> Syncer::take_order(std::optional<wire::RevisionOrder> orde
 
 /// A failure isn't thrown, because pours must still be sent. The next hello tries again.
 asio::awaitable<FetchedFile> Syncer::fetch_step(wire::OrderStep step) {
-    progress_.step("fetch a revision", options_.request_deadline + disk_limit);
+    progress_.step("fetch a revision", request_limit());
     FetchedFile file{std::move(step)};
     try {
         file.text = co_await client_.revision_file(file.step.id, options_.request_deadline);

@@ -1,0 +1,46 @@
+#include "agent/sync/link_pace.hpp"
+
+#include <algorithm>
+
+#include "common/wire/wire.hpp"
+
+namespace tapline::sync {
+
+namespace {
+
+constexpr auto full_batch_rows = static_cast<std::int64_t>(wire::max_batch_rows);
+/// The time of a batch this small is mostly latency, which a smaller one wouldn't save.
+constexpr std::int64_t small_batch_rows = 32;
+/// Half of the 10 s that an older central allows for a request.
+constexpr std::chrono::milliseconds target_batch_time{5'000};
+constexpr std::chrono::milliseconds longest_low_cost_pause{30'000};
+
+}  // namespace
+
+BatchSize::BatchSize() noexcept : rows_(full_batch_rows) {}
+
+void BatchSize::acked(std::int64_t sent_rows, std::chrono::milliseconds took) noexcept {
+    const std::int64_t in_time = std::max<std::int64_t>(
+        small_batch_rows,
+        sent_rows * target_batch_time.count() / std::max<std::int64_t>(took.count(), 1)
+    );
+    if (took > target_batch_time) {
+        rows_ = std::min(rows_, in_time);
+    }
+    rows_ = std::max(rows_, std::min({sent_rows * 2, in_time, full_batch_rows}));
+}
+
+void BatchSize::lost(std::int64_t sent_rows) noexcept {
+    // Losing a single pour once says little about size, so the limit doesn't fall to 1 at once.
+    const std::int64_t too_many = std::min(rows_, std::max(sent_rows, small_batch_rows));
+    rows_ = std::max<std::int64_t>(1, too_many / 4);
+}
+
+std::chrono::milliseconds outage_pause(
+    std::chrono::milliseconds outage, RetryCost cost, std::chrono::milliseconds cap
+) noexcept {
+    return cost == RetryCost::high ? std::min(outage / 2, cap)
+                                   : std::min({outage / 60, longest_low_cost_pause, cap});
+}
+
+}  // namespace tapline::sync
