@@ -10,6 +10,7 @@
 #include "agent/journal/file/mount.hpp"
 #include "agent/sync/waits.hpp"
 #include "common/log.hpp"
+#include "common/problem_catalog.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -400,7 +401,7 @@ asio::awaitable<void> Syncer::open() {
     // A backup that was put back isn't in WAL mode either.
     status_.left_wal_mode = opened.left_wal_mode && !put_there && !was_missing_;
     if (status_.left_wal_mode) {
-        spdlog::error("{}: {} ({})", options_.file, left_wal_text, left_wal_advice);
+        spdlog::error("{}: {} ({})", options_.file, left_wal_text, problem_remedy("journal_mode"));
     }
     was_missing_ = false;
     awaits_copy_ = false;
@@ -552,6 +553,7 @@ void Syncer::complain(SyncState state, const Error& failure) {
     }
     status_.state = state;
     status_.last_error = text;
+    status_.error_code = failure.code();
     status_.hint = failure.hint();
     status_.last_error_at = clock_.now_utc();
     on_change_();

@@ -4,8 +4,10 @@
 #include <boost/asio/experimental/awaitable_operators.hpp>
 #include <fmt/format.h>
 
+#include "agent/sync/quarantine_count.hpp"
 #include "agent/sync/syncer.hpp"
 #include "common/log.hpp"
+#include "common/problem_catalog.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -48,13 +50,8 @@ Error error_of(const wire::Problem& problem) {
     }
     const std::string& text = problem.detail.empty() ? problem.title : problem.detail;
     std::string hint;
-    if (problem.code == "not_tapline") {
-        hint = "check the address of central: the server at that address is not tapline-central";
-    } else if (problem.code == "not_yours") {
-        hint = not_yours_advice;
-    } else if (problem.code == "revoked") {
-        hint =
-            "ask central's operator for a token, and run `sudo tapline-agent enroll URL --again`";
+    if (problem.code == "not_tapline" || problem.code == "not_yours" || problem.code == "revoked") {
+        hint = problem_remedy(problem.code);
     }
     return Error(
         ErrorKind::unreachable,
@@ -228,6 +225,7 @@ void Syncer::accept(const Parcel& sent, const wire::Ack& ack) {
             "upgrade tapline-central"
         );
     }
+    count_quarantine(status_, ack);
     journal::AckRecord record = unwritten_.value_or(journal::AckRecord{});
     if (!unwritten_) {
         record.first_seq = sent.first_seq;
