@@ -6,6 +6,7 @@
 
 #include "agent/sync/hello_of.hpp"
 #include "agent/sync/syncer.hpp"
+#include "common/log.hpp"
 #include "common/spdlog.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -41,13 +42,18 @@ asio::awaitable<wire::Hello> Syncer::compose_hello() {
     hello.agent_version = options_.agent_version;
     hello.controller = options_.controller;
     hello.fingerprint = options_.fingerprint;
+    hello.capabilities.emplace_back(wire::new_journal_capability);
+    hello.heartbeat_s = options_.idle_heartbeat.count();
+    if (options_.trust_report) {
+        hello.trust = options_.trust_report();
+    }
     hello.clock.utc_ms = clock_.now_utc().time_since_epoch().count();
     hello.clock.boot_id = options_.upkeep.boot.id();
     co_return hello;
 }
 
 asio::awaitable<void> Syncer::greet() {
-    progress_.step("hello", options_.request_deadline + disk_limit);
+    progress_.step("hello", request_limit());
     wire::Hello hello = co_await compose_hello();
     status_.max_seq = hello.max_seq;
     status_.depth = hello.depth;
@@ -65,12 +71,20 @@ asio::awaitable<void> Syncer::greet() {
         if (!states_.has_file()) {
             co_return;  // it was raised: as what it is now it may be served
         }
-        co_await obey(std::move(*problem));
+        if (problem->new_journal) {
+            co_await take_new_id(std::move(*problem));
+        } else {
+            co_await obey(std::move(*problem));
+        }
         co_return;
     }
     const std::int64_t central_ms = std::get<wire::HelloReply>(answer).server_utc_ms;
     if (const auto measured = journal::measure_clock(sent_at, clock_.now_mono(), central_ms)) {
         co_await upkeep_.clock_measured(*measured);
+    }
+    if (options_.trust_update) {
+        options_.trust_update(std::get<wire::HelloReply>(answer).trust.value_or(wire::TrustUpdate{})
+        );
     }
     if (states_.is(LinkState::epoch_due)) {
         // Its rows may differ from what central got, and numbers may be missing: docs/salvage.md.
@@ -132,6 +146,10 @@ asio::awaitable<void> Syncer::take_cursor(wire::HelloReply reply) {
     repairs_ = 0;
     status_.last_error.clear();
     status_.hint.clear();
+    status_.error_code.clear();
+    status_.pending_approval = reply.pending_approval;
+    status_.quarantine_waiting = reply.quarantine_waiting;
+    status_.quarantine_code = printable(reply.quarantine_code, 64);
     schedule_heartbeat(reply.directives.heartbeat_s);
     if (reply.directives.return_s) {
         backoff_.return_within(std::chrono::seconds(*reply.directives.return_s));
@@ -218,7 +236,7 @@ asio::awaitable<wire::EpochRequest> Syncer::compose_epoch_request() {
 asio::awaitable<std::optional<wire::Problem>> Syncer::repair(std::string reason) {
     // What central has acked belongs to the old epoch.
     co_await write_down();
-    progress_.step("epoch", options_.request_deadline + disk_limit);
+    progress_.step("epoch", request_limit());
     wire::EpochRequest request = co_await compose_epoch_request();
     request.reason = std::move(reason);
     std::string journal_id = status_.journal_id;
@@ -274,6 +292,34 @@ asio::awaitable<void> Syncer::take_epoch(wire::EpochGrant grant) {
     status_.epoch = grant.epoch;
     status_.acked_through = grant.cursor;
     states_.on(SyncEvent::epoch_begun);
+    upkeep_.wrote();
+}
+
+asio::awaitable<void> Syncer::take_new_id(wire::Problem refusal) {
+    // A central that refuses the new id too must not make the agent write in a loop.
+    if (repairs_ > 1) {
+        repairs_ = 0;
+        co_await obey(std::move(refusal));
+        co_return;
+    }
+    co_await write_down();
+    progress_.step("take a new id", disk_limit);
+    test_stop_at("new_id.answered");
+    const wire::NewJournal granted = *refusal.new_journal;
+    auto work = [granted](journal::Journal& journal) { journal.change_id(granted); };
+    co_await store_.with(work);
+    test_stop_at("new_id.written");
+    ++repairs_;
+    spdlog::info(
+        "{}: this is a copy of another controller's journal {}; it continues as journal {}",
+        options_.file,
+        status_.journal_id,
+        granted.journal_id
+    );
+    ready_.reset();
+    target_ = pours_target(granted.journal_id, granted.epoch);
+    status_.journal_id = granted.journal_id;
+    status_.epoch = granted.epoch;
     upkeep_.wrote();
 }
 

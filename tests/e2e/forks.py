@@ -195,19 +195,19 @@ class Forks(unittest.TestCase):
         self.agree()
         self.assertEqual(self.epochs(), 2)
 
-    def test_a_moved_card(self):
+    def test_a_device_under_another_name_waits_until_its_journal_is_moved(self):
         stage = self.stage_with()
         card, _, old_state = self.start_of_a_card()
         stage.journals.pop()
         new_state = stage.enroll("bar-2")
         self.pour(card, 20)
-        agent = self.device(card, new_state, "pi-2", "new").start()
+        agent = self.device(card, new_state, "pi-1", "new").start()
         wait_until(lambda: "not_yours" in agent.log_text(), 30, "the new device is refused")
         self.assertIn("controllers move JOURNAL", agent.log_text())
         code, forks = self.forks()
         self.assertEqual((code, forks[0]["state"]), (1, "shown_elsewhere"))
         made = stage.verb(
-            "controllers", "move", forks[0]["journal"], "--to", "bar-2", "--reason", "the Pi of bar-1 burnt"
+            "controllers", "move", forks[0]["journal"], "--to", "bar-2", "--reason", "bar-1 was renamed"
         )
         self.assertEqual((made["from"], made["to"]), ("bar-1", "bar-2"))
         agent.stop()
