@@ -185,7 +185,7 @@ paths:
               schema: {$ref: '#/components/schemas/Problem'}
         '403':
           description: the code is wrong, used, expired or locked, or there is no TLS
-          x-codes: [code_wrong, code_used, code_expired, code_locked, tls_required]
+          x-codes: [code_wrong, code_used, code_used_up, code_expired, code_locked, tls_required]
           content:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
@@ -660,6 +660,16 @@ components:
           maxItems: 64
           items: {type: string}
         user_revisions: {$ref: '#/components/schemas/UserRevisionReport'}
+        heartbeat_s: {type: integer, minimum: 0, maximum: 3600, description: the idle interval of a metered agent}
+        trust:
+          type: object
+          properties:
+            roots:
+              type: array
+              maxItems: 16
+              items: {type: string}
+            issuer: {type: string}
+            address: {type: string}
     UserRevisionReport:
       type: object
       required: [head]
@@ -737,6 +747,15 @@ components:
           items: {$ref: '#/components/schemas/Released'}
         directives: {$ref: '#/components/schemas/Directives'}
         user_revisions: {$ref: '#/components/schemas/UserRevisionDirectives'}
+        quarantine_waiting: {type: integer, minimum: 0, maximum: 10000}
+        quarantine_code: {type: string}
+        pending_approval: {type: boolean}
+        trust:
+          type: object
+          properties:
+            roots: {type: string, description: PEM}
+            issuer: {type: string}
+            address: {type: string}
     Batch:
       type: object
       required: [revision, first_seq, last_seq, prev_hash, hash, rows]
@@ -823,6 +842,11 @@ components:
         code: {type: string}
         csr: {type: string, maxLength: 4096}
         agent_version: {type: string}
+        name: {type: string, description: only an image token uses it}
+        taps:
+          description: only an image token uses them
+          type: array
+          items: {type: integer}
     Findings:
       type: object
       required: [findings]
@@ -838,6 +862,7 @@ components:
               subject: {type: string, maxLength: 1024}
               text: {type: string, maxLength: 1024}
               advice: {type: string, maxLength: 1024}
+              severity: {type: string, description: 'notice, warning or critical'}
     FindingsReply:
       type: object
       required: [stored]
@@ -859,6 +884,7 @@ components:
           type: array
           items: {type: integer}
         server_utc_ms: {type: integer, minimum: 0}
+        pending: {type: boolean}
     Problem:
       type: object
       required: [type, status, code, title, action]
@@ -877,3 +903,10 @@ components:
         expected_seq: {type: integer, minimum: 0}
         central_revision: {type: string, description: 'sent when a hello is refused with 426; same meaning as in HelloReply'}
         journal_minimum: {type: string, description: the same}
+        new_journal:
+          description: sent when a hello is refused with not_yours and its journal is a copy
+          type: object
+          required: [id, epoch]
+          properties:
+            id: {type: string, format: uuid}
+            epoch: {type: integer, minimum: 1}
