@@ -203,6 +203,8 @@ ChildEnd run_child(const Child& child, const ChildLimits& limits) {
     ChildSetup setup;
     setup.environment = envp.data();
     setup.prepare = [&child] {
+        // Asio's sockets survive exec, so a connection that we close would stay open in the child.
+        closefrom(STDERR_FILENO + 1);
         umask(S_IRWXG | S_IRWXO);
         return chdir(child.directory.c_str()) == 0;
     };
