@@ -1,4 +1,5 @@
 add_subdirectory(backup)
+add_subdirectory(webhook)
 add_subdirectory(plan)
 add_subdirectory(rollback)
 add_subdirectory(change)

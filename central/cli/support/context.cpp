@@ -75,6 +75,7 @@ constexpr Limit gateway_limits[] = {
     {"gateway.max_handshakes", &gateway::ServerLimits::max_handshakes, 1, million},
     {"gateway.max_requests", &gateway::ServerLimits::max_requests, 1, million},
     {"gateway.max_stranger_requests", &gateway::ServerLimits::max_stranger_requests, 1, million},
+    {"gateway.min_bytes_per_s", &gateway::ServerLimits::min_bytes_per_s, 1, million},
 };
 
 constexpr Wait gateway_waits[] = {
@@ -190,8 +191,7 @@ change::Settings read_change(ConfigFile& file) {
     change.app_role = file.text("change.app_role").value_or("");
     change.gateway_role = file.text("change.gateway_role").value_or("");
     change.page_role = file.text("change.page_role").value_or("");
-    change.webhooks = file.texts("change.webhooks");
-    change.slack_webhooks = file.texts("change.slack_webhooks");
+    change.receivers = webhook::read_receivers(file, "change");
     for (const char* event : change::notice_events) {
         if (const auto text = file.text(std::string("change.texts.") + event)) {
             change.texts[event] = *text;

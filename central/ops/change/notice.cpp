@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ops/change/web.hpp"
+#include "central/ops/webhook/webhook.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/json_text.hpp"
 #include "common/system/clock.hpp"
@@ -34,12 +34,11 @@ const std::map<std::string, std::string>& default_texts() {
     return texts;
 }
 
-/// Its path is the secret.
-std::string host_of(const std::string& url) {
-    const std::size_t start = url.find("//");
-    std::string rest = start == std::string::npos ? url : url.substr(start + 2);
-    rest = rest.substr(0, rest.find_first_of("/?#"));
-    return rest.substr(rest.rfind('@') == std::string::npos ? 0 : rest.rfind('@') + 1);
+std::string slack_notice(const std::string& pattern, std::map<std::string, std::string> words) {
+    for (auto& [name, value] : words) {
+        value = webhook::escape_for_slack(value);
+    }
+    return notice_text(pattern, words);
 }
 
 }  // namespace
@@ -63,7 +62,7 @@ std::string notice_text(const std::string& text, const std::map<std::string, std
 void notify(
     const Settings& settings, Record& record, const std::string& event, const std::string& detail
 ) {
-    if (settings.webhooks.empty() && settings.slack_webhooks.empty()) {
+    if (settings.receivers.empty()) {
         return;
     }
     const Change change = fold(record);
@@ -74,8 +73,9 @@ void notify(
         {"who", revision::who()},
         {"detail", detail}};
     const auto own = settings.texts.find(event);
-    const std::string text =
-        notice_text(own == settings.texts.end() ? default_texts().at(event) : own->second, words);
+    const std::string& pattern =
+        own == settings.texts.end() ? default_texts().at(event) : own->second;
+    const std::string text = notice_text(pattern, words);
     const Json details{
         {"event", event},
         {"text", text},
@@ -86,18 +86,13 @@ void notify(
         {"detail", detail},
         {"window", change.planned().window}};
     Json told = Json::array();
-    const auto tell = [&](const std::string& url, const Json& body) {
-        const std::string why = post_json(url, json_text(body));
-        told.push_back({{"host", host_of(url)}, {"failed", why}});
+    const webhook::Message message{text, json_text(details), false, slack_notice(pattern, words)};
+    for (const webhook::Receiver& receiver : settings.receivers) {
+        const std::string why = webhook::post(webhook::make_request(receiver, message)).error;
+        told.push_back({{"host", receiver.host()}, {"failed", why}});
         if (!why.empty()) {
-            std::cerr << fmt::format("notice to {} failed: {}\n", host_of(url), why);
+            std::cerr << fmt::format("notice to {} failed: {}\n", receiver.host(), why);
         }
-    };
-    for (const std::string& url : settings.webhooks) {
-        tell(url, details);
-    }
-    for (const std::string& url : settings.slack_webhooks) {
-        tell(url, Json{{"text", text}});
     }
     record.add(EventKind::notice, {{"about", event}, {"text", text}, {"told", told}});
 }

@@ -1,4 +1,4 @@
-// Sends notices about a change to the JSON and Slack webhooks configured in [change].
+// Sends notices about a change to the webhooks configured in [change].
 #pragma once
 
 #include <chrono>

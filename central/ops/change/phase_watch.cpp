@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/change/phases.hpp"
-#include "central/ops/change/web.hpp"
+#include "central/ops/webhook/curl.hpp"
 #include "central/schema/rekey/rollback.hpp"
 #include "central/schema/rekey/verify.hpp"
 #include "common/strings.hpp"
@@ -92,8 +92,9 @@ PhaseWatch::PhaseWatch(const ChangeContext& context, Record& record)
 Health PhaseWatch::health(pg::Session& session) const {
     return measure_counters(
         session,
-        context_.metrics.empty() ? ""
-                                 : fetch("http://" + context_.metrics + "/metrics").value_or("")
+        context_.metrics.empty()
+            ? ""
+            : webhook::fetch("http://" + context_.metrics + "/metrics").value_or("")
     );
 }
 

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "central/ops/change/web.hpp"
+#include "central/ops/webhook/curl.hpp"
 #include "common/error.hpp"
 
 namespace tapline::change {
@@ -63,7 +63,7 @@ void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<b
     rest(std::min(page * pace_->rest_percent() / 100, longest_rest), stop);
     if (!metrics_.empty() && std::chrono::steady_clock::now() - paced_at_ >= poll_interval) {
         Health now;
-        read_metrics(fetch(metrics_).value_or(""), now);
+        read_metrics(webhook::fetch(metrics_).value_or(""), now);
         pace_->note(now);
         paced_at_ = std::chrono::steady_clock::now();
     }
@@ -71,7 +71,7 @@ void ChangeWatch::rest_after(std::chrono::microseconds page, const std::atomic<b
 
 Health ChangeWatch::measure() const {
     pg::Session session(connect_);
-    const auto metrics = metrics_.empty() ? std::nullopt : fetch(metrics_);
+    const auto metrics = metrics_.empty() ? std::nullopt : webhook::fetch(metrics_);
     return measure_health(session, metrics.value_or(""));
 }
 

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "central/ops/webhook/receiver.hpp"
+
 namespace tapline::change {
 
 inline constexpr const char* default_directory = "/var/lib/tapline-central/changes";
@@ -71,8 +73,7 @@ struct Settings {
     std::string app_role;                      ///< gets its grants anew afterwards
     std::string gateway_role;                  ///< the same
     std::string page_role;                     ///< the same
-    std::vector<std::string> webhooks;         ///< told what happens, as JSON
-    std::vector<std::string> slack_webhooks;   ///< told the text alone
+    std::vector<webhook::Receiver> receivers;  ///< of notices
     std::map<std::string, std::string> texts;  ///< of notices, by event; see notice.hpp
     std::int64_t failing_percent = 10;         ///< of what --watch looks at: take it back
     std::int64_t slower_ask_percent = 50;      ///< a person decides

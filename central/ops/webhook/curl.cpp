@@ -1,0 +1,133 @@
+#include "central/ops/webhook/curl.hpp"
+
+#include <charconv>
+#include <cstdlib>
+#include <filesystem>
+
+#include <fmt/format.h>
+
+#include "common/config.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+#include "common/system/child.hpp"
+#include "common/system/files.hpp"
+#include "common/system/secret_file.hpp"
+
+namespace tapline::webhook {
+
+namespace {
+
+constexpr std::size_t most_bytes = std::size_t{8} << 20U;
+constexpr std::chrono::seconds longest{20};
+
+/// Mode 0700, gone afterwards.
+class Desk {
+  public:
+    Desk() {
+        std::error_code missing;
+        const auto parent = std::filesystem::temp_directory_path(missing);
+        std::string name = ((missing ? "/tmp" : parent) / "tapline-web-XXXXXX").string();
+        if (::mkdtemp(name.data()) == nullptr) {
+            throw_file_error("write_file", "create", name);
+        }
+        directory_ = name;
+    }
+
+    ~Desk() {
+        std::error_code ignored;
+        std::filesystem::remove_all(directory_, ignored);
+    }
+
+    Desk(const Desk&) = delete;
+    Desk& operator=(const Desk&) = delete;
+
+    [[nodiscard]] std::string put(const char* name, const std::string& text) const {
+        const auto file = directory_ / name;
+        write_secret_file(file, text);
+        return file.string();
+    }
+
+  private:
+    std::filesystem::path directory_;
+};
+
+/// curl(1), --config: a value in double quotes knows \\ and \".
+std::string quoted(const std::string& text) {
+    std::string out = "\"";
+    for (const char c : text) {
+        if (c == '"' || c == '\\') {
+            out += '\\';
+        }
+        out += c == '\n' || c == '\r' ? ' ' : c;
+    }
+    return out + "\"";
+}
+
+ChildEnd curl(const Desk& desk, const std::string& config, const std::atomic<bool>* stop) {
+    const auto environment = process_environment();
+    Child child{
+        {"/usr/bin/curl", "--disable", "--config", desk.put("config", config)},
+        {{"PATH", "/usr/bin:/bin"}},
+        "/"};
+    for (const char* name :
+         {"https_proxy", "HTTPS_PROXY", "http_proxy", "no_proxy", "NO_PROXY", "SSL_CERT_FILE"}) {
+        if (const auto value = environment(name)) {
+            child.environment[name] = *value;
+        }
+    }
+    return run_child(child, {longest, most_bytes, stop});
+}
+
+// With globbing, curl would expand brackets in a URL, or quote the URL in an error.
+constexpr std::string_view common_options =
+    "silent\nshow-error\nfail\ngloboff\nproto = \"=http,https\"\nconnect-timeout = 4\n";
+
+Outcome outcome_of(const ChildEnd& end) {
+    Outcome outcome;
+    std::from_chars(end.out.data(), end.out.data() + end.out.size(), outcome.status);
+    if (outcome.status >= 300) {
+        outcome.error = fmt::format("answered {}", outcome.status);
+    } else if (end.exit_code == 127) {
+        outcome.error = "curl isn't installed";
+    } else if (outcome.status < 200) {
+        outcome.error = fmt::format(
+            "curl {}: {}", end.exit_code, printable(end.err.substr(0, end.err.find('\n')), 120)
+        );
+    }
+    return outcome;
+}
+
+}  // namespace
+
+std::optional<std::string> fetch(const std::string& url) {
+    try {
+        ChildEnd end = curl(
+            Desk(), fmt::format("{}max-time = 5\nurl = {}\n", common_options, quoted(url)), nullptr
+        );
+        return end.exit_code == 0 ? std::optional(std::move(end.out)) : std::nullopt;
+    } catch (const Error&) {
+        return std::nullopt;
+    }
+}
+
+Outcome post(const Request& request, const std::atomic<bool>* stop) {
+    try {
+        const Desk desk;
+        std::string config = fmt::format(
+            "{}max-time = 10\ndata-binary = {}\noutput = \"/dev/null\"\n"
+            "write-out = \"%{{http_code}}\"\nurl = {}\n",
+            common_options,
+            quoted("@" + desk.put("body", request.body)),
+            quoted(request.url)
+        );
+        for (const std::string& header : request.headers) {
+            config += fmt::format("header = {}\n", quoted(header));
+        }
+        return outcome_of(curl(desk, config, stop));
+    } catch (const Error& error) {
+        return {printable_message(error.what(), 120)};
+    }
+}
+
+}  // namespace tapline::webhook

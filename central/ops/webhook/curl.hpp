@@ -1,0 +1,29 @@
+// Small HTTP requests through curl. A URL is usually a secret, so it appears neither in a command
+// line nor in an error.
+#pragma once
+
+#include <atomic>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace tapline::webhook {
+
+struct Request {
+    std::string url;
+    std::vector<std::string> headers;
+    std::string body;
+};
+
+struct Outcome {
+    std::string error;  ///< empty if the receiver answered 2xx
+    int status = 0;     ///< 0 if there was no HTTP answer
+};
+
+/// GET within 5 s, at most 8 MiB. Returns nullopt on any failure.
+[[nodiscard]] std::optional<std::string> fetch(const std::string& url);
+
+/// POST within 10 s, or until `stop` becomes true. It follows no redirect, and doesn't throw.
+[[nodiscard]] Outcome post(const Request& request, const std::atomic<bool>* stop = nullptr);
+
+}  // namespace tapline::webhook

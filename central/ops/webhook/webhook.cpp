@@ -1,0 +1,98 @@
+#include "central/ops/webhook/webhook.hpp"
+
+#include <cctype>
+
+#include <nlohmann/json.hpp>
+
+#include "common/json_text.hpp"
+
+namespace tapline::webhook {
+
+namespace {
+
+constexpr std::string_view zero_width_space = "\u200B";
+
+std::string shortened(const std::string& text) {
+    if (text.size() <= max_text_bytes) {
+        return text;
+    }
+    std::size_t end = max_text_bytes;
+    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) {
+        --end;
+    }
+    return text.substr(0, end) + "…";
+}
+
+/// Some chats act on @name and [label](url) even in plain text, and have no escape for them.
+std::string without_mentions(std::string_view text) {
+    std::string out;
+    char before = ' ';
+    for (const char c : text) {
+        if (c == '(' && before == ']') {
+            out += zero_width_space;
+        }
+        out += c;
+        if (c == '@' && std::isalnum(static_cast<unsigned char>(before)) == 0) {
+            out += zero_width_space;
+        }
+        before = c;
+    }
+    return out;
+}
+
+std::string slack_body(const Message& message) {
+    nlohmann::json body;
+    if (message.slack_markup) {
+        body["text"] = *message.slack_markup;
+    } else {
+        body["text"] = escape_for_slack(shortened(message.text));
+        body["mrkdwn"] = false;
+        body["unfurl_links"] = false;
+    }
+    return json_text(body);
+}
+
+/// Without parse_mode, Telegram reads no markup.
+std::string telegram_body(const Receiver& receiver, const Message& message) {
+    nlohmann::json body;
+    body["chat_id"] = receiver.parameter("chat_id");
+    body["text"] = shortened(without_mentions(message.text));
+    body["link_preview_options"]["is_disabled"] = true;
+    return json_text(body);
+}
+
+}  // namespace
+
+std::string escape_for_slack(std::string_view text) {
+    std::string out;
+    for (const char c : without_mentions(text)) {
+        out += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : std::string(1, c);
+    }
+    return out;
+}
+
+Request make_request(const Receiver& receiver, const Message& message) {
+    Request request{receiver.url, {"Content-Type: application/json"}, {}};
+    switch (receiver.format) {
+        case Format::json:
+            request.body = message.json;
+            break;
+        case Format::slack:
+            request.body = slack_body(message);
+            break;
+        case Format::telegram:
+            request.body = telegram_body(receiver, message);
+            break;
+        case Format::ntfy:
+            // ntfy takes its orders from headers, so no name goes into one.
+            request.headers = {"Content-Type: text/plain; charset=utf-8", "X-Title: tapline"};
+            if (message.urgent) {
+                request.headers.emplace_back("X-Priority: high");
+            }
+            request.body = shortened(message.text);
+            break;
+    }
+    return request;
+}
+
+}  // namespace tapline::webhook
