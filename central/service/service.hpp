@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "central/alerts/settings.hpp"
 #include "central/ingest/gateway/limits.hpp"
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/trust/files.hpp"
@@ -50,6 +51,7 @@ struct ServeOptions {
     gateway::ServerLimits limits;
     std::optional<ListenAddress> metrics;  ///< of the loopback
     std::optional<page::Options> page;
+    alerts::Settings alerts;
 };
 
 /// Whether `serve` would begin on this database: throws what it would. Waits for no PostgreSQL.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "central/alerts/settings.hpp"
 #include "central/db/pg/private_server.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/pg/url.hpp"
@@ -57,6 +58,7 @@ struct Settings {
     BackupSettings backup;
     change::Settings change;
     page::Settings page;
+    alerts::Settings alerts;
 };
 
 /// Throws as ConfigFile does; Error{usage, "config"} for a value that isn't one of the words.

@@ -1,0 +1,27 @@
+// The table [alerts] of central.toml (docs/alerts.md).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "central/ops/webhook/receiver.hpp"
+
+namespace tapline::alerts {
+
+struct Settings {
+    std::vector<webhook::Receiver> receivers;  ///< empty: alerts are off
+    std::vector<std::string> ignore;           ///< kinds or codes of problems
+    std::int64_t check_s = 10;
+    std::int64_t delay_s = 60;  ///< how long a problem lasts before it is announced
+    // `serve` sets these two, from [change] and from systemd.
+    std::int64_t backup_age_h = 24;
+    std::string state_directory;
+};
+
+/// The fallback applies if the table names no webhook. Throws Error{usage, "config"}.
+[[nodiscard]] Settings read_settings(
+    ConfigFile& file, const std::vector<webhook::Receiver>& fallback
+);
+
+}  // namespace tapline::alerts
