@@ -177,6 +177,17 @@ std::string name_of_central(const std::string& central) {
     return is_ip_address(host) ? std::string() : host;
 }
 
+std::optional<sync::Proxy> proxy_in_use(const service::Settings& settings) {
+    if (!settings.central.starts_with("https://")) {
+        return std::nullopt;
+    }
+    try {
+        return sync::choose_proxy(settings.proxy, sync::parse_central_url(settings.central).host);
+    } catch (const Error&) {
+        return std::nullopt;  // The check central_reachable reports a bad URL.
+    }
+}
+
 bool is_here(const std::string& central) {
     const auto host = central.empty() ? std::string() : sync::parse_central_url(central).host;
     return host == "localhost" || host == "::1" || host.starts_with("127.");
@@ -245,6 +256,23 @@ Group name_group(const std::string& central) {
             return;
         }
         check_name(name, tell);
+    };
+    return group;
+}
+
+Group name_group(const service::Settings& settings) {
+    Group group = name_group(settings.central);
+    group.look = [settings, direct = group.look](const Tell& tell) {
+        if (const auto proxy = proxy_in_use(settings)) {
+            const std::string measured = fmt::format(
+                "left to the proxy {}, from {}",
+                sync::host_and_port(proxy->host, proxy->port),
+                settings.proxy.source
+            );
+            tell({"central_name", Verdict::skip, measured, "", ""});
+            return;
+        }
+        direct(tell);
     };
     return group;
 }
