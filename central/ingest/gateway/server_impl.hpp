@@ -14,6 +14,7 @@
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 
+#include "central/ingest/gateway/handshake_log.hpp"
 #include "central/ingest/gateway/server.hpp"
 #include "central/ingest/gateway/turnstile.hpp"
 #include "common/net/http_stream.hpp"
@@ -61,6 +62,9 @@ class Server::Impl {
     boost::asio::awaitable<void> serve(Place session);
     [[nodiscard]] boost::asio::awaitable<bool> shake_hands(Place session);
     [[nodiscard]] boost::asio::awaitable<bool> hear_hello(Place session);
+    void handshake_failed(Place session, HandshakeFault fault, const std::string& detail);
+    /// How progress extends a deadline of this length. A stranger's deadlines are fixed.
+    [[nodiscard]] MinimumRate minimum_rate(Place session, std::chrono::milliseconds deadline) const;
     /// False: this device has as many connections as it may, and none of them is idle.
     [[nodiscard]] bool admit_device(Place session);
     [[nodiscard]] boost::asio::awaitable<bool> wait_for_bytes(Place session);
@@ -91,6 +95,7 @@ class Server::Impl {
     TlsContext tls_;
     Turnstile handshakes_;
     Tally tally_;
+    HandshakeLog handshake_log_;
     std::size_t requests_ = 0;
     std::size_t stranger_requests_ = 0;
     std::minstd_rand spread_{std::random_device{}()};

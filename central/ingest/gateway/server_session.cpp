@@ -30,6 +30,10 @@ constexpr std::size_t idle_read_bytes = std::size_t{1} * 1024;
 constexpr std::size_t max_lingering_bytes = std::size_t{4} * 1024 * 1024;
 constexpr std::chrono::milliseconds lingering_deadline = 2s;
 constexpr std::size_t scratch_bytes = std::size_t{16} * 1024;
+/// A slow transfer may stall for this many times its deadline, which outlasts TCP's
+/// retransmissions.
+constexpr int max_stall_factor = 3;
+constexpr std::chrono::milliseconds max_deadline_extension = 10min;
 
 /// One more while it lives.
 class Counted {
@@ -78,6 +82,26 @@ asio::awaitable<void> Server::Impl::serve(Place session) {
     session->stream.tcp().socket().shutdown(asio::ip::tcp::socket::shutdown_both, ignored);
 }
 
+MinimumRate Server::Impl::minimum_rate(Place session, std::chrono::milliseconds deadline) const {
+    if (is_stranger(session->peer)) {
+        return {};
+    }
+    return {options_.min_bytes_per_s, max_stall_factor * deadline, max_deadline_extension};
+}
+
+void Server::Impl::handshake_failed(
+    Place session, HandshakeFault fault, const std::string& detail
+) {
+    tally_.count(fault);
+    const auto now = std::chrono::steady_clock::now();
+    const auto line = handshake_log_.record(fault, session->peer.address, detail, now);
+    if (line && !stopping_) {
+        spdlog::warn("port {}: {}", port_, *line);
+    } else {
+        spdlog::debug("no TLS handshake with {}: {}", session->peer.address, detail);
+    }
+}
+
 /// The first bytes: who stays silent, or talks plain HTTP, takes no handshake's place.
 asio::awaitable<bool> Server::Impl::hear_hello(Place session) {
     error_code failure;
@@ -86,12 +110,12 @@ asio::awaitable<bool> Server::Impl::hear_hello(Place session) {
     const std::size_t bytes = co_await session->stream.async_read_below(space, token);
     session->buffer.commit(bytes);
     if (failure) {
-        tally_.count(HandshakeFault::silent);
+        handshake_failed(session, HandshakeFault::silent, failure.message());
         co_return false;
     }
     constexpr char handshake_record = 22;  // RFC 8446, 5.1
     if (*static_cast<const char*>(session->buffer.data().data()) != handshake_record) {
-        tally_.count(HandshakeFault::not_tls);
+        handshake_failed(session, HandshakeFault::not_tls, "the client must use https://");
         co_return false;
     }
     co_return true;
@@ -102,7 +126,7 @@ asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
         co_return true;
     }
     const auto until = std::chrono::steady_clock::now() + options_.handshake_deadline;
-    session->stream.tcp().expires_at(until);
+    session->stream.expires_at(until);
     const bool heard = co_await hear_hello(session);
     if (!heard) {
         co_return false;
@@ -120,14 +144,14 @@ asio::awaitable<bool> Server::Impl::shake_hands(Place session) {
     error_code failure;
     auto token = asio::redirect_error(asio::use_awaitable, failure);
     const auto said = session->buffer.cdata();
-    session->stream.tcp().expires_at(until);
     const std::size_t taken =
         co_await session->stream.async_server_handshake(said, std::move(judge), token);
     session->buffer.consume(taken);
     if (failure || session->buffer.size() > 0) {
+        const std::string detail = failure ? failure.message() : "unexpected bytes";
         const bool late = failure == beast::error::timeout;
-        tally_.count(late ? HandshakeFault::too_slow : HandshakeFault::broken);
-        spdlog::debug("no TLS handshake: {}", failure.message());
+        const auto fault = late ? HandshakeFault::too_slow : handshake_fault_of(failure);
+        handshake_failed(session, fault, detail);
         co_return false;
     }
     ++tally_.handshakes;
@@ -169,7 +193,11 @@ asio::awaitable<bool> Server::Impl::wait_for_bytes(Place session) {
         co_return true;
     }
     const bool fresh = session->served == 0;
-    session->stream.tcp().expires_after(fresh ? options_.read_deadline : options_.idle_timeout);
+    // TLS yields nothing until a whole record has arrived, so this wait follows progress too.
+    session->stream.expires_after(
+        fresh ? options_.read_deadline : options_.idle_timeout,
+        minimum_rate(session, options_.read_deadline)
+    );
     error_code failure;
     auto token = asio::redirect_error(asio::use_awaitable, failure);
     session->buffer.shrink_to_fit();
@@ -187,7 +215,8 @@ asio::awaitable<bool> Server::Impl::serve_one(Place session) {
     auto parser = std::make_shared<Parser>();
     parser->header_limit(static_cast<std::uint32_t>(options_.max_header_bytes));
     parser->body_limit(stranger ? options_.max_stranger_body_bytes : options_.max_body_bytes);
-    session->stream.tcp().expires_after(options_.read_deadline);
+    const auto until = std::chrono::steady_clock::now() + options_.read_deadline;
+    session->stream.expires_at(until);
     const error_code failure = co_await session->stream.read_header(session->buffer, *parser);
     if (failure) {
         co_return co_await give_up(session, failure);
@@ -199,6 +228,10 @@ asio::awaitable<bool> Server::Impl::serve_one(Place session) {
     std::size_t& taken = stranger ? stranger_requests_ : requests_;
     if (taken >= places) {
         co_return co_await refuse_body(session, std::move(parser));
+    }
+    // Slow uploads get only half of the slots, so that they can't keep the other devices out.
+    if (2 * taken < places) {
+        session->stream.expires_at(until, minimum_rate(session, options_.read_deadline));
     }
     const Counted counted(taken);
     co_return co_await serve_body(session, std::move(parser));
@@ -289,7 +322,9 @@ asio::awaitable<bool> Server::Impl::write(
     message.keep_alive(keep && !stopping_);
     message.body() = std::move(response.body);
     message.prepare_payload();
-    session->stream.tcp().expires_after(options_.write_deadline);
+    session->stream.expires_after(
+        options_.write_deadline, minimum_rate(session, options_.write_deadline)
+    );
     const error_code failure = co_await session->stream.write(message);
     if (failure == beast::error::timeout) {
         tally_.count(Deadline::answer);
@@ -300,7 +335,7 @@ asio::awaitable<bool> Server::Impl::write(
 asio::awaitable<void> Server::Impl::linger(Place session) {
     error_code failure;
     session->stream.tcp().socket().shutdown(asio::ip::tcp::socket::shutdown_send, failure);
-    session->stream.tcp().expires_after(lingering_deadline);
+    session->stream.expires_after(lingering_deadline);
     auto token = asio::redirect_error(asio::use_awaitable, failure);
     std::size_t dropped = 0;
     session->buffer.clear();
