@@ -21,7 +21,9 @@ constexpr const char* limits_sql =
     "'2s'";
 constexpr const char* journals_sql =
     "SELECT count(*), "
-    "count(*) FILTER (WHERE coalesce(reported_at, created_at) < now() - interval '10 minutes'), "
+    "count(*) FILTER (WHERE coalesce(reported_at, created_at) < now() - interval '10 minutes' "
+    // Through JSON, because the column doesn't exist before t0018.
+    "- coalesce((to_jsonb(journal) ->> 'heartbeat_s')::int, 0) * interval '2 seconds'), "
     // Each depth is what a device says, up to the largest number there is.
     "least(coalesce(sum(depth), 0), 9223372036854775807)::bigint, coalesce(max(depth), 0), "
     "tapline.hold_reason() IS NOT NULL FROM tapline.journal";
