@@ -8,9 +8,9 @@
 #include "agent/cli/check_output.hpp"
 #include "agent/cli/doctor_bench.hpp"
 #include "agent/cli/journal_output.hpp"
+#include "agent/cli/report_schedule.hpp"
 #include "agent/cli/settings_flags.hpp"
 #include "agent/doctor/doctor.hpp"
-#include "agent/doctor/journal_status.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -24,6 +24,7 @@ struct DoctorArguments {
     std::string root = "/";
     std::int64_t time_limit_s = doctor::usual_time_limit.count();
     std::int64_t quick_check_s = doctor::usual_quick_check.count();
+    bool if_due = false;
     bool json = false;
 };
 
@@ -51,23 +52,39 @@ int examine(const DoctorArguments& arguments) {
     return code;
 }
 
+/// Returns false if the report was skipped to spare a metered link.
+bool send_report(const service::Settings& settings, const doctor::Report& troubles, bool if_due) {
+    if (!if_due || settings.idle_heartbeat.count() == 0) {
+        doctor::send_findings(settings, troubles);
+        return true;
+    }
+    const ReportSchedule schedule(troubles, process_environment());
+    if (!schedule.is_due()) {
+        return false;
+    }
+    schedule.note_attempt();
+    doctor::send_findings(settings, troubles);
+    schedule.note_stored();
+    return true;
+}
+
 int report_to_central(const DoctorArguments& arguments) {
     // A mistake in the settings is a finding, and doesn't stop the report.
     const auto [settings, mistakes] =
         service::readable_settings(arguments.flags, process_environment());
-    std::vector<doctor::Group> of_status;
-    for (const auto& file : settings.journals) {
-        of_status.push_back(doctor::status_group(settings, file));
-    }
-    const auto troubles = doctor::find_troubles(
-        {doctor::Look(arguments.root), arguments.flags, process_environment()}, std::move(of_status)
-    );
-    doctor::send_findings(settings, troubles);
+    const auto troubles =
+        doctor::find_troubles({doctor::Look(arguments.root), arguments.flags, process_environment()}
+        );
+    const bool sent = send_report(settings, troubles, arguments.if_due);
     if (arguments.json) {
-        print_json({{"checks", to_json(troubles)}});
+        print_json({{"checks", to_json(troubles)}, {"sent", sent}});
     } else {
         print_findings(troubles);
-        fmt::print("Central has stored the report. Problems found: {}.\n", troubles.size());
+        fmt::print(
+            "{} Problems found: {}.\n",
+            sent ? "Central has stored the report." : "No report is due.",
+            troubles.size()
+        );
     }
     return 0;
 }
@@ -81,6 +98,11 @@ void add_report_verb(Command& app, int& exit_code) {
     verb->add_option("--root", arguments->root)->hidden();  // as for the doctor
     verb->add_option(
         "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
+    );
+    verb->add_flag(
+        "--if-due",
+        arguments->if_due,
+        "If heartbeat_s is set, skip a report that repeats a recent one"
     );
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->footer(
