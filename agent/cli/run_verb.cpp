@@ -9,20 +9,29 @@
 #include "agent/service/settings.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
-#include "common/log.hpp"
 #include "common/system/test_hook.hpp"
 
 namespace tapline::cli {
 
 namespace {
 
-int run_agent(const service::Flags& flags) {
+struct RunArguments : service::Flags {
+    bool check = false;
+    bool keep_running = false;
+};
+
+int run_agent(const RunArguments& arguments) {
+    const service::Flags& flags = arguments;
     try {
         const auto environment = process_environment();
-        const auto load = [&] { return service::load_settings(flags, environment, true); };
+        if (arguments.check) {
+            service::check(flags, environment);
+            fmt::print("The settings are valid.\n");
+            return 0;
+        }
         test_slow_at("run.settings");
-        start_logging("tapline-agent", load().log_level);
-        return service::run(load, environment);
+        const service::SettingsLoader loader(flags, environment, arguments.keep_running);
+        return service::run(loader, environment);
     } catch (const Error& failure) {
         fmt::print(stderr, "{}", render_error("tapline-agent", failure));
         return tapline::exit_code(failure.kind());
@@ -32,7 +41,7 @@ int run_agent(const service::Flags& flags) {
 }  // namespace
 
 void add_run_verb(Command& app, int& exit_code) {
-    auto flags = std::make_shared<service::Flags>();
+    auto flags = std::make_shared<RunArguments>();
     auto* verb = app.add_subcommand("run", "Send the pours of this machine's journals to central");
     verb->add_option("--config", flags->config, "Settings (default /etc/tapline/agent.toml)");
     verb->add_option("--journal", flags->journals, "Journal file; repeat for several journals");
@@ -65,6 +74,12 @@ void add_run_verb(Command& app, int& exit_code) {
         flags->keep_days,
         "Keep sent pours for this many days of running time (default 30)"
     );
+    verb->add_flag("--check", flags->check, "Only check the settings and the identity, and exit");
+    verb->add_flag(
+        "--keep-running",
+        flags->keep_running,
+        "Keep the tap open despite invalid settings or no identity (the default once enrolled)"
+    );
     verb->footer(
         "Example:\n"
         "  tapline-agent run --journal /var/lib/tap/journal.db --central "
@@ -80,7 +95,8 @@ void add_run_verb(Command& app, int& exit_code) {
         "`status`.\n"
         "If central is unreachable, or a journal isn't adopted, is missing or is somebody else's,\n"
         "the agent reports the problem and keeps trying; see `status`.\n"
-        "Exit codes: 0 stopped, 2 usage or settings, 3 not enrolled, 5 internal error."
+        "Exit codes: 0 stopped, 2 usage or settings, 3 not enrolled, 5 damaged identity or "
+        "internal error."
     );
     verb->callback([flags, &exit_code] { exit_code = run_agent(*flags); });
 }

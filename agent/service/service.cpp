@@ -30,13 +30,12 @@ constexpr std::chrono::milliseconds look_pause = 20ms;
 
 }  // namespace
 
-Service::Service(const LoadSettings& load, const Environment& environment)
-    : load_(load),
-      settings_(load()),
+Service::Service(SettingsLoader loader, const LoadedSettings& first, const Environment& environment)
+    : loader_(std::move(loader)),
+      settings_(first.settings),
       notifier_(environment),
       status_file_(StatusFile::open(settings_.status_file, settings_.name, environment)),
       starts_(settings_.status_file, settings_.name, environment),
-      trust_(find_trust(settings_, clock_)),
       watch_(storage_.get_executor()),
       signals_(io_, SIGTERM, SIGINT, SIGHUP),
       status_timer_(io_),
@@ -44,6 +43,13 @@ Service::Service(const LoadSettings& load, const Environment& environment)
       shutdown_timer_(io_),
       settled_timer_(io_),
       ready_timer_(io_) {
+    Access access = find_access(settings_, clock_);
+    if (access.fault && !loader_.keeps_running()) {
+        throw Error(*access.fault);
+    }
+    trust_ = std::move(access.trust);
+    offline_ = std::move(access.fault);
+    note_settings_fault(first.fault);
     pause_in_a_storm();
 }
 
@@ -74,6 +80,9 @@ int Service::run() {
     }
     converge();
     listen();
+    if (loader_.keeps_running()) {
+        watch_files();
+    }
     arm_watchdog();
     write_status();
     tell_ready(clock_.now_mono() + first_look_may_take);
@@ -81,7 +90,7 @@ int Service::run() {
         "serving {} as {} to {}",
         counted(served_.size(), "journal"),
         settings_.name,
-        settings_.central
+        offline_ ? "nobody yet" : settings_.central
     );
     io_.run();
     asio::post(storage_, [this] { watch_.stop(); });
@@ -144,6 +153,7 @@ void Service::stop() {
     status_timer_.cancel();
     settled_timer_.cancel();
     ready_timer_.cancel();
+    files_timer_.cancel();
     for (auto& served : served_) {
         served.syncer.stop();
     }

@@ -26,10 +26,18 @@
 
 namespace tapline::service {
 
+/// What the agent shows to central, or why it can't contact central. Plain http has neither.
+struct Access {
+    std::unique_ptr<Trust> trust;
+    std::optional<Error> fault;
+};
+
+[[nodiscard]] Access find_access(const Settings& settings, Clock& clock);
+
 class Service {
   public:
     /// Throws what keeps the agent from starting.
-    Service(const LoadSettings& load, const Environment& environment);
+    Service(SettingsLoader loader, const LoadedSettings& first, const Environment& environment);
     int run();
 
   private:
@@ -45,7 +53,7 @@ class Service {
 
     // service_serve.cpp: what is served, and by which settings
     void reload();
-    void take(Settings fresh);
+    void take(Settings fresh, Access access);
     void converge();
     [[nodiscard]] bool wanted(const Served& served) const;
     [[nodiscard]] bool trust_ready();
@@ -55,6 +63,11 @@ class Service {
     void journal_ended(Served& served, const std::exception_ptr& failure);
     void remove(Served& served);
 
+    // service_recovery.cpp: invalid settings and unusable identities
+    void note_settings_fault(const std::optional<Error>& fault);
+    void watch_files();
+    void take_corrections();
+
     // service_report.cpp: what others are told
     void changed(Served& served);
     void write_status();
@@ -63,7 +76,7 @@ class Service {
     void leave_without_answer();
     [[nodiscard]] bool everything_moves();
 
-    LoadSettings load_;
+    SettingsLoader loader_;
     Settings settings_;
     LastResort last_resort_;  // outlives the threads that it doesn't wait for
     Notifier notifier_;
@@ -84,6 +97,7 @@ class Service {
     boost::asio::steady_timer shutdown_timer_;
     boost::asio::steady_timer settled_timer_;
     boost::asio::steady_timer ready_timer_;
+    boost::asio::steady_timer files_timer_{io_};
     std::ptrdiff_t leaving_ = 0;  ///< journals that are left without central's answer
     // Apart from the storage thread, which other journals and the watchdog wait for; joined before
     // what its jobs use is destroyed.
@@ -95,7 +109,11 @@ class Service {
     bool stopping_ = false;
     std::exception_ptr failure_;
     int exit_code_ = 0;
-    std::string refusal_;  ///< why the newest settings aren't in use
+    std::string refusal_;           ///< why the newest settings aren't in use
+    bool on_fallback_ = false;      ///< the settings in use stand in for an invalid file
+    std::optional<Error> offline_;  ///< why central can't be contacted at all
+    std::string files_stamp_;
+    MonoTime retry_files_at_;
     Wear wear_;
     std::string told_systemd_;
     std::string told_stuck_;

@@ -1,5 +1,6 @@
 // What systemd, `tapline-agent status` and the log are told.
 #include <algorithm>
+#include <filesystem>
 
 #include <malloc.h>
 #include <unistd.h>
@@ -75,6 +76,8 @@ void Service::write_status() {
         trust_ ? format_utc(trust_->renewer.identity().not_after) : std::string();
     status.written_at = format_utc(clock_.now_utc());
     status.refused_settings = refusal_;
+    std::error_code no_directory;
+    status.state_dir = std::filesystem::absolute(settings_.state_dir, no_directory).string();
     std::int64_t depth = 0;
     std::int64_t acked = 0;
     Seq newest = 0;
@@ -94,6 +97,9 @@ void Service::write_status() {
     }
     std::string line =
         fmt::format("{}; {}", joined(states), counted(depth, "pour waits", "pours wait"));
+    if (offline_) {
+        line += "; " + printable(offline_->what());
+    }
     if (!refusal_.empty()) {
         line += "; new settings refused: " + refusal_;
     }

@@ -32,6 +32,7 @@ bool same_service(const Settings& left, const Settings& right) {
            left.backoff.by_fleet == right.backoff.by_fleet &&
            left.remote_revisions == right.remote_revisions &&
            left.revision_probation == right.revision_probation &&
+           left.idle_heartbeat == right.idle_heartbeat && left.is_partial == right.is_partial &&
            left.writer_statements == right.writer_statements;
 }
 
@@ -42,7 +43,7 @@ bool same_certificate(const Trust* left, const Trust* right) {
     const auto& old = left->renewer.identity();
     const auto& fresh = right->renewer.identity();
     return old.name == fresh.name && old.not_before == fresh.not_before &&
-           old.not_after == fresh.not_after;
+           old.not_after == fresh.not_after && old.credentials->key == fresh.credentials->key;
 }
 
 }  // namespace
@@ -57,7 +58,13 @@ void Service::reload() {
     reloading_ = true;
     std::optional<Error> failure;
     try {
-        take(load_());
+        Settings fresh = loader_.load();
+        Access access = find_access(fresh, clock_);
+        if (access.fault && !offline_) {
+            throw Error(*access.fault);
+        }
+        take(std::move(fresh), std::move(access));
+        note_settings_fault(std::nullopt);
     } catch (const Error& caught) {
         failure = caught;
     }
@@ -71,17 +78,19 @@ void Service::reload() {
     write_status();
 }
 
-void Service::take(Settings fresh) {
-    auto trust = find_trust(fresh, clock_);
-    const bool same_place =
-        fresh.central == settings_.central && fresh.state_dir == settings_.state_dir;
+void Service::take(Settings fresh, Access access) {
+    auto trust = std::move(access.trust);
+    const bool same_place = fresh.central == settings_.central &&
+                            fresh.state_dir == settings_.state_dir &&
+                            fresh.proxy == settings_.proxy;
     const bool same_trust = same_place && same_certificate(trust_.get(), trust.get());
     if (!same_trust) {
         next_trust_ = std::move(trust);
     }
-    if (!same_trust || !same_service(fresh, settings_)) {
+    if (offline_ || !same_trust || !same_service(fresh, settings_)) {
         ++generation_;
     }
+    offline_ = std::move(access.fault);
     if (fresh.status_file != settings_.status_file) {
         spdlog::warn("reload: the new status_file takes effect at the next start");
     }
@@ -165,9 +174,16 @@ sync::SyncOptions Service::sync_options(const std::string& file) {
     options.upkeep.custody.enabled = settings_.custody;
     options.upkeep.keep_pours = settings_.keep_pours;
     options.backoff = settings_.backoff;
+    options.idle_heartbeat = settings_.idle_heartbeat;
+    options.offline = offline_;
     options.seed = std::random_device{}();
     options.first_pause = first_pause_;
     options.raising = raising_of(file, settings_.writer_statements, raising_.get_executor());
+    if (settings_.is_partial) {
+        options.raising.target = [](const std::string&, const std::string&) {
+            return std::string();
+        };
+    }
     options.orders = sync::OrderSettings{
         settings_.remote_revisions, settings_.revision_probation, settings_.writer_statements};
     options.mending = mending_of(file, settings_.custody, raising_.get_executor());
@@ -182,7 +198,8 @@ sync::SyncOptions Service::sync_options(const std::string& file) {
 }
 
 void Service::serve(const std::string& file) {
-    const auto central = sync::parse_central_url(settings_.central);
+    const auto central =
+        offline_ ? sync::CentralAddress{} : sync::parse_central_url(settings_.central);
     Served::Wiring wiring{central, {}, storage_.get_executor(), clock_};
     if (trust_) {
         wiring.trust = trust_->for_transport();
