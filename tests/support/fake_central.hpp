@@ -21,6 +21,7 @@ enum class Fault {
     late,         ///< the answer takes 1.5 s
     hang,         ///< no answer until the deadline
     refuse,       ///< `refusal` is the answer
+    untrusted,    ///< the TLS handshake is rejected
     not_json,     ///< 200 with something else
 };
 
@@ -55,12 +56,14 @@ class FakeCentral final : public sync::Transport {
     std::map<Seq, int> stored;         ///< how often each row was stored
     std::vector<wire::Hello> hellos;
     std::vector<wire::Batch> batches;
+    int requests = 0;
     int in_flight = 0;
     int most_in_flight = 0;
 
     [[nodiscard]] boost::asio::awaitable<http::Response> send(
         http::Request request, std::chrono::milliseconds deadline
     ) override {
+        ++requests;
         most_in_flight = std::max(most_in_flight, ++in_flight);
         const bool pours = request.target.ends_with("/pours");
         if (request.target.ends_with("/epochs")) {
@@ -83,6 +86,9 @@ class FakeCentral final : public sync::Transport {
         --in_flight;
         if (fault == Fault::drop || fault == Fault::hang) {
             throw Error(ErrorKind::unreachable, "central_unreachable", "no answer", "wait");
+        }
+        if (fault == Fault::untrusted) {
+            throw Error(ErrorKind::unreachable, "wrong_authority", "not trusted", "wait");
         }
         http::Response response(200);
         if (fault == Fault::refuse) {
