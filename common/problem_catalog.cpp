@@ -74,7 +74,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Another server answers in place of tapline-central. If it is a proxy, check that central "
      "runs behind it. Otherwise check the address of central."},
-    {"central_accepts", critical},
+    {"central_accepts",
+     critical,
+     "Central's operator has to act:",
+     "tapline-central controllers list"},
     {"identity", critical},
     {"not_enrolled",
      critical,
@@ -109,8 +112,9 @@ constexpr auto rows = std::to_array<ProblemType>({
      "from the error and this device's name."},
     {"fork",
      critical,
-     "An SD card was copied, moved or restored. Keep the journal; no pour is lost. To choose the "
-     "right device, run on the server:",
+     "An SD card was copied, moved or restored. Keep the journal; no pour is lost. If two devices "
+     "came from an image that held identity.pem, enrol one of them again. To choose the right "
+     "device, run on the server:",
      "tapline-central controllers forks"},
 
     // The journal and its disk.
@@ -148,7 +152,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      warning,
      "End that process, or its open transaction; it may be a forgotten sqlite3 shell."},
     {"journal_swapped", critical},
-    {"journal_adopted", critical},
+    {"journal_adopted",
+     critical,
+     "To find out why the journal can't be read, run:",
+     "sudo tapline-agent doctor"},
     {"journal_integrity",
      critical,
      "The running agent salvages the journal by itself. If no agent is running, run:",
@@ -209,7 +216,22 @@ constexpr auto rows = std::to_array<ProblemType>({
     // The agent. `status` means that it is stopped; older agents use that code for other faults
     // too.
     {"status", critical},
-    {"agent_state", critical},
+    {"agent_state", critical, "See the agent's last error."},
+    {"journal_missing",
+     critical,
+     "Check the path of the journal; the tap's program creates the file."},
+    {"not_adopted", critical, "Run:", "tapline-agent journal adopt FILE"},
+    {"storage_error", critical, "Check the disk: first its free space, then the card itself."},
+    {"journal_damaged",
+     critical,
+     "The agent salvages the journal by itself. If the last error says that it can't, stop the "
+     "agent and run:",
+     "tapline-agent journal salvage FILE"},
+    {"upgrade", critical, "Upgrade tapline-agent or tapline-central, whichever is older."},
+    {"held",
+     notice,
+     "Central has asked the agent to keep its pours. Wait, unless the hold's reason asks for "
+     "more."},
     {"agent_stalled",
      critical,
      "Run systemctl restart tapline-agent. If that hangs, the SD card is not responding: see "
@@ -243,6 +265,10 @@ constexpr auto rows = std::to_array<ProblemType>({
      "needs an upgrade, or the new address in agent.toml."},
 
     // Central and its database.
+    {"database",
+     critical,
+     "Check that PostgreSQL runs and has disk space. Central's log has the error:",
+     "journalctl -u tapline-central"},
     {"no_rules",
      critical,
      "The taps keep their pours. See docs/settling.md, and run on the server:",

@@ -13,7 +13,7 @@
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/cli/settings_flags.hpp"
-#include "agent/doctor/journal_status.hpp"
+#include "agent/doctor/device_status.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/service/living.hpp"
 #include "agent/service/settings.hpp"
@@ -30,10 +30,12 @@ namespace tapline::cli {
 namespace {
 
 using doctor::JournalStatus;
+using doctor::JournalSummary;
 using nlohmann::json;
 
 struct StatusArguments {
     service::Flags flags;
+    std::string root = "/";
     bool json = false;
     int watch_s = 0;  ///< 0: once
 };
@@ -42,13 +44,27 @@ json time_or_null(const std::optional<UtcTime>& time) {
     return time ? json(format_utc(*time)) : json(nullptr);
 }
 
-json line_json(const JournalStatus& line) {
+json problems_json(const doctor::Report& problems) {
+    json list = json::array();
+    for (const auto& problem : problems) {
+        list.push_back({
+            {"code", problem.id},
+            {"severity", severity_name(doctor::severity_of(problem))},
+            {"subject", problem.subject},
+            {"text", problem.measured},
+            {"what_to_do", problem.what_to_do},
+        });
+    }
+    return list;
+}
+
+json line_json(const JournalStatus& line, const JournalSummary& summary) {
     json out = {
         {"file", line.file},
         {"state", line.state},
         {"running", line.running.has_value()},
-        {"what_to_do", line.what_to_do},
-        {"trouble", line.trouble},
+        {"what_to_do", summary.what_to_do},
+        {"trouble", summary.trouble},
     };
     if (line.facts) {
         out["journal_id"] = line.facts->identity.journal_id;
@@ -78,7 +94,9 @@ json line_json(const JournalStatus& line) {
         out["hold_reason"] = line.running->hold_reason;
         out["clock_ahead_ms"] = line.running->clock_ahead_ms;
         out["acked_pours"] = line.running->acked_pours;
-        out["quarantined_pours"] = line.running->quarantined_pours;
+        out["quarantined_pours"] = line.running->quarantine_waiting.value_or(
+            line.facts ? line.facts->quarantine_marks : line.running->quarantined_pours
+        );
     }
     return out;
 }
@@ -145,13 +163,27 @@ void print_line(const JournalStatus& line) {
         }
         print_field("next try", time_or(running.next_try, ""));
         print_field("hold", running.hold_reason);
-        if (running.clock_ahead_ms) {
-            const auto text = sync::wrong_clock_text(*running.clock_ahead_ms);
-            print_field("clock", fmt::format("{}. {}", text, sync::wrong_clock_advice));
+    }
+}
+
+void print_summary(const JournalSummary& summary) {
+    for (const auto& problem : summary.urgent) {
+        const bool first = &problem == &summary.urgent.front();
+        print_field("trouble", fmt::format("{} [{}]", problem.measured, problem.id));
+        print_field("what to do", first ? summary.what_to_do : problem.what_to_do);
+    }
+    if (summary.urgent.empty()) {
+        const char* nothing =
+            summary.warnings.empty() ? "nothing" : "nothing urgent, but see the warnings";
+        print_field("what to do", summary.what_to_do.empty() ? nothing : summary.what_to_do);
+    }
+    for (const auto& problem : summary.warnings) {
+        // The field `drift` has already shown this one.
+        if (problem.id != "schema_drift") {
+            print_field("warning", fmt::format("{} [{}]", problem.measured, problem.id));
+            print_field("", problem.what_to_do);
         }
     }
-    print_field("trouble", line.trouble);
-    print_field("what to do", line.what_to_do.empty() ? "nothing" : line.what_to_do);
 }
 
 /// Agents that keep their old settings because the new ones are no good.
@@ -223,10 +255,11 @@ json tell_wear(const std::vector<service::AgentStatus>& agents, bool as_json) {
     return told;
 }
 
-int status(const StatusArguments& arguments) {
-    const auto [settings, troubles] =
-        service::readable_settings(arguments.flags, process_environment());
-    const auto agents = service::living_agents(settings.status_file, process_environment());
+/// Returns the journals of the settings, or else those of the running agents.
+std::vector<std::string> journals_to_show(
+    const service::ReadableSettings& readable, const std::vector<service::AgentStatus>& agents
+) {
+    const auto& [settings, troubles] = readable;
     std::vector<std::string> files = settings.journals;
     for (const auto& agent : agents) {
         for (const auto& journal : agent.journals) {
@@ -247,18 +280,37 @@ int status(const StatusArguments& arguments) {
             "https://CENTRAL:PORT`."
         );
     }
+    return files;
+}
+
+int status(const StatusArguments& arguments) {
+    const doctor::Scope scope{doctor::Look(arguments.root), arguments.flags, process_environment()};
+    auto readable = service::readable_settings(scope.flags, scope.environment);
+    auto& [settings, troubles] = readable;
+    const auto agents = service::living_agents(settings.status_file, scope.environment);
+    settings.journals = journals_to_show(readable, agents);
+    std::vector<JournalStatus> journals;
+    doctor::Report problems;
+    for (const auto& file : settings.journals) {
+        journals.push_back(doctor::inspect_journal(scope.look, file, settings, agents));
+        std::ranges::copy(journals.back().problems, std::back_inserter(problems));
+    }
+    problems = doctor::list_problems(scope, settings, std::move(problems));
     int worst = 0;
     json lines = json::array();
-    for (const auto& file : files) {
-        JournalStatus line = doctor::inspect_journal(file, settings, agents);
-        if (!troubles.empty() && line.only_needs_start()) {
-            line.what_to_do = "first fix the settings, as described below; then " + line.what_to_do;
+    for (const auto& line : journals) {
+        auto summary = doctor::summarize(line, problems);
+        if (!troubles.empty() && line.state == "stopped" && summary.trouble.empty()) {
+            summary.what_to_do.insert(0, "first fix the settings, as described below; then ");
+        } else if (!troubles.empty() && summary.what_to_do.empty()) {
+            summary.what_to_do = "fix the settings, as described below";
         }
-        worst = std::max(worst, line.exit_code);
+        worst = std::max(worst, summary.exit_code);
         if (arguments.json) {
-            lines.push_back(line_json(line));
+            lines.push_back(line_json(line, summary));
         } else {
             print_line(line);
+            print_summary(summary);
         }
     }
     const json refused = tell_refused(agents, arguments.json);
@@ -280,6 +332,7 @@ int status(const StatusArguments& arguments) {
     if (arguments.json) {
         print_json(
             {{"journals", lines},
+             {"problems", problems_json(problems)},
              {"certificates", certificates},
              {"refused_settings", refused},
              {"settings_troubles", unreadable},
@@ -328,6 +381,7 @@ void add_status_verb(Command& app, int& exit_code) {
     verb->add_option(
         "--status-file", arguments->flags.status_file, "The status file given to `run`, if any"
     );
+    verb->add_option("--root", arguments->root)->hidden();  // as for the doctor
     verb->add_flag("--json", arguments->json, "Print one line of JSON");
     verb->add_option(
             "--watch",

@@ -20,9 +20,7 @@ void check_errors(const Look& look, const Tell& tell) {
         {"filesystem_errors",
          systems.empty() ? Verdict::skip : seen,
          counted(errors, "error") + " since the last fsck",
-         errors > 0 ? "See dmesg. Copy the journal with its -wal to a safe place, then run fsck at "
-                      "the next boot."
-                    : "",
+         errors > 0 ? problem_remedy("filesystem_errors") : "",
          ""}
     );
 }
@@ -40,8 +38,7 @@ void check_wear(const Look& look, const Tell& tell) {
         {"card_wear",
          worst == 0 ? Verdict::skip : wear,
          worst == 0 ? "the card doesn't report this" : fmt::format("pre_eol_info {}", worst),
-         worst >= 2 ? "Replace the card now, and copy the journal with its -wal to the new one."
-                    : "",
+         worst >= 2 ? problem_remedy("card_wear") : "",
          ""}
     );
 }

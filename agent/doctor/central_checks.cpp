@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "agent/doctor/agent_problems.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/identity/identity.hpp"
 #include "agent/journal/file/owner.hpp"
@@ -48,7 +49,7 @@ class Way {
   public:
     explicit Way(const service::Settings& settings)
         : identity_(identity_of(settings)),
-          transport_(sync::parse_central_url(settings.central), {}, trust()),
+          transport_(sync::parse_central_url(settings.central), {}, trust(settings)),
           client_(transport_, identity_ ? identity_->name : settings.name, std::string(version)) {}
 
     [[nodiscard]] http::Response ready() {
@@ -78,8 +79,9 @@ class Way {
         return needs_identity_ ? identity::load(settings.state_dir) : std::nullopt;
     }
 
-    sync::TransportTrust trust() {
+    sync::TransportTrust trust(const service::Settings& settings) {
         sync::TransportTrust trust;
+        trust.proxy = settings.proxy;
         if (identity_) {
             trust.credentials = [shown = identity_->credentials] { return shown; };
             trust.dates_count = &clock_synchronized;
@@ -110,10 +112,6 @@ class Way {
     sync::HttpsTransport transport_;
     sync::Client client_;
 };
-
-constexpr const char* reach_advice =
-    "Pours are kept meanwhile. See the network checks above; is tapline-central running, and its "
-    "port open?";
 
 /// A problem's own words, where it is one (docs/wire.md).
 std::string words_of(const std::string& body) {
@@ -158,9 +156,11 @@ void ask_ready(const service::Settings& settings, const Tell& tell) {
             answer.status,
             ready ? "" : ": " + printable(words_of(answer.body), 400)
         );
-        check.what_to_do = ready ? ""
-                                 : "Pours are kept meanwhile. Central's operator can find the "
-                                   "cause in its /readyz and its log.";
+        if (!ready) {
+            const bool foreign =
+                wire::decode_problem(answer.status, answer.body).code == "not_tapline";
+            check.what_to_do = problem_remedy(foreign ? "not_tapline" : "central_not_ready");
+        }
     } catch (const Error& failure) {
         check.verdict = Verdict::warn;
         check.measured = failure.what();
@@ -252,6 +252,11 @@ Check verdict_of(
         );
         return check;
     }
+    if (reply.pending_approval) {
+        // This only warns, so that a handover needn't wait for the operator.
+        const auto pending = pending_approval(controller);
+        return warn_if(true, "central_accepts", pending.measured, pending.what_to_do);
+    }
     check.measured = fmt::format(
         "agent {}, journal {}; central {}{}{}",
         version,
@@ -275,6 +280,10 @@ Check verdict_of(const wire::Problem& problem) {
         printable(problem.title),
         printable(problem.detail)
     );
+    if (problem.new_journal) {
+        check.what_to_do = "Start the agent; it gives this copy an id of its own.";
+        return check;
+    }
     switch (sync::advise(problem)) {
         case sync::Step::upgrade:
             check.verdict = Verdict::fail;
@@ -283,9 +292,7 @@ Check verdict_of(const wire::Problem& problem) {
             break;
         case sync::Step::fork:
             check.verdict = Verdict::fail;
-            check.what_to_do =
-                "This journal and central have different histories: see docs/forks.md. Keep the "
-                "file.";
+            check.what_to_do = problem_remedy("fork");
             break;
         case sync::Step::hold:
         case sync::Step::retry:
@@ -296,10 +303,9 @@ Check verdict_of(const wire::Problem& problem) {
             break;
         case sync::Step::wait:
             check.verdict = Verdict::fail;
-            check.what_to_do =
-                problem.code == "not_yours"
-                    ? sync::not_yours_advice
-                    : "Central's operator has to act: tapline-central controllers list.";
+            check.what_to_do = problem.code == "not_yours" || problem.code == "revoked"
+                                   ? problem_remedy(problem.code)
+                                   : problem_remedy("central_accepts");
             break;
     }
     return check;
@@ -316,13 +322,7 @@ Check compare_clocks(MonoTime sent_at, const wire::HelloReply& reply) {
         return clock_not_compared();
     }
     const auto ahead_ms = journal::wrong_clock_ms(*central, journal::read_clocks(system_clock()));
-    return warn_if(
-        ahead_ms.has_value(),
-        "clock_offset",
-        "this device's clock is " +
-            (ahead_ms ? sync::wrong_clock_text(*ahead_ms) : "within a minute of central's"),
-        std::string(sync::wrong_clock_advice)
-    );
+    return check_clock_offset(ahead_ms);
 }
 
 void ask_versions(
@@ -344,7 +344,8 @@ void ask_versions(
         return;
     }
     for (int i = 0; i < tries; ++i) {
-        const auto question = compose(journal, shown);
+        auto question = compose(journal, shown);
+        question.hello.heartbeat_s = settings.idle_heartbeat.count();
         const MonoTime sent_at = system_clock().now_mono();
         const auto answer = way.hello(question.hello);
         if (const auto* reply = std::get_if<wire::HelloReply>(&answer)) {
@@ -355,7 +356,7 @@ void ask_versions(
         // A running agent may have brought pours between our look and central's answer.
         const auto& problem = std::get<wire::Problem>(answer);
         check = verdict_of(problem);
-        if (problem.code == "not_yours" && !way.has_certificate()) {
+        if (problem.code == "not_yours" && !problem.new_journal && !way.has_certificate()) {
             check.what_to_do = fmt::format(
                 "The check used the name {}. If `run` uses another name, give the same --name.",
                 as.name
@@ -373,7 +374,7 @@ Group central_group(const service::Settings& settings) {
     group.ids = {"central_reachable"};
     group.limit = group_limit;
     group.late = Verdict::warn;
-    group.late_advice = reach_advice;
+    group.late_advice = problem_remedy("central_reachable");
     group.look = [settings](const Tell& tell) { ask_ready(settings, tell); };
     return group;
 }
@@ -387,7 +388,7 @@ Group versions_group(
     group.limit = group_limit;
     group.needs = {"central_reachable", "journal_adopted"};
     group.late = Verdict::warn;
-    group.late_advice = reach_advice;
+    group.late_advice = problem_remedy("central_reachable");
     group.look = [settings, journal, unknown](const Tell& tell) {
         ask_versions(settings, journal, unknown, tell);
     };
@@ -397,7 +398,9 @@ Group versions_group(
 void send_findings(const service::Settings& settings, const Report& troubles) {
     wire::Findings findings;
     for (const Check& check : troubles) {
-        findings.all.push_back({check.id, check.subject, check.measured, check.what_to_do});
+        const std::string severity(severity_name(severity_of(check)));
+        findings.all.push_back({check.id, check.subject, check.measured, check.what_to_do, severity}
+        );
     }
     std::optional<Way> way;
     if (settings.central.empty() || !way.emplace(settings).can_show_itself()) {

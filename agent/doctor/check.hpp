@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "common/problem_catalog.hpp"
+
 namespace tapline::doctor {
 
 enum class Verdict { ok, skip, unknown, warn, fail };
@@ -15,7 +17,8 @@ enum class Verdict { ok, skip, unknown, warn, fail };
 /// Tells apart those failures of one check that a caller treats differently.
 enum class Cause {
     unspecified,
-    foreign_taps,  ///< Central has other taps registered for this device.
+    foreign_taps,     ///< Central has other taps registered for this device.
+    uncharged_pours,  ///< The doctor only warns, but pours are already going uncharged.
 };
 
 struct Check {
@@ -26,6 +29,9 @@ struct Check {
     std::string subject;     ///< the journal it is about; empty: the machine
     Cause cause = Cause::unspecified;
 };
+
+/// Takes the severity from the catalogue. A check that only warns is normally not critical yet.
+[[nodiscard]] ProblemSeverity severity_of(const Check& check) noexcept;
 
 using Report = std::vector<Check>;
 

@@ -22,12 +22,7 @@ constexpr std::int64_t rtc_off_s = 24 * 3'600;
 void check_year(const Tell& tell) {
     const auto now = system_clock().now_utc();
     const bool sane = now >= sys_days(year(2026) / 1 / 1) && now < sys_days(year(2100) / 1 / 1);
-    tell(fail_if(
-        !sane,
-        "clock_year",
-        format_utc(now),
-        "Connect the network and wait for NTP, or set the clock: sudo date -s."
-    ));
+    tell(fail_if(!sane, "clock_year", format_utc(now)));
 }
 
 /// The kernel's word counts; what systemd-timesyncd noted is all that a planted tree has.
@@ -42,12 +37,7 @@ void check_ntp(const Look& look, const Tell& tell) {
     if (!synchronized && noted) {
         measured += ", but was synchronized earlier in this boot";
     }
-    tell(warn_if(
-        !synchronized,
-        "clock_synchronized",
-        measured,
-        "See timedatectl; allow UDP port 123 to the time server."
-    ));
+    tell(warn_if(!synchronized, "clock_synchronized", measured));
 }
 
 void check_rtc(const Look& look, const Tell& tell) {
@@ -81,9 +71,7 @@ void check_rtc(const Look& look, const Tell& tell) {
     tell(warn_if(
         off,
         "rtc_time",
-        fmt::format("the clock module differs from the system clock by {} s", off_s),
-        "Change the clock module's battery. Once the system time is right, run sudo hwclock "
-        "--systohc."
+        fmt::format("the clock module differs from the system clock by {} s", off_s)
     ));
 }
 

@@ -1,8 +1,10 @@
 #include "agent/doctor/doctor.hpp"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 
+#include "agent/doctor/device_status.hpp"
 #include "agent/doctor/looks.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
@@ -27,6 +29,32 @@ service::Settings settings_of(const Scope& scope, Report& report) {
     return settings;
 }
 
+std::vector<Group> groups_of(const Scope& scope, const service::Settings& settings) {
+    auto groups = machine_groups(scope.look);
+    groups.insert(
+        groups.end(),
+        {network_group(scope.look, settings.central),
+         name_group(settings),
+         identity_group(settings),
+         central_group(settings),
+         stray_group(scope.look, settings.journals, sent_journals(scope.flags, scope.environment))}
+    );
+    for (const auto& journal : settings.journals) {
+        groups.push_back(storage_group(journal));
+        groups.push_back(wal_group(scope.look, journal));
+        groups.push_back(pouring_group(scope.look, settings, journal));
+        groups.push_back(journal_group(journal, scope.quick_check, settings.status_file));
+        groups.push_back(writer_group(scope.look, journal));
+        groups.push_back(old_loop_group(scope.look, settings, journal));
+        groups.push_back(sender_group(scope.look, settings, journal));
+        groups.push_back(versions_group(settings, journal, NewJournal::not_asked));
+        groups.push_back(sending_group(scope.look, settings, journal));
+    }
+    return groups;
+}
+
+}  // namespace
+
 std::vector<Group> machine_groups(const Look& look) {
     return {
         memory_group(look),
@@ -42,32 +70,6 @@ void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& r
         std::ranges::move(look_at(group, report, end), std::back_inserter(report));
     }
 }
-
-std::vector<Group> groups_of(const Scope& scope, const service::Settings& settings) {
-    auto groups = machine_groups(scope.look);
-    groups.insert(
-        groups.end(),
-        {network_group(scope.look, settings.central),
-         name_group(settings.central),
-         identity_group(settings),
-         central_group(settings),
-         stray_group(scope.look, settings.journals, sent_journals(scope.flags, scope.environment))}
-    );
-    for (const auto& journal : settings.journals) {
-        groups.push_back(storage_group(journal));
-        groups.push_back(wal_group(scope.look, journal));
-        groups.push_back(lock_group(scope.look, settings, journal));
-        groups.push_back(journal_group(journal, scope.quick_check));
-        groups.push_back(writer_group(scope.look, journal));
-        groups.push_back(old_loop_group(scope.look, settings, journal));
-        groups.push_back(sender_group(scope.look, settings, journal));
-        groups.push_back(versions_group(settings, journal, NewJournal::not_asked));
-        groups.push_back(sending_group(settings, journal));
-    }
-    return groups;
-}
-
-}  // namespace
 
 int exit_code(const Report& report) noexcept {
     auto worst = Verdict::ok;
@@ -87,14 +89,16 @@ Report examine(const Scope& scope) {
     return report;
 }
 
-Report find_troubles(const Scope& scope, std::vector<Group> more) {
+Report find_troubles(const Scope& scope) {
+    constexpr std::array<std::string_view, 4> known_to_central{
+        "pending", "quarantined", "clock_offset", "central_reachable"};
     Report report;
     const auto settings = settings_of(scope, report);
-    std::ranges::transform(settings.journals, std::back_inserter(more), storage_group);
-    std::ranges::move(machine_groups(scope.look), std::back_inserter(more));
-    look_at_all(scope, more, report);
-    std::erase_if(report, [](const Check& check) { return check.verdict < Verdict::warn; });
-    std::ranges::stable_sort(report, std::greater(), &Check::verdict);
+    for (const auto& journal : settings.journals) {
+        look_at_all(scope, {status_group(scope.look, settings, journal)}, report);
+    }
+    report = list_problems(scope, settings, std::move(report));
+    std::erase_if(report, [&](const Check& check) { return has_item(known_to_central, check.id); });
     return report;
 }
 

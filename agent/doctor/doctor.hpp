@@ -28,9 +28,8 @@ struct Scope {
 /// users, and a card that doesn't answer holds up nothing but the checks of it.
 [[nodiscard]] Report examine(const Scope& scope);
 
-/// The warnings and failures, failures first, of `more` and of those checks that may run unattended
-/// beside a pouring tap: they take no lock, search no directories and say no hello.
-[[nodiscard]] Report find_troubles(const Scope& scope, std::vector<Group> more = {});
+/// Returns the problems that `status` lists, without those that central sees by itself.
+[[nodiscard]] Report find_troubles(const Scope& scope);
 
 /// Error{usage, "not_enrolled"}; Error{unreachable} unless central has stored them.
 void send_findings(const service::Settings& settings, const Report& troubles);

@@ -18,6 +18,7 @@
 
 #include "common/error.hpp"
 #include "common/json_text.hpp"
+#include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/pipe.hpp"
 
@@ -219,6 +220,12 @@ Report complete(const Group& group, const Report& told, const End& end, const st
         }
         report.back().subject = group.subject;
     }
+    for (const auto& check : told) {
+        if (group.keeps_other_ids && !has_item(group.ids, check.id)) {
+            report.push_back(check);
+            report.back().subject = group.subject;
+        }
+    }
     return report;
 }
 
@@ -242,6 +249,12 @@ std::string_view name_of(Verdict verdict) noexcept {
             return "fail";
     }
     return "unknown";
+}
+
+ProblemSeverity severity_of(const Check& check) noexcept {
+    const auto worst = problem_severity(check.id);
+    const bool acute = check.verdict == Verdict::fail || check.cause == Cause::uncharged_pours;
+    return acute ? worst : std::min(worst, ProblemSeverity::warning);
 }
 
 Report look_at(const Group& group, const Report& before, Moment end) {

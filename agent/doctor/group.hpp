@@ -24,6 +24,7 @@ struct Group {
     std::string late_advice = {};
     /// Of the machine or of the same subject: unless all of these are ok, it isn't looked at.
     std::vector<std::string_view> needs = {};
+    bool keeps_other_ids = false;  ///< Checks that aren't in `ids` follow those that are.
 };
 
 /// One check for each id, whatever happens. `before`: what was found so far. The child is killed at

@@ -10,7 +10,6 @@
 #include "agent/sync/https_transport.hpp"
 #include "common/error.hpp"
 #include "common/system/clock.hpp"
-#include "common/system/shell.hpp"
 
 namespace tapline::doctor {
 
@@ -30,10 +29,7 @@ void check_mode(const std::string& state_dir, const Tell& tell) {
         open,
         "identity_mode",
         fmt::format("mode {:o}", file.st_mode & 07777U),
-        fmt::format(
-            "Run sudo chmod 600 {}. Others may have read the key, so enrol this device again.",
-            in_shell_quotes(path)
-        )
+        problem_remedy("identity_mode", path)
     ));
 }
 
@@ -108,7 +104,7 @@ void look_at_identity(const service::Settings& settings, const Tell& tell) {
              needed ? Verdict::fail : Verdict::skip,
              needed ? "this device isn't enrolled: no identity.pem in " + settings.state_dir
                     : "central is reached without TLS, or no address is set",
-             needed ? fmt::format("tapline-agent enroll {}", settings.central) : "",
+             needed ? problem_remedy("not_enrolled", settings.central) : "",
              ""}
         );
         return;

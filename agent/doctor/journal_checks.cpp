@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/doctor/agent_problems.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/doctor/writer_sqlite.hpp"
 #include "agent/journal/file/database.hpp"
@@ -13,6 +14,7 @@
 #include "agent/journal/schema/known_shapes.hpp"
 #include "agent/journal/schema/own_objects.hpp"
 #include "agent/journal/schema/step_tables.hpp"
+#include "agent/service/living.hpp"
 #include "agent/service/offline.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -30,8 +32,6 @@ constexpr std::int64_t many_waiting = 10'000;
 constexpr std::chrono::hours long_waiting{24};
 constexpr std::chrono::milliseconds patience{200};
 
-constexpr std::string_view sql_quarantined =
-    "SELECT count(*) FROM pours WHERE status = 'quarantined'";
 // The agent settles no row past its cursor, so somebody else did. Rows that were there at adoption
 // keep the status that the old loop gave them, sent or not.
 constexpr std::string_view sql_foreign =
@@ -44,7 +44,7 @@ constexpr std::string_view sql_version = "SELECT sqlite_version()";
 bool check_integrity(
     journal::Database& database,
     const std::string& file,
-    std::chrono::seconds limit,
+    std::chrono::milliseconds limit,
     const Tell& tell
 ) {
     database.set_deadline(std::chrono::steady_clock::now() + limit);
@@ -59,16 +59,13 @@ bool check_integrity(
         const bool late = failure.code() == "deadline" || failure.code() == "busy";
         check.verdict = late ? Verdict::unknown : Verdict::fail;
         check.measured =
-            late
-                ? fmt::format("not done in {} s; allow more time with --quick-check", limit.count())
-                : std::string(failure.what());
+            late ? fmt::format(
+                       "not done in {} s; allow more time with --quick-check", limit.count() / 1'000
+                   )
+                 : std::string(failure.what());
     }
     if (check.verdict == Verdict::fail) {
-        check.what_to_do = fmt::format(
-            "The running agent salvages the journal by itself. If no agent is running, run: "
-            "tapline-agent journal salvage {}",
-            in_shell_quotes(file)
-        );
+        check.what_to_do = problem_remedy("journal_integrity", file);
     }
     tell(check);
     database.set_deadline(std::nullopt);
@@ -84,11 +81,7 @@ void check_drift(
         check.verdict = sound ? Verdict::fail : Verdict::skip;
         check.measured = sound ? "tapline's tables or triggers were changed by hand"
                                : "not checked, because the file is damaged: see journal_integrity";
-        check.what_to_do =
-            sound ? fmt::format(
-                        "List the changes: tapline-agent journal check {}", in_shell_quotes(file)
-                    )
-                  : "";
+        check.what_to_do = sound ? problem_remedy("schema_drift", file) : "";
     } else if (const auto drift = journal::recent_drift(database)) {
         check =
             warn_if(true, "schema_drift", drift->describe(), std::string(journal::drift_advice));
@@ -97,13 +90,6 @@ void check_drift(
 }
 
 void check_rows(journal::Database& database, const std::string& file, const Tell& tell) {
-    const auto quarantined = database.integer(sql_quarantined);
-    tell(warn_if(
-        quarantined > 0,
-        "quarantined",
-        counted(quarantined, "pour"),
-        "Tell central's operator: tapline-central quarantine list."
-    ));
     const auto foreign = database.integer(sql_foreign);
     tell(warn_if(
         foreign > 0,
@@ -111,12 +97,7 @@ void check_rows(journal::Database& database, const std::string& file, const Tell
         fmt::format(
             "another program marked {} that central hasn't confirmed", counted(foreign, "pour")
         ),
-        fmt::format(
-            "The tap's old sync loop is running, or has run: stop it with `tapline-agent journal "
-            "handover {}`. (If central was restored from a backup, the agent made "
-            "these marks itself, and the warning ends once the pours are sent again.)",
-            in_shell_quotes(file)
-        )
+        problem_remedy("foreign_status", file)
     ));
 }
 
@@ -197,15 +178,20 @@ void check_backlog(const service::JournalFacts& facts, const Tell& tell) {
             facts.depth_exact ? "" : "about ",
             counted(facts.depth, "pour waits", "pours wait"),
             facts.oldest_recorded_at ? ", the oldest from " + *facts.oldest_recorded_at : ""
-        ),
-        "Nothing is lost. See service_state and central_reachable, then run `tapline-agent "
-        "status`. To carry the pours to central by hand, use `journal export`."
+        )
     ));
 }
 
 void look_at_journal(
-    const std::string& journal, std::chrono::seconds quick_check, const Tell& tell
+    const std::string& journal,
+    std::chrono::milliseconds quick_check,
+    const std::string& status_file,
+    const Tell& tell
 ) {
+    // Reading the journal switches to its owner, who may not see the agent's status.
+    const auto served =
+        service::served_by(service::living_agents(status_file, process_environment()), journal);
+    const auto running = served ? std::optional(served->journal) : std::nullopt;
     const auto facts = service::read_facts(journal);
     tell({"journal_adopted", Verdict::ok, facts.identity.revision, "", ""});
     check_backlog(facts, tell);
@@ -214,6 +200,7 @@ void look_at_journal(
     check_version(database.text(sql_version), tell);
     const bool sound = check_integrity(database, journal, quick_check, tell);
     database.set_deadline(std::chrono::steady_clock::now() + rest_limit);
+    tell(check_quarantine(running, facts.quarantine_marks));
     check_rows(database, journal, tell);
     check_drift(database, journal, sound, tell);
     check_migration(database, journal, facts, tell);
@@ -221,7 +208,11 @@ void look_at_journal(
 
 }  // namespace
 
-Group journal_group(const std::string& journal, std::chrono::seconds quick_check) {
+Group journal_group(
+    const std::string& journal,
+    std::chrono::milliseconds quick_check,
+    const std::string& status_file
+) {
     Group group;
     group.ids = {
         "journal_adopted",
@@ -236,8 +227,8 @@ Group journal_group(const std::string& journal, std::chrono::seconds quick_check
     group.subject = journal;
     group.limit = quick_check + 2 * rest_limit;
     group.needs = {"journal_file"};
-    group.look = [journal, quick_check](const Tell& tell) {
-        look_at_journal(journal, quick_check, tell);
+    group.look = [journal, quick_check, status_file](const Tell& tell) {
+        look_at_journal(journal, quick_check, status_file, tell);
     };
     return group;
 }

@@ -1,12 +1,12 @@
-// Determines the state of a journal and what to do next, from the file and from its running agent.
+// Determines the state of a journal and its problems, from the file and from its running agent.
 #pragma once
 
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "agent/doctor/group.hpp"
+#include "agent/doctor/look.hpp"
 #include "agent/service/offline.hpp"
 #include "agent/service/settings.hpp"
 #include "agent/service/status_json.hpp"
@@ -18,19 +18,12 @@ inline constexpr int exit_needs_attention = 5;
 struct JournalStatus {
     std::string file;
     std::string state = "stopped";
-    int exit_code = exit_needs_attention;
-    std::string what_to_do;
     std::optional<sync::SyncStatus> running;
     std::optional<service::JournalFacts> facts;
     std::string reported_at;  ///< UTC: when the agent last wrote its status
     sync::Room room = sync::Room::ample;
-    std::string trouble;
-
-    void needs_attention(std::string_view what, std::string_view advice) {
-        trouble = what;
-        what_to_do = advice;
-        exit_code = exit_needs_attention;
-    }
+    Report problems;
+    std::string note;  ///< why pours wait although nobody has to act
 
     /// A running agent knows the outcome even if it couldn't store it.
     [[nodiscard]] std::optional<wire::AttemptOutcome> revision_order() const {
@@ -39,20 +32,18 @@ struct JournalStatus {
         }
         return facts ? facts->attempt.outcome : std::nullopt;
     }
-
-    /// Whether the only finding is that no agent runs.
-    [[nodiscard]] bool only_needs_start() const {
-        return !running && state == "stopped" && trouble.empty() && room != sync::Room::alarm;
-    }
 };
 
 [[nodiscard]] JournalStatus inspect_journal(
+    const Look& look,
     const std::string& file,
     const service::Settings& settings,
     const std::vector<service::AgentStatus>& agents
 );
 
-/// Wraps inspect_journal() in a check that fails when somebody has to act.
-[[nodiscard]] Group status_group(const service::Settings& settings, const std::string& file);
+/// Runs inspect_journal() with a time limit, and gives its problems.
+[[nodiscard]] Group status_group(
+    const Look& look, const service::Settings& settings, const std::string& file
+);
 
 }  // namespace tapline::doctor

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/doctor/journal_status.hpp"
 #include "agent/doctor/looks.hpp"
 #include "agent/journal/file/lock_holder.hpp"
 #include "agent/journal/file/owner.hpp"
@@ -52,7 +53,11 @@ std::optional<std::int64_t> lasting(
 
 Check evaluate_locks(const Look& look, const std::string& journal) {
     const auto before = locks_of(look, journal);
-    std::this_thread::sleep_for(between_lock_looks);
+    if (lasting(before.journal, before.journal, journal::journal_lock_bytes, true) ||
+        lasting(before.shm, before.shm, journal::write_lock_bytes, true) ||
+        lasting(before.shm, before.shm, journal::read_mark_bytes, false)) {
+        std::this_thread::sleep_for(between_lock_looks);
+    }
     const auto now = locks_of(look, journal);
     if (const auto alone =
             lasting(before.journal, now.journal, journal::journal_lock_bytes, true)) {
@@ -94,23 +99,35 @@ void check_tap_locks(
 ) {
     auto check = evaluate_locks(look, journal::real_journal_path(named).string());
     const auto agents = service::living_agents(settings.status_file, process_environment());
-    const auto served = service::served_by(agents, named);
-    if (check.verdict != Verdict::fail && served && served->journal.left_wal_mode) {
-        check.verdict = Verdict::fail;
-        check.measured = sync::left_wal_text;
-        check.what_to_do = sync::left_wal_advice;
+    if (check.verdict != Verdict::fail && service::served_by(agents, named)) {
+        for (const auto& problem : inspect_journal(look, named, settings, agents).problems) {
+            if (problem.id == "journal_mode" || problem.id == "pour_trigger") {
+                check = fail_if(true, "tap_can_pour", problem.measured, problem.what_to_do);
+            }
+        }
     }
     tell(check);
 }
 
 }  // namespace
 
-Group lock_group(const Look& look, const service::Settings& settings, const std::string& journal) {
+Group lock_group(const Look& look, const std::string& journal) {
     Group group;
     group.ids = {"tap_can_pour"};
     group.subject = journal;
     group.limit = std::chrono::seconds(3);
     group.needs = {"journal_file"};
+    group.look = [look, journal](const Tell& tell) {
+        tell(evaluate_locks(look, journal::real_journal_path(journal).string()));
+    };
+    return group;
+}
+
+Group pouring_group(
+    const Look& look, const service::Settings& settings, const std::string& journal
+) {
+    Group group = lock_group(look, journal);
+    group.limit = std::chrono::seconds(6);
     group.look = [look, settings, journal](const Tell& tell) {
         check_tap_locks(look, settings, journal, tell);
     };

@@ -25,10 +25,23 @@ namespace tapline::doctor {
     return {id, bad ? Verdict::fail : Verdict::ok, std::move(measured), bad ? advice : "", ""};
 }
 
+/// These two take the advice from the catalogue.
+[[nodiscard]] inline Check warn_if(bool bad, const char* id, std::string measured) {
+    return warn_if(bad, id, std::move(measured), problem_remedy(id));
+}
+
+[[nodiscard]] inline Check fail_if(bool bad, const char* id, std::string measured) {
+    return fail_if(bad, id, std::move(measured), problem_remedy(id));
+}
+
+/// Appends the checks of each group to `report`, within the scope's time limit.
+void look_at_all(const Scope& scope, const std::vector<Group>& groups, Report& report);
+
 /// describe() of each, with semicolons between them.
 [[nodiscard]] std::string describe_all(const std::vector<TapProgram>& programs);
 
 // The machine.
+[[nodiscard]] std::vector<Group> machine_groups(const Look& look);
 [[nodiscard]] Group memory_group(const Look& look);
 [[nodiscard]] Group heat_and_power_group(const Look& look);
 [[nodiscard]] Group clock_group(const Look& look);
@@ -37,7 +50,7 @@ namespace tapline::doctor {
 
 // The way to central. central empty: none is set.
 [[nodiscard]] Group network_group(const Look& look, const std::string& central);
-[[nodiscard]] Group name_group(const std::string& central);
+[[nodiscard]] Group name_group(const service::Settings& settings);
 [[nodiscard]] Group identity_group(const service::Settings& settings);
 [[nodiscard]] Group central_group(const service::Settings& settings);
 
@@ -52,13 +65,22 @@ namespace tapline::doctor {
 );
 
 // One journal.
+[[nodiscard]] std::optional<Check> check_unsent_copy(const std::string& journal);
 [[nodiscard]] Group storage_group(const std::string& journal);
 [[nodiscard]] Group wal_group(const Look& look, const std::string& journal);
-[[nodiscard]] Group journal_group(const std::string& journal, std::chrono::seconds quick_check);
+[[nodiscard]] Group journal_group(
+    const std::string& journal,
+    std::chrono::milliseconds quick_check,
+    const std::string& status_file = ""
+);
 /// What the running agent says of this journal.
-[[nodiscard]] Group sending_group(const service::Settings& settings, const std::string& journal);
-/// Who keeps the tap's program from writing.
-[[nodiscard]] Group lock_group(
+[[nodiscard]] Group sending_group(
+    const Look& look, const service::Settings& settings, const std::string& journal
+);
+/// Who keeps the tap's program from writing by a lock.
+[[nodiscard]] Group lock_group(const Look& look, const std::string& journal);
+/// Like lock_group(), but also fails if the tap sets a journal mode.
+[[nodiscard]] Group pouring_group(
     const Look& look, const service::Settings& settings, const std::string& journal
 );
 /// The SQLite of the tap's program, and who else has the journal open.

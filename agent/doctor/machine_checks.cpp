@@ -32,7 +32,7 @@ void check_temperature(const Look& look, const Tell& tell) {
         {"temperature",
          hottest ? verdict : Verdict::skip,
          hottest ? fmt::format("{} °C", *hottest / 1000) : "no sensor",
-         hot ? "Ventilate the case and keep it away from the cooler's exhaust." : "",
+         hot ? problem_remedy("temperature") : "",
          ""}
     );
 }
@@ -104,10 +104,6 @@ std::optional<int> drops_in_kernel_log(const Look& look) {
     return drops;
 }
 
-constexpr const char* power_advice =
-    "Change the power supply or its cable: 5.1 V, 3 A, short and thick.";
-constexpr const char* throttle_advice = "Fix under_voltage first, then look at temperature.";
-
 void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
     const auto drops = drops_in_kernel_log(look);
     const bool low = alarm || drops.value_or(0) > 0;
@@ -118,8 +114,7 @@ void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
             "{}{}",
             alarm ? "now" : "not now",
             drops ? fmt::format(", {} in the kernel's log", counted(*drops, "time")) : ""
-        ),
-        power_advice
+        )
     ));
     constexpr std::uint64_t capped_or_throttled = 0b0110;
     const auto bits = ask_firmware(look);
@@ -131,7 +126,7 @@ void check_by_sensor(const Look& look, bool alarm, const Tell& tell) {
          : slow ? Verdict::warn
                 : Verdict::ok,
          bits ? measured : "the firmware can't be queried: there is no vcgencmd",
-         slow ? throttle_advice : "",
+         slow ? problem_remedy("throttled") : "",
          ""}
     );
 }
@@ -157,8 +152,8 @@ void check_power(const Look& look, const Tell& tell) {
     };
     const std::string low = place(0);
     const std::string slow = place(2);
-    tell(warn_if(low != "no", "under_voltage", low, power_advice));
-    tell(warn_if(slow != "no", "throttled", slow, throttle_advice));
+    tell(warn_if(low != "no", "under_voltage", low));
+    tell(warn_if(slow != "no", "throttled", slow));
 }
 
 }  // namespace

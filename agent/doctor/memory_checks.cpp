@@ -39,12 +39,7 @@ void check_available(const Look& look, const Tell& tell) {
         return;
     }
     const bool little = *available_kib * kib < little_bytes;
-    tell(warn_if(
-        little,
-        "memory_available",
-        fmt::format("{} MiB", *available_kib * kib / mib),
-        "Find what uses the memory (top -o %MEM) and restart that service."
-    ));
+    tell(warn_if(little, "memory_available", fmt::format("{} MiB", *available_kib * kib / mib)));
 }
 
 /// What is used is anonymous memory: the cache that fills a group's rest is given back on demand.
@@ -74,9 +69,7 @@ void check_limit(const Look& look, const Tell& tell) {
             *limit / mib,
             counted(kills, "process was", "processes were")
         );
-        check.what_to_do = tight ? "Raise MemoryMax= of the unit (or the container's), or find "
-                                   "what uses the memory: systemd-cgtop -m."
-                                 : "";
+        check.what_to_do = tight ? problem_remedy("memory_limit") : "";
     }
     tell(check);
 }

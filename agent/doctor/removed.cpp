@@ -34,4 +34,11 @@ std::optional<RemovedJournal> find_removed(const Look& look, const std::filesyst
     return std::nullopt;
 }
 
+std::string swapped_advice(const std::optional<RemovedJournal>& removed) {
+    return "Don't restart that program yet. First save its pours, then stop the program and run "
+           "`status` again. To save the pours, " +
+           (removed ? "run this while nobody pours: " + removed->save
+                    : "copy the old file and its -wal from /proc/PID/fd.");
+}
+
 }  // namespace tapline::doctor

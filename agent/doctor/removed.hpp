@@ -21,4 +21,7 @@ struct RemovedJournal {
     const Look& look, const std::filesystem::path& journal
 );
 
+/// Says how to save the pours of a program that still uses an old file.
+[[nodiscard]] std::string swapped_advice(const std::optional<RemovedJournal>& removed);
+
 }  // namespace tapline::doctor

@@ -117,7 +117,7 @@ Check evaluate_endpoint(const SenderFacts& facts) {
 Check evaluate_second_sender(const SenderFacts& facts) {
     Check check{
         "second_sender", Verdict::skip, "no tap program with a SERVER_URL was found", "", ""};
-    const auto remedy = "Point the tap at the local endpoint: " + handover_command(facts);
+    const auto remedy = problem_remedy("second_sender", facts.journal);
     if (facts.redirected() && facts.intercepted_seq) {
         check.verdict = Verdict::ok;
         check.measured = fmt::format(

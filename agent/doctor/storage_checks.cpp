@@ -34,26 +34,12 @@ void check_space(const std::filesystem::path& journal, const Tell& tell) {
         {"disk_space",
          free < warn_below_bytes ? low : Verdict::ok,
          fmt::format("{} MiB free", free / mib_of_card),
-         free < warn_below_bytes
-             ? "Make room on the journal's file system: see df, du -xh; never delete a journal or "
-               "its -wal."
-             : "",
+         free < warn_below_bytes ? problem_remedy("disk_space") : "",
          ""}
     );
     const bool none = system.f_files > 0 && system.f_favail == 0;
-    tell(fail_if(
-        none,
-        "disk_inodes",
-        fmt::format("{} free", system.f_favail),
-        "The file system has too many small files: find the directory that holds them and empty it."
-    ));
-    tell(fail_if(
-        read_only,
-        "mount_read_only",
-        read_only ? "read-only" : "writable",
-        "If dmesg shows errors of the card, copy the journal with its -wal and replace the card. "
-        "Otherwise somebody mounted it read-only: `findmnt -T` on the journal shows where."
-    ));
+    tell(fail_if(none, "disk_inodes", fmt::format("{} free", system.f_favail)));
+    tell(fail_if(read_only, "mount_read_only", read_only ? "read-only" : "writable"));
     const bool in_memory = journal::is_in_memory(journal.parent_path());
     tell(fail_if(
         in_memory,
@@ -150,12 +136,7 @@ void look_at_storage(const std::string& named, const Tell& tell) {
         linked,
         "journal_hard_links",
         counted(file.st_nlink, "name"),
-        fmt::format(
-            "Find the other names (find / -samefile {}). A -wal beside one of them may "
-            "hold pours: save those first (docs/forks.md, \"Pours in another -wal\"). "
-            "Then remove the other names, and make the tap's program use this path.",
-            in_shell_quotes(journal.string())
-        )
+        problem_remedy("journal_hard_links", journal.string())
     ));
     const auto mounted = journal::find_mounted_alone(journal);
     tell(

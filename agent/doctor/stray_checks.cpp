@@ -1,5 +1,6 @@
 // A tap's program opens its journal by a relative name: started in another directory it makes a
 // second one there, whose pours reach nobody.
+#include <algorithm>
 #include <array>
 #include <map>
 #include <set>
@@ -47,6 +48,20 @@ constexpr std::array usual_places{
 
 using FileKey = std::pair<dev_t, ino_t>;
 
+/// Returns the Unix time of the last write to a database or its -wal, or 0 if there is neither.
+std::int64_t last_write_s(const std::string& database) {
+    std::int64_t newest_s = 0;
+    for (const auto* suffix : {"", "-wal"}) {
+        struct stat file {};
+
+        // A reader leaves an empty -wal behind.
+        if (::stat((database + suffix).c_str(), &file) == 0 && file.st_size > 0) {
+            newest_s = std::max<std::int64_t>(newest_s, file.st_mtime);
+        }
+    }
+    return newest_s;
+}
+
 class Search {
   public:
     Search(
@@ -93,8 +108,16 @@ class Search {
                 adopted_ = file.string();
                 found_.erase(at);
                 known_.insert(*key);
+            } else if (is_new && !journal::is_adopted(real / name)) {
+                written_s_ = std::max(written_s_, last_write_s(real / name));
             }
         }
+    }
+
+    /// Whether the tap seems to pour into a stray file instead of this journal. A mere copy of the
+    /// journal is adopted or older.
+    [[nodiscard]] bool replaces(const std::string& journal) const {
+        return written_s_ > 0 && written_s_ >= last_write_s(journal);
     }
 
     void below(const fs::path& real, const std::string& shown, int levels) {
@@ -157,6 +180,7 @@ class Search {
     std::set<FileKey> known_;  ///< configured, or looked at and found to be something else
     std::map<FileKey, std::pair<std::string, std::string>> found_;  ///< file, who works there
     std::size_t directories_ = 0;
+    std::int64_t written_s_ = 0;  ///< the last write to a stray that was never adopted
     bool nobody_sends_ = false;
     std::string adopted_;
 };
@@ -178,7 +202,7 @@ void look_for_strays(
         search.below(look.at(place.directory), place.directory, place.levels);
     }
     const bool found = search.found();
-    tell(warn_if(
+    auto check = warn_if(
         found,
         "stray_journal",
         found
@@ -189,42 +213,18 @@ void look_for_strays(
                   search.adopted().empty() ? ""
                                            : "; this journal is adopted but not handed over yet: " +
                                                  printable(search.adopted())
-              ),
-        "A tap's program may have been started in another directory, and the pours in "
-        "that file are not sent. Stop that program, run `tapline-agent journal adopt` on "
-        "the file, and add the file to agent.toml (journal = [\"ONE\", \"OTHER\"]). If "
-        "the file is only an old copy, rename it."
-    ));
+              )
+    );
+    if (std::ranges::any_of(journals, [&](const auto& file) { return search.replaces(file); })) {
+        check.cause = Cause::uncharged_pours;
+    }
+    tell(check);
 }
 
 void look_for_copies(const std::vector<std::string>& journals, const Tell& tell) {
     for (const auto& journal : journals) {
-        const auto real = journal::real_journal_path(journal);
-        const auto waiting = journal::waiting_directories(real, journal::Waiting::all);
-        if (!waiting.empty()) {
-            tell(
-                {"unsent_copy",
-                 Verdict::warn,
-                 fmt::format("some pours wait in {}", printable(waiting.front().string())),
-                 journal::waiting_advice(real),
-                 ""}
-            );
-            return;
-        }
-        const auto copy = journal::find_unsent_copy(real);
-        if (copy) {
-            tell(
-                {"unsent_copy",
-                 Verdict::warn,
-                 fmt::format(
-                     "{} in {} and nowhere else",
-                     counted(copy->pours, "pour is", "pours are"),
-                     printable(copy->file.string())
-                 ),
-                 "A journal was removed or replaced before central received these pours: " +
-                     journal::unsent_copy_advice(copy->file),
-                 ""}
-            );
+        if (const auto copy = check_unsent_copy(journal)) {
+            tell(*copy);
             return;
         }
     }
@@ -232,6 +232,29 @@ void look_for_copies(const std::vector<std::string>& journals, const Tell& tell)
 }
 
 }  // namespace
+
+std::optional<Check> check_unsent_copy(const std::string& journal) {
+    Check check{"unsent_copy", Verdict::warn, "", "", "", Cause::uncharged_pours};
+    const auto real = journal::real_journal_path(journal);
+    const auto waiting = journal::waiting_directories(real, journal::Waiting::all);
+    if (!waiting.empty()) {
+        check.measured =
+            "some of this journal's pours wait in " + printable(waiting.front().string());
+        check.what_to_do = journal::waiting_advice(real);
+        return check;
+    }
+    const auto copy = journal::find_unsent_copy(real);
+    if (!copy) {
+        return std::nullopt;
+    }
+    check.measured = fmt::format(
+        "{} in {} and nowhere else; that file is a copy of an earlier journal",
+        counted(copy->pours, "pour is", "pours are"),
+        printable(copy->file.string())
+    );
+    check.what_to_do = journal::unsent_copy_advice(copy->file);
+    return check;
+}
 
 std::vector<std::string> sent_journals(service::Flags flags, const Environment& environment) {
     flags.journals.clear();

@@ -53,34 +53,14 @@ std::string lasting_readers(const Look& look, const std::string& shm) {
     return joined(names, "; ");
 }
 
-std::string swapped_advice(const Look& look, const std::filesystem::path& journal) {
-    const auto removed = find_removed(look, journal);
-    return fmt::format(
-        "Don't restart that program yet: its pours go into the old file. {}",
-        removed ? "Save the old file first, while nobody pours: " + removed->save
-                : "First copy the old file and its -wal from /proc/PID/fd."
-    );
-}
-
 void look_at_wal(const Look& look, const std::string& named, const Tell& tell) {
     const auto journal = journal::real_journal_path(named);
     const auto pages = journal::wal_position(journal.string() + "-wal").frames;
     const bool large = pages > wal_limit_pages;
     const auto names = lasting_readers(look, journal.string() + "-shm");
-    tell(warn_if(
-        large,
-        "wal_size",
-        counted(pages, "page"),
-        "The WAL could not be checkpointed. See wal_pinned. If no process pins the WAL, "
-        "start tapline-agent."
-    ));
+    tell(warn_if(large, "wal_size", counted(pages, "page")));
     const bool pinned = large && !names.empty();
-    tell(warn_if(
-        pinned,
-        "wal_pinned",
-        names.empty() ? "by nobody" : names,
-        "End that process, or its open transaction; it may be a forgotten sqlite3 shell."
-    ));
+    tell(warn_if(pinned, "wal_pinned", names.empty() ? "by nobody" : names));
     std::vector<std::string> holders;
     for (const auto* end : {"", "-wal"}) {
         for (const auto pid : look.holders_of_another(journal.string() + end)) {
@@ -92,7 +72,7 @@ void look_at_wal(const Look& look, const std::string& named, const Tell& tell) {
          holders.empty() ? Verdict::ok : Verdict::fail,
          holders.empty() ? "no"
                          : "another file of this name is held open by " + joined(holders, "; "),
-         holders.empty() ? "" : swapped_advice(look, journal),
+         holders.empty() ? "" : swapped_advice(find_removed(look, journal)),
          ""}
     );
 }

@@ -37,9 +37,7 @@ Check sqlite_check(const Look& look, const std::vector<TapProgram>& programs, bo
         );
         if (bug && others) {
             check.verdict = Verdict::warn;
-            check.what_to_do =
-                "With this SQLite version, pours can be lost if two programs checkpoint the "
-                "journal: see other_programs, and keep only one of them.";
+            check.what_to_do = problem_remedy("writer_sqlite");
         }
     }
     if (check.measured.empty()) {
@@ -65,10 +63,7 @@ Check others_check(const std::vector<TapProgram>& programs) {
     }
     check.verdict = Verdict::warn;
     check.measured = "apart from the tap's program, the journal is open in " + describe_all(others);
-    check.what_to_do =
-        "Stop every such process except the tap's program. It may be a forgotten sqlite3 shell, or "
-        "another forwarder, which would change `status` too (journal handover --check detects "
-        "that).";
+    check.what_to_do = problem_remedy("other_programs");
     return check;
 }
 

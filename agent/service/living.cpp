@@ -52,6 +52,8 @@ std::optional<ServedBy> served_by(const std::vector<AgentStatus>& agents, const 
         for (const auto& journal : agent.journals) {
             if (real_path(journal.file) == wanted) {
                 found = ServedBy{agent.pid, agent.name, agent.boot_id, agent.written_at, journal};
+                found->renewal_error = agent.renewal_error;
+                found->renewal_hint = agent.renewal_hint;
             }
         }
     }

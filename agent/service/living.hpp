@@ -26,6 +26,8 @@ struct ServedBy {
     std::string boot_id;  ///< empty: an older agent, which doesn't tell
     std::string written_at;
     sync::SyncStatus journal;
+    std::string renewal_error{};
+    std::string renewal_hint{};
 };
 
 /// Who of them serves this file, by whatever name; the last of several; nullopt: nobody.

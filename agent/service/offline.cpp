@@ -12,6 +12,9 @@
 #include "agent/journal/revisions/revision_log.hpp"
 #include "agent/journal/schema/drift_log.hpp"
 #include "agent/journal/schema/extras.hpp"
+#include "agent/sync/wal_marker.hpp"
+#include "common/refusal_row.hpp"
+#include "common/test_pour.hpp"
 
 namespace tapline::service {
 
@@ -19,6 +22,25 @@ namespace {
 
 /// A card takes a second for 100,000 rows.
 constexpr Seq most_counted = 50'000;
+
+constexpr std::string_view sql_quarantine_marks = R"sql(
+SELECT count(*) FROM pours
+WHERE seq > (SELECT max(seq) FROM pours) - 10000 AND status = 'quarantined'
+)sql";
+constexpr std::string_view sql_last_tap_pour = R"sql(
+SELECT seq, recorded_at FROM pours
+WHERE instr(client_tx_id, ?1) IS NOT 1 AND instr(client_tx_id, ?2) IS NOT 1
+ORDER BY seq DESC LIMIT 1
+)sql";
+
+void read_recent_pours(journal::Database& database, JournalFacts& facts) {
+    facts.quarantine_marks = database.integer(sql_quarantine_marks);
+    auto last = database.prepare(sql_last_tap_pour);
+    if (last.bind(1, test_id_prefix).bind(2, refusal_id_prefix).step()) {
+        facts.last_tap_seq = last.integer(0);
+        facts.last_tap_pour_us = parse_timestamp_us(last.text(1)).value_or(0);
+    }
+}
 
 }  // namespace
 
@@ -55,6 +77,8 @@ JournalFacts read_facts(const std::filesystem::path& file) {
     }
     facts.attempt = sync::read_attempt(database.file());
     facts.oversized = journal::find_oversized_rows(database.file());
+    facts.left_wal_at = sync::read_wal_marker(database.file().string());
+    read_recent_pours(database, facts);
     return facts;
 }
 

@@ -23,6 +23,10 @@ struct JournalFacts {
     std::string drift;  ///< what the tap's program has recently changed in the table
     sync::AttemptRecord attempt;
     journal::OversizedRows oversized;
+    std::int64_t quarantine_marks = 0;  ///< among the newest 10,000 rows; includes dismissed pours
+    Seq last_tap_seq = 0;               ///< the newest row that tapline didn't write itself
+    std::int64_t last_tap_pour_us = 0;  ///< its Unix time; 0 if unknown
+    std::optional<Seq> left_wal_at;     ///< max_seq when the file was last found outside WAL mode
 };
 
 /// Reads only, and takes no lock that the agent or the tap's program could meet. Becomes the file's

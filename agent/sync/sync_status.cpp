@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "common/counted.hpp"
+#include "common/problem_catalog.hpp"
 
 namespace tapline::sync {
 
@@ -13,40 +14,23 @@ struct StateText {
     SyncState state;
     std::string_view name;
     int exit_code;
-    std::string_view what_to_do;
+    std::string_view problem;  ///< its code in the catalogue; empty if there is nothing to do
 };
 
 constexpr std::array<StateText, 13> texts{{
     {SyncState::starting, "starting", 0, ""},
-    {SyncState::missing,
-     "missing",
-     5,
-     "check the path of the journal; the tap's program creates the file"},
-    {SyncState::not_adopted, "not_adopted", 5, "run `tapline-agent journal adopt FILE`"},
-    {SyncState::refused, "refused", 5, "see the last error"},
-    {SyncState::storage_error,
-     "storage_error",
-     5,
-     "check the disk: first its free space, then the card itself"},
-    {SyncState::damaged,
-     "damaged",
-     5,
-     "the agent salvages the journal by itself; if the last error says that it can't, stop the "
-     "agent and run `tapline-agent journal salvage FILE`"},
-    {SyncState::away, "away", 4, "check the network and central; pours are kept and will be sent"},
-    {SyncState::held, "held", 0, "nothing: central asked its agents to keep pours for a while"},
+    {SyncState::missing, "missing", 5, "journal_missing"},
+    {SyncState::not_adopted, "not_adopted", 5, "not_adopted"},
+    {SyncState::refused, "refused", 5, "agent_state"},
+    {SyncState::storage_error, "storage_error", 5, "storage_error"},
+    {SyncState::damaged, "damaged", 5, "journal_damaged"},
+    {SyncState::away, "away", 4, "central_reachable"},
+    {SyncState::held, "held", 0, "held"},
     {SyncState::sending, "sending", 0, ""},
     {SyncState::idle, "idle", 0, ""},
-    {SyncState::fork,
-     "fork",
-     5,
-     "the journal and central disagree about old pours; keep the file and ask the operator to run "
-     "`tapline-central controllers forks`"},
-    {SyncState::upgrade,
-     "upgrade",
-     5,
-     "upgrade tapline-agent or tapline-central, whichever is older"},
-    {SyncState::waiting, "waiting", 5, "an operator has to act at central; see the last error"},
+    {SyncState::fork, "fork", 5, "fork"},
+    {SyncState::upgrade, "upgrade", 5, "upgrade"},
+    {SyncState::waiting, "waiting", 5, "central_accepts"},
 }};
 
 const StateText& text_of(SyncState state) noexcept {
@@ -64,8 +48,8 @@ std::string_view name_of(SyncState state) noexcept {
     return text_of(state).name;
 }
 
-std::string_view what_to_do(SyncState state) noexcept {
-    return text_of(state).what_to_do;
+std::string what_to_do(SyncState state) {
+    return problem_remedy(text_of(state).problem);
 }
 
 int exit_code_of(SyncState state) noexcept {

@@ -31,31 +31,18 @@ enum class SyncState {
 
 [[nodiscard]] std::string_view name_of(SyncState state) noexcept;
 /// One sentence for the technician; empty when there is nothing to do.
-[[nodiscard]] std::string_view what_to_do(SyncState state) noexcept;
+[[nodiscard]] std::string what_to_do(SyncState state);
 /// 0 all is well, 4 central can't be reached, 5 somebody has to act.
 [[nodiscard]] int exit_code_of(SyncState state) noexcept;
 /// nullopt for a name that this version doesn't know.
 [[nodiscard]] std::optional<SyncState> state_named(std::string_view name) noexcept;
 
-inline constexpr std::string_view not_yours_advice =
-    "If this device was enrolled with another tap's token, get the right one, run `sudo "
-    "tapline-agent enroll URL --again` and restart the agent. If the journal belongs in this "
-    "device, run at "
-    "central: `tapline-central controllers move JOURNAL --to NAME --reason WHY`, with the "
-    "journal's id from the error "
-    "and this device's name.";
-
 inline constexpr std::string_view left_wal_text =
     "the journal wasn't in WAL mode: a program sets PRAGMA journal_mode, and while the agent runs "
     "each of that program's pours fails with \"database is locked\"";
-inline constexpr std::string_view left_wal_advice =
-    "take PRAGMA journal_mode out of the tap's program and restart it; ignore this if the journal "
-    "was just restored from a backup";
 
 /// For example "3 days ahead of central's".
 [[nodiscard]] std::string wrong_clock_text(std::int64_t ahead_ms);
-inline constexpr std::string_view wrong_clock_advice =
-    "Check the time and the time server with timedatectl, on this device and at central.";
 
 struct SyncStatus {
     std::string file;

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/sync/waits.hpp"
+#include "agent/sync/wal_marker.hpp"
 #include "common/counted.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
@@ -273,7 +274,14 @@ bool Upkeep::wal_is_large() const {
 asio::awaitable<void> Upkeep::count() {
     count_at_.reset();
     const bool others_wrote = std::exchange(others_wrote_, false);
-    auto work = [](journal::Journal& journal) { return journal.counts(); };
+    const bool left_wal = status_.left_wal_mode && counted_seq_ < 0;
+    auto work = [left_wal, file = status_.file](journal::Journal& journal) {
+        auto found = journal.counts();
+        if (left_wal) {
+            write_wal_marker(file, found.max_seq);
+        }
+        return found;
+    };
     const journal::Counts counts = co_await store_.with(work);
     // A person who wants old pours sent again sets them to `new`, and the tap refuses guests. A new
     // pour may hide that, so they are looked at a while after one, too. The old sync loop writes

@@ -159,7 +159,8 @@ class Doctor(DoctorCase):
         self.assertEqual({c["id"] for c in checks if c["verdict"] in ("warn", "fail")}, set())
         self.assertEqual(len([c for c in checks if c["id"] == "filesystem_errors"]), 1)
         with self.subTest("status, too"):
-            done = run_command("tapline-agent", ["status", "--json", "--journal", other, "--journal", self.journal])
+            done = run_command("tapline-agent", ["status", "--json", "--root", self.root,
+                                                 "--journal", other, "--journal", self.journal])
             lines = json.loads(done.stdout)["journals"]
             self.assertEqual([(line["trouble"], line["revision"]) for line in lines], [("", "j0001")] * 2)
             self.assertEqual({os.stat(path).st_uid for path in glob.glob(other + "*")}, {65534})

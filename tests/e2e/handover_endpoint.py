@@ -126,7 +126,7 @@ class HandoverEndpoint(HandoverCase):
         self.assertIn("journal handover", status["journals"][0]["what_to_do"])
         self.handover("--check", expect=("old_loop_runs", 1))
         self.handover(expect=("handed_over", 0))
-        self.assertEqual(self.agent("status")["exit_code"], 0)
+        self.assertEqual(self.agent("status", "--root", self.root)["exit_code"], 0)
         self.pi.systemctl("stop", ENDPOINT_UNIT)
         self.assertEqual(self.doctor("endpoint")["verdict"], "fail")
 

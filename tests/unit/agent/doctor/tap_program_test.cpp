@@ -27,9 +27,9 @@ doctor::SyncSettings with_interval(const std::string& text) {
 
 }  // namespace
 
-TEST_CASE("Of an environment only three variables are kept") {
+TEST_CASE("Of an environment only the wanted variables are kept") {
     const auto found = doctor::variables_of_process(with_zeros(
-        "INTERNAL_TOKEN=secret|SYNC_INTERVAL_SECONDS=7|SERVER_URL=http://a:8000|x|=|TAP_ID=3|"
+        "INTERNAL_TOKEN=secret|SYNC_INTERVAL_SECONDS=7|SERVER_URL=http://a:8000|x|=|PIN_RELAY=3|"
     ));
     CHECK(found == Variables{{"SYNC_INTERVAL_SECONDS", "7"}, {"SERVER_URL", "http://a:8000"}});
     CHECK(doctor::variables_of_process("").empty());

@@ -1,0 +1,128 @@
+#include "agent/doctor/device_status.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "agent/doctor/looks.hpp"
+#include "agent/service/living.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::doctor {
+
+namespace {
+
+/// This suffices for a small journal. The agent and `doctor` check a large one.
+constexpr std::chrono::milliseconds status_integrity_limit{250};
+
+/// These come last and in this order, because another problem usually causes them or matters more.
+constexpr std::array<std::string_view, 5> symptom_codes{
+    "agent_state", "central_reachable", "pending", "status", "quarantined"};
+/// The journal's state already expresses these.
+constexpr std::array<std::string_view, 3> state_codes{"agent_state", "central_reachable", "status"};
+/// These concern charging, so they are urgent even as warnings.
+constexpr std::array<std::string_view, 5> charging_codes{
+    "quarantined", "second_sender", "clock_offset", "certificate_renewal", "certificate_dates"};
+
+std::pair<int, std::ptrdiff_t> problem_rank(const Check& problem) {
+    const auto* symptom = std::ranges::find(symptom_codes, problem.id);
+    return {
+        -static_cast<int>(severity_of(problem)),
+        symptom == symptom_codes.end() ? -1 : symptom - symptom_codes.begin()};
+}
+
+/// The agent may have been started with other flags than this command.
+void use_agent_settings(service::Settings& settings, const Environment& environment) {
+    for (const auto& agent : service::living_agents(settings.status_file, environment)) {
+        const bool serves = std::ranges::any_of(settings.journals, [&](const std::string& file) {
+            return service::served_by({agent}, file).has_value();
+        });
+        if (serves && !agent.state_dir.empty()) {
+            settings.state_dir = agent.state_dir;
+            settings.central = agent.central;
+        }
+    }
+}
+
+std::vector<Group> quick_groups(const Scope& scope, const service::Settings& settings, bool away) {
+    std::vector<Group> groups;
+    for (const auto& file : settings.journals) {
+        groups.push_back(storage_group(file));
+        groups.push_back(wal_group(scope.look, file));
+        groups.push_back(lock_group(scope.look, file));
+        groups.push_back(journal_group(file, status_integrity_limit, settings.status_file));
+        groups.push_back(sender_group(scope.look, settings, file));
+    }
+    groups.push_back(identity_group(settings));
+    if (away) {
+        groups.push_back(network_group(scope.look, settings.central));
+    }
+    std::ranges::move(machine_groups(scope.look), std::back_inserter(groups));
+    groups.push_back(
+        stray_group(scope.look, settings.journals, sent_journals(scope.flags, scope.environment))
+    );
+    return groups;
+}
+
+bool is_listed(const Report& problems, const Check& check) {
+    return std::ranges::any_of(problems, [&](const Check& listed) {
+        return listed.what_to_do == check.what_to_do &&
+               (check.subject.empty() || listed.subject == check.subject);
+    });
+}
+
+int status_exit_code(const Check& problem) {
+    constexpr int exit_unreachable = 4;
+    if (problem.id == "central_reachable") {
+        return exit_unreachable;
+    }
+    const bool renewal_refused =
+        problem.id == "certificate_renewal" && problem.verdict == Verdict::fail;
+    const bool critical = severity_of(problem) == ProblemSeverity::critical;
+    return critical || renewal_refused ? exit_needs_attention : 0;
+}
+
+}  // namespace
+
+Report list_problems(const Scope& scope, service::Settings settings, Report problems) {
+    const auto is_fine = [](const Check& check) { return check.verdict < Verdict::warn; };
+    std::erase_if(problems, is_fine);
+    use_agent_settings(settings, scope.environment);
+    const bool away = std::ranges::any_of(problems, [](const Check& problem) {
+        return problem.id == "central_reachable";
+    });
+    Report checks;
+    look_at_all(scope, quick_groups(scope, settings, away), checks);
+    for (auto& check : checks) {
+        if (!is_fine(check) && !is_listed(problems, check)) {
+            problems.push_back(std::move(check));
+        }
+    }
+    std::ranges::stable_sort(problems, {}, problem_rank);
+    return problems;
+}
+
+JournalSummary summarize(const JournalStatus& status, const Report& problems) {
+    JournalSummary summary;
+    std::vector<std::string> troubles;
+    for (const auto& problem : problems) {
+        const auto severity = severity_of(problem);
+        const bool concerned = problem.subject.empty() || problem.subject == status.file;
+        if (!concerned || severity == ProblemSeverity::notice) {
+            continue;
+        }
+        if (severity != ProblemSeverity::critical && !has_item(charging_codes, problem.id)) {
+            summary.warnings.push_back(problem);
+            continue;
+        }
+        summary.urgent.push_back(problem);
+        summary.exit_code = std::max(summary.exit_code, status_exit_code(problem));
+        if (!has_item(state_codes, problem.id)) {
+            troubles.push_back(problem.measured);
+        }
+    }
+    summary.trouble = joined(troubles, "; ");
+    summary.what_to_do = summary.urgent.empty() ? status.note : summary.urgent.front().what_to_do;
+    return summary;
+}
+
+}  // namespace tapline::doctor

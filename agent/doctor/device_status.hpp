@@ -1,0 +1,28 @@
+// The list of this device's problems, which `status` prints and `report` sends. It joins what the
+// journals and their agents show with the doctor's quick checks.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "agent/doctor/doctor.hpp"
+#include "agent/doctor/journal_status.hpp"
+
+namespace tapline::doctor {
+
+/// Adds the doctor's quick checks to the `problems` that inspect_journal() has found. Returns the
+/// warnings and failures, the most urgent first. It doesn't contact central.
+[[nodiscard]] Report list_problems(const Scope& scope, service::Settings settings, Report problems);
+
+struct JournalSummary {
+    int exit_code = 0;
+    std::string trouble;     ///< what is wrong beyond the journal's state
+    std::string what_to_do;  ///< the first step; empty if nothing is urgent
+    Report urgent;
+    Report warnings;
+};
+
+/// Picks those of the problems that concern this journal or the whole machine.
+[[nodiscard]] JournalSummary summarize(const JournalStatus& status, const Report& problems);
+
+}  // namespace tapline::doctor
