@@ -204,6 +204,13 @@ std::vector<std::string> Certificate::names() const {
     return names;
 }
 
+bool Certificate::covers(const std::string& host) const {
+    if (is_ip_address(host)) {
+        return X509_check_ip_asc(certificate_.get(), host.c_str(), 0) == 1;
+    }
+    return X509_check_host(certificate_.get(), host.data(), host.size(), 0, nullptr) == 1;
+}
+
 UtcTime Certificate::not_before() const {
     return time_of(X509_get0_notBefore(certificate_.get()));
 }
@@ -220,6 +227,28 @@ bool Certificate::is_signed_by(const Certificate& issuer) const {
     const int result = X509_verify(certificate_.get(), X509_get0_pubkey(issuer.handle()));
     ERR_clear_error();
     return result == 1;
+}
+
+std::string root_id(const Certificate& root) {
+    constexpr std::size_t digits = 16;
+    return to_hex(root.fingerprint()).substr(0, digits);
+}
+
+std::vector<std::string> root_ids(const std::string& roots_pem) {
+    std::vector<std::string> ids;
+    for (const auto& root : Certificate::all_from_pem(roots_pem)) {
+        ids.push_back(root_id(root));
+    }
+    return ids;
+}
+
+std::string issuer_id(const Certificate& certificate, const std::string& roots_pem) {
+    for (const auto& root : Certificate::all_from_pem(roots_pem)) {
+        if (certificate.is_signed_by(root)) {
+            return root_id(root);
+        }
+    }
+    return {};
 }
 
 std::string Request::make(const Key& key) {

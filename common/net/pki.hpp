@@ -58,6 +58,8 @@ class Certificate {
     [[nodiscard]] std::string common_name() const;  ///< empty: none
     /// Names and addresses of the subjectAltName.
     [[nodiscard]] std::vector<std::string> names() const;
+    /// Whether a client accepts it for this host name or IP address.
+    [[nodiscard]] bool covers(const std::string& host) const;
     [[nodiscard]] UtcTime not_before() const;
     [[nodiscard]] UtcTime not_after() const;
     [[nodiscard]] bool is_authority() const;
@@ -68,6 +70,12 @@ class Certificate {
   private:
     std::shared_ptr<x509_st> certificate_;
 };
+
+/// Identifies a root in a hello: the first 16 hex digits of its fingerprint.
+[[nodiscard]] std::string root_id(const Certificate& root);
+[[nodiscard]] std::vector<std::string> root_ids(const std::string& roots_pem);
+/// Returns the id of the root that signed the certificate, or "" if none of these did.
+[[nodiscard]] std::string issuer_id(const Certificate& certificate, const std::string& roots_pem);
 
 /// PKCS #10: a public key and the proof that its private half was there.
 class Request {

@@ -15,6 +15,7 @@
 namespace tapline::gateway {
 
 using HelloOutcome = std::variant<wire::HelloReply, wire::Problem>;
+using TrustOutcome = std::variant<std::optional<wire::TrustUpdate>, wire::Problem>;
 using AdmitOutcome = std::variant<fleet::Standing, wire::Problem>;
 using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
 /// JSON, as `GET /v1/status` gives it.
@@ -40,6 +41,16 @@ class Backend {
     [[nodiscard]] virtual boost::asio::awaitable<HelloOutcome> hello(
         std::string controller, wire::Hello hello, std::int64_t journals_per_s
     ) = 0;
+
+    /// For a hello over TLS; see fleet::exchange_trust(). A backend without roots has no update.
+    [[nodiscard]] virtual boost::asio::awaitable<TrustOutcome> exchange_trust(
+        [[maybe_unused]] fleet::Caller caller,
+        [[maybe_unused]] std::optional<wire::TrustReport> report,
+        [[maybe_unused]] std::string host
+    ) {
+        co_return TrustOutcome();
+    }
+
     [[nodiscard]] virtual boost::asio::awaitable<EpochOutcome> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) = 0;

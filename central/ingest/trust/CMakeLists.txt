@@ -1,1 +1,3 @@
-tapline_library(tapline_trust SMALL SOURCES authority.cpp files.cpp LINK tapline_common OpenSSL::Crypto)
+tapline_library(tapline_trust SMALL
+    SOURCES address.cpp authority.cpp files.cpp
+    LINK tapline_common OpenSSL::Crypto)

@@ -18,6 +18,8 @@ namespace {
 constexpr std::size_t max_names = 32;
 constexpr std::size_t max_name_chars = 253;
 constexpr int serial_bits = 127;  // positive, 16 bytes (RFC 5280: at most 20)
+constexpr const char* root_name_prefix = "tapline fleet ";
+constexpr const char* server_name = "tapline central";
 
 struct Validity {
     UtcTime from;
@@ -114,17 +116,71 @@ std::string alternative_names(const std::vector<std::string>& names) {
     return joined(parts, ",");
 }
 
-}  // namespace
-
-Authority make_authority(pki::Key key, UtcTime now) {
-    const Validity validity{now - backdated, now + root_lifetime};
-    X509* root = begin(key.handle(), "tapline fleet " + pki::random_code(8), validity);
+X509* begin_authority(EVP_PKEY* key, const std::string& name, Validity validity) {
+    X509* root = begin(key, name, validity);
     X509_set_issuer_name(root, X509_get_subject_name(root));
     add(root, nullptr, NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
     add(root, nullptr, NID_key_usage, "critical,keyCertSign,cRLSign");
     add(root, nullptr, NID_subject_key_identifier, "hash");
+    return root;
+}
+
+Authority self_signed(pki::Key key, const std::string& name, UtcTime now) {
+    X509* root = begin_authority(key.handle(), name, {now - backdated, now + root_lifetime});
     TAPLINE_CHECK(X509_sign(root, key.handle(), EVP_sha256()) > 0);
     return {std::move(key), pki::Certificate(root)};
+}
+
+pki::Certificate sign_server(
+    const Authority& authority,
+    EVP_PKEY* key,
+    const std::vector<std::string>& names,
+    Validity validity
+) {
+    const std::string alternatives = alternative_names(names);
+    validity.until = std::min(validity.until, authority.root.not_after());
+    X509* certificate = begin(key, server_name, validity);
+    add(certificate, nullptr, NID_subject_alt_name, alternatives);
+    return sign_leaf(certificate, authority, "serverAuth");
+}
+
+}  // namespace
+
+Authority make_authority(pki::Key key, UtcTime now) {
+    return self_signed(std::move(key), root_name_prefix + pki::random_code(8), now);
+}
+
+Authority make_successor(pki::Key key, const pki::Certificate& previous, UtcTime now) {
+    const std::string name = previous.common_name();
+    if (!name.starts_with(root_name_prefix)) {
+        return make_authority(std::move(key), now);
+    }
+    return self_signed(std::move(key), name, now);
+}
+
+std::optional<pki::Certificate> cross_sign(
+    const Authority& previous, const pki::Certificate& next
+) {
+    if (previous.root.common_name() != next.common_name()) {
+        return std::nullopt;
+    }
+    X509* cross = begin_authority(
+        X509_get0_pubkey(next.handle()), next.common_name(), {next.not_before(), next.not_after()}
+    );
+    add(cross, previous.root.handle(), NID_authority_key_identifier, "keyid:always");
+    TAPLINE_CHECK(X509_sign(cross, previous.key.handle(), EVP_sha256()) > 0);
+    return pki::Certificate(cross);
+}
+
+bool is_own_server(const Authority& authority, const pki::Certificate& server) {
+    return server.common_name() == server_name && server.is_signed_by(authority.root);
+}
+
+pki::Certificate extend_server(
+    const Authority& authority, const pki::Certificate& server, UtcTime now
+) {
+    const Validity validity{server.not_before(), now + server_lifetime};
+    return sign_server(authority, X509_get0_pubkey(server.handle()), server.names(), validity);
 }
 
 pki::Certificate issue_server(
@@ -133,11 +189,7 @@ pki::Certificate issue_server(
     const std::vector<std::string>& names,
     UtcTime now
 ) {
-    const std::string alternatives = alternative_names(names);
-    const auto until = std::min(now + server_lifetime, authority.root.not_after());
-    X509* certificate = begin(key.handle(), "tapline central", {now - backdated, until});
-    add(certificate, nullptr, NID_subject_alt_name, alternatives);
-    return sign_leaf(certificate, authority, "serverAuth");
+    return sign_server(authority, key.handle(), names, {now - backdated, now + server_lifetime});
 }
 
 pki::Certificate issue_client(

@@ -3,7 +3,10 @@
 //   ca.key      the authority's key: whoever has it can make a device
 //   ca.pem      the roots that are believed; ca.key belongs to one of them
 //   next.key    the key of the next authority, while it is being introduced
-//   server.pem  the server's key, its certificate, the root
+//   server.pem  the server's key, its certificate, any cross-certificates with their roots, the
+//   root replaced/   a copy of each file that a command has replaced
+//
+// The functions that replace files lock the directory: Error{refused, "tls_busy"}.
 #pragma once
 
 #include <filesystem>
@@ -43,19 +46,47 @@ void check_server_names(const std::vector<std::string>& names, UtcTime now);
     const std::filesystem::path& directory, const std::vector<std::string>& names, UtcTime now
 );
 
-/// A new key and certificate for the server, signed by the authority that is there; the names are
-/// the old ones unless some are given. The old file is replaced in one step.
-[[nodiscard]] Material renew_server(
-    const std::filesystem::path& directory, std::vector<std::string> names, UtcTime now
+struct NameChanges {
+    std::vector<std::string> add{};
+    std::vector<std::string> remove{};
+};
+
+/// The server's names after these changes. Error{usage, "bad_name"} for removing an unknown one.
+[[nodiscard]] std::vector<std::string> changed_names(
+    std::vector<std::string> names, const NameChanges& changes
 );
 
-/// The first half of a new authority: its key stands in next.key, its root behind the others in
-/// ca.pem, so that devices learn it with their next renewal. Running it again changes nothing.
+/// Gives the server a new key and certificate, with its present names and these changes.
+[[nodiscard]] Material renew_server(
+    const std::filesystem::path& directory, const NameChanges& changes, UtcTime now
+);
+
+/// Whether central can extend this server certificate by itself.
+[[nodiscard]] bool renews_itself(const Material& material, UtcTime now);
+
+/// Returns the material with an extended server certificate, if that is due and possible.
+[[nodiscard]] std::optional<Material> extend_if_due(const Material& material, UtcTime now);
+
+/// Writes an extended certificate to server.pem, unless a command has changed that file since
+/// `before` was loaded. Key and certificate in separate files are the operator's, and stay.
+void store_extended(const Paths& paths, const Material& before, const Material& extended);
+
+/// The first step of a rotation: the new CA's key goes to next.key, and its root to the end of
+/// ca.pem, from where devices get it. Running it again changes nothing.
 [[nodiscard]] Material begin_rotation(const std::filesystem::path& directory, UtcTime now);
 
-/// The second half: next.key becomes ca.key and signs the server anew. The old root stays in ca.pem
-/// until somebody takes it out. A run that was cut off goes on.
+/// The new CA of a rotation that is begun and not finished.
+[[nodiscard]] std::optional<Authority> next_authority(const std::filesystem::path& directory);
+
+/// The second step: the new CA signs the server's certificate, the old CA cross-signs the new one,
+/// and next.key becomes ca.key. An interrupted run can be repeated.
 [[nodiscard]] Material finish_rotation(const std::filesystem::path& directory, UtcTime now);
+
+/// The roots that precede the signing one in ca.pem. Error{usage, "tls_files"} without ca.key.
+[[nodiscard]] std::vector<pki::Certificate> old_roots(const std::filesystem::path& directory);
+
+/// The last step: removes old_roots() and their cross-certificates.
+[[nodiscard]] Material remove_old_roots(const std::filesystem::path& directory, UtcTime now);
 
 /// Error{usage, "tls_files"} when a file is missing, the key isn't the certificate's, or the
 /// server's certificate isn't signed by the authority.

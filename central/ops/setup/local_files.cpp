@@ -42,12 +42,13 @@ void merge_certificate_names(const LocalFiles& files, Answers& answers, Problems
                      joined(certificate.names()),
                      printable(name)
                  ),
-                 "leave --name out, or replace the names with `tapline-central tls renew --name "
+                 "leave --name out, or add the name with `tapline-central tls renew --name "
                  "HOST`"}
             );
         }
     }
-    if (certificate.not_after() <= SystemClock().now_utc()) {
+    const UtcTime now = SystemClock().now_utc();
+    if (certificate.not_after() <= now && !trust::renews_itself(material, now)) {
         problems.push_back(
             {"tls_expired",
              "the server's certificate has expired",

@@ -1,0 +1,152 @@
+#include "central/cli/ingest/tls_guards.hpp"
+
+#include <functional>
+
+#include <fmt/format.h>
+
+#include "central/ingest/fleet/device_trust.hpp"
+#include "central/ingest/trust/address.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/strings.hpp"
+#include "common/system/files.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+constexpr std::size_t max_named_devices = 50;
+
+using KnownDevices = std::optional<std::vector<fleet::DeviceTrust>>;
+
+/// These commands run under sudo, which drops DATABASE_URL. The packaged service's directory has
+/// its database's URL beside it.
+KnownDevices find_known_devices(const Context& context, const std::string& directory) {
+    Context named = context;
+    if (!context.find_database(context.settings())) {
+        std::error_code missing;
+        const auto url =
+            std::filesystem::equivalent(directory, default_tls_directory, missing)
+                ? read_file_if_exists(
+                      std::filesystem::path(default_tls_directory).replace_filename("database_url")
+                  )
+                : std::nullopt;
+        if (!url || trimmed(*url).empty()) {
+            return std::nullopt;
+        }
+        named.kept_settings = context.settings();
+        named.kept_settings->database_url = trimmed(*url);
+    }
+    pg::Session session(named.connect_options());
+    return fleet::read_device_trust(session);
+}
+
+void require_of_all_devices(
+    const KnownDevices& devices,
+    const std::function<bool(const fleet::DeviceTrust&)>& is_ready,
+    std::string_view lack,
+    std::string_view remedy
+) {
+    if (!devices) {
+        throw Error(
+            ErrorKind::refused,
+            "devices_unknown",
+            "can't check whether this would cut off a device",
+            "set DATABASE_URL; the database needs the revision t0018_fleet, and the role its "
+            "grants. --force skips the check"
+        );
+    }
+    std::vector<std::string> behind;
+    for (const auto& device : *devices) {
+        if (!is_ready(device)) {
+            behind.push_back(device.controller + (device.old_agent ? " (older agent)" : ""));
+        }
+    }
+    if (!behind.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "devices_behind",
+            fmt::format(
+                "{} {}: {}",
+                counted(behind.size(), "device"),
+                lack,
+                first_few(behind, max_named_devices)
+            ),
+            fmt::format(
+                "{} Revoke or retire a device that is gone for good. --force skips the check",
+                remedy
+            )
+        );
+    }
+}
+
+constexpr std::string_view rotation_remedy =
+    "restart central if you haven't since the last step, and wait until each device has connected. "
+    "An older agent must renew its certificate or be upgraded.";
+
+}  // namespace
+
+std::string require_new_root(const Context& context, const std::string& directory) {
+    const auto next = trust::next_authority(directory);
+    if (!next) {
+        return {};
+    }
+    const auto devices = find_known_devices(context, directory);
+    const auto current = trust::load(trust::paths_in(directory)).authority;
+    if (!devices && current && trust::cross_sign(*current, next->root)) {
+        return "The devices were not checked, which needs DATABASE_URL and the revision "
+               "t0018_fleet.\n"
+               "Those that lack the new root still connect, because the old CA has cross-signed "
+               "it.\n";
+    }
+    const std::string id = pki::root_id(next->root);
+    const auto has_root = [&](const auto& device) { return has_item(device.root_ids, id); };
+    require_of_all_devices(devices, has_root, "may still lack the new root", rotation_remedy);
+    return {};
+}
+
+void require_new_certificates(const Context& context, const std::string& directory) {
+    std::vector<std::string> old_ids;
+    for (const auto& root : trust::old_roots(directory)) {
+        old_ids.push_back(pki::root_id(root));
+    }
+    const auto has_renewed = [&](const auto& device) {
+        return !device.issuer_id.empty() && !has_item(old_ids, device.issuer_id);
+    };
+    require_of_all_devices(
+        find_known_devices(context, directory),
+        has_renewed,
+        "may still have a certificate from the old CA",
+        rotation_remedy
+    );
+}
+
+void require_unused_names(
+    const Context& context, const std::string& directory, const trust::NameChanges& changes
+) {
+    if (changes.remove.empty()) {
+        return;
+    }
+    const auto server =
+        pki::Certificate::from_pem(trust::load(trust::paths_in(directory)).server_chain);
+    // A trial certificate matches wildcards and IP addresses exactly as the agents will.
+    const UtcTime now = SystemClock().now_utc();
+    const auto authority = trust::make_authority(pki::Key::generate(), now);
+    const auto trial = trust::issue_server(
+        authority, authority.key, trust::changed_names(server.names(), changes), now
+    );
+    const auto stays_covered = [&](const auto& device) {
+        const auto address = trust::parse_address(device.address);
+        return address && trial.covers(address->host);
+    };
+    require_of_all_devices(
+        find_known_devices(context, directory),
+        stays_covered,
+        "may still connect to " + joined(changes.remove, " or "),
+        "move the devices with `tapline-central tls announce URL`, and wait until each has "
+        "connected. "
+        "An older agent needs `central` in its agent.toml, or an upgrade."
+    );
+}
+
+}  // namespace tapline::cli

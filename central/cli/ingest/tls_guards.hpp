@@ -1,0 +1,24 @@
+// Refuses the `tls` commands that would leave devices behind: Error{refused, "devices_behind"},
+// which names them, or Error{refused, "devices_unknown"} if no database can tell.
+#pragma once
+
+#include <string>
+
+#include "central/cli/support/context.hpp"
+#include "central/ingest/trust/files.hpp"
+
+namespace tapline::cli {
+
+/// Before `rotate --finish`. If no database can tell and the old CA will cross-sign the new one,
+/// this returns a warning instead of refusing. Otherwise it returns "".
+[[nodiscard]] std::string require_new_root(const Context& context, const std::string& directory);
+
+/// Before `rotate --remove-old`.
+void require_new_certificates(const Context& context, const std::string& directory);
+
+/// Before `renew --remove-name`.
+void require_unused_names(
+    const Context& context, const std::string& directory, const trust::NameChanges& changes
+);
+
+}  // namespace tapline::cli

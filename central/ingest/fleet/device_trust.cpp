@@ -1,0 +1,218 @@
+#include "central/ingest/fleet/device_trust.hpp"
+
+#include <algorithm>
+
+#include "central/ingest/settle/stored_hash.hpp"
+#include "central/ingest/trust/address.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/net/pki.hpp"
+#include "common/spdlog.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::fleet {
+
+namespace {
+
+constexpr std::string_view trust_timeouts_sql =
+    "SET LOCAL lock_timeout = '1s'; SET LOCAL statement_timeout = '10s'";
+
+constexpr pg::Statement may_use_trust{
+    "trust_usable",
+    "SELECT has_table_privilege(to_regclass('tapline.device_trust'), $1::text) IS TRUE"};
+
+constexpr pg::Statement find_announced{
+    "trust_announced", "SELECT value FROM tapline.setting WHERE key = 'announced_address'"};
+
+// With EXCEPT, an unchanged row isn't even locked, so an ordinary hello writes nothing here.
+constexpr pg::Statement store_served_trust{"trust_served", R"sql(
+INSERT INTO tapline.served_trust (root_ids, issuer_id)
+SELECT string_to_array($1::text, ','), nullif($2::text, '')
+EXCEPT SELECT root_ids, issuer_id FROM tapline.served_trust
+ON CONFLICT (singleton) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = excluded.issuer_id
+)sql"};
+
+constexpr pg::Statement store_device_trust{"trust_device", R"sql(
+INSERT INTO tapline.device_trust (controller, root_ids, issuer_id, address, old_agent)
+SELECT controller, CASE WHEN $3::boolean THEN root_ids ELSE string_to_array($4::text, ',') END,
+    CASE WHEN $3 THEN issuer_id ELSE nullif($5::text, '') END, nullif($6::text, ''), $3
+FROM tapline.certificate WHERE fingerprint = $2::bytea
+EXCEPT SELECT controller, root_ids, issuer_id, address, old_agent FROM tapline.device_trust WHERE controller = $1::text
+ON CONFLICT (controller) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = excluded.issuer_id,
+    address = excluded.address, old_agent = excluded.old_agent
+)sql"};
+
+// The answer to a renewal may be lost, so only an enrolment counts before the next hello.
+constexpr pg::Statement store_issued_trust{"trust_issued", R"sql(
+WITH issued AS (
+    UPDATE tapline.certificate SET root_ids = string_to_array($2::text, ','), issuer_id = $3::text
+    WHERE fingerprint = $1::bytea AND root_ids IS NULL RETURNING controller, root_ids, issuer_id, origin)
+INSERT INTO tapline.device_trust (controller, root_ids, issuer_id, old_agent)
+SELECT controller, root_ids, issuer_id, false FROM issued WHERE origin = 'enrolled'
+ON CONFLICT (controller) DO UPDATE SET root_ids = excluded.root_ids, issuer_id = excluded.issuer_id,
+    address = NULL, old_agent = false
+)sql"};
+
+constexpr std::string_view device_trust_sql = R"sql(
+SELECT c.name, array_to_string(t.root_ids, ','), t.issuer_id, t.address, t.old_agent IS TRUE
+FROM tapline.controller c LEFT JOIN tapline.device_trust t ON t.controller = c.name
+WHERE c.status NOT IN ('revoked', 'retired')
+    AND EXISTS (SELECT FROM tapline.certificate k WHERE k.controller = c.name AND k.state <> 'revoked')
+ORDER BY c.name
+)sql";
+
+/// Calls work(can_record) in a short transaction.
+template <typename Work>
+void in_trust_transaction(pg::Session& session, Work work) {
+    try {
+        pg::Transaction transaction(session, trust_timeouts_sql);
+        work(session.exec(may_use_trust, "INSERT")[0].boolean(0));
+        transaction.commit();
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg) {
+            throw;
+        }
+        spdlog::warn("the roots in use could not be recorded: {}", printable(error.what()));
+    }
+}
+
+std::vector<std::string> split_root_ids(std::string_view text) {
+    return text.empty() ? std::vector<std::string>() : split_at(text, ',');
+}
+
+/// A device of which nothing is known has the first root, and a certificate from it.
+TrustLag trust_lag_of(DeviceTrust device, const ServedTrust& served, const std::string& announced) {
+    if (device.root_ids.empty() && !served.root_ids.empty()) {
+        device.issuer_id = served.root_ids.front();
+        device.root_ids.push_back(device.issuer_id);
+    }
+    TrustLag lag;
+    lag.controller = device.controller;
+    lag.lacks_root = !served.root_ids.empty() && !has_item(device.root_ids, served.root_ids.back());
+    lag.old_issuer = !served.issuer_id.empty() && device.issuer_id != served.issuer_id;
+    lag.lacks_address = !announced.empty() && device.address != announced;
+    lag.old_agent = device.old_agent;
+    return lag;
+}
+
+}  // namespace
+
+void record_served(pg::Session& session, const ServedTrust& served) {
+    in_trust_transaction(session, [&](bool can_record) {
+        if (can_record) {
+            session.exec(store_served_trust, joined(served.root_ids, ","), served.issuer_id);
+        }
+    });
+}
+
+void record_issued(pg::Session& session, const wire::Enrolled& enrolled) {
+    const auto certificate = pki::Certificate::from_pem(enrolled.certificate);
+    in_trust_transaction(session, [&](bool can_record) {
+        if (can_record) {
+            session.exec(
+                store_issued_trust,
+                settle::bytea_of(certificate.fingerprint()),
+                joined(pki::root_ids(enrolled.roots), ","),
+                pki::issuer_id(certificate, enrolled.roots)
+            );
+        }
+    });
+}
+
+std::optional<wire::TrustUpdate> exchange_trust(
+    pg::Session& session,
+    const ServedTrust& served,
+    const Caller& caller,
+    const std::optional<wire::TrustReport>& report,
+    const std::string& host
+) {
+    const wire::TrustReport stored = report.value_or(wire::TrustReport{{}, "", "https://" + host});
+    const std::string address = trust::parse_address(stored.address).value_or(trust::Address{}).url;
+    std::string announced;
+    in_trust_transaction(session, [&](bool can_record) {
+        announced = announced_address(session);
+        if (!can_record) {
+            return;
+        }
+        // An upgrade or a restore may have happened since central loaded its files.
+        session.exec(store_served_trust, joined(served.root_ids, ","), served.issuer_id);
+        session.exec(
+            store_device_trust,
+            caller.name,
+            settle::bytea_of(caller.fingerprint),
+            !report,
+            printable(joined(stored.roots, ",")),
+            printable(stored.issuer),
+            address
+        );
+    });
+    wire::TrustUpdate update;
+    update.roots = stored.roots == served.root_ids ? "" : served.roots;
+    update.issuer = stored.issuer == served.issuer_id ? "" : served.issuer_id;
+    update.address = address == announced ? "" : announced;
+    if (!report || (update.roots.empty() && update.issuer.empty() && update.address.empty())) {
+        return std::nullopt;
+    }
+    return update;
+}
+
+std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session) {
+    if (!session.query(may_use_trust.sql, "SELECT")[0].boolean(0)) {
+        return std::nullopt;
+    }
+    std::vector<DeviceTrust> devices;
+    for (const auto row : session.run(device_trust_sql)) {
+        devices.push_back(
+            {std::string(row.text(0)),
+             split_root_ids(row.text(1)),
+             std::string(row.text(2)),
+             std::string(row.text(3)),
+             row.boolean(4)}
+        );
+    }
+    return devices;
+}
+
+std::vector<TrustLag> lagging_devices(pg::Session& session) {
+    const auto devices = read_device_trust(session);
+    if (!devices) {
+        return {};
+    }
+    ServedTrust served;
+    for (const auto row :
+         session.run("SELECT array_to_string(root_ids, ','), issuer_id FROM tapline.served_trust"
+         )) {
+        served.root_ids = split_root_ids(row.text(0));
+        served.issuer_id = row.text(1);
+    }
+    const std::string announced = announced_address(session);
+    std::vector<TrustLag> lagging;
+    for (const auto& device : *devices) {
+        TrustLag lag = trust_lag_of(device, served, announced);
+        if (lag.lacks_root || lag.old_issuer || lag.lacks_address) {
+            lagging.push_back(std::move(lag));
+        }
+    }
+    return lagging;
+}
+
+std::string announced_address(pg::Session& session) {
+    const pg::Result found = session.exec(find_announced);
+    // A value that was edited by hand must not make the replies to hellos unreadable.
+    const auto address = found.empty() ? std::nullopt : trust::parse_address(found[0].text(0));
+    return address ? address->url : "";
+}
+
+void announce_address(pg::Session& session, const std::string& url) {
+    if (url.empty()) {
+        session.run("DELETE FROM tapline.setting WHERE key = 'announced_address'");
+        return;
+    }
+    session.query(
+        "INSERT INTO tapline.setting (key, value) VALUES ('announced_address', $1) "
+        "ON CONFLICT (key) DO UPDATE SET value = excluded.value",
+        url
+    );
+}
+
+}  // namespace tapline::fleet

@@ -1,0 +1,70 @@
+// Tracks which roots and which address of central each device has stored, and tells a device what
+// it lacks (docs/trust.md). Roots are named by pki::root_id().
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/ingest/fleet/caller.hpp"
+#include "common/wire/wire.hpp"
+
+namespace tapline::fleet {
+
+/// What this central has loaded.
+struct ServedTrust {
+    std::string roots;  ///< PEM
+    std::vector<std::string> root_ids;
+    std::string issuer_id;  ///< empty without the CA's key
+};
+
+// The next three run outside a transaction. They record nothing before t0018, and only log a
+// statement that PostgreSQL refuses, because pours must not depend on this record.
+
+/// Stores what lagging_devices() compares with.
+void record_served(pg::Session& session, const ServedTrust& served);
+
+/// Stores the roots that were sent with a certificate. Older agents report none, but have those.
+void record_issued(pg::Session& session, const wire::Enrolled& enrolled);
+
+/// Stores a hello's report and returns what the device lacks, if anything. An older agent sends no
+/// report, so its certificate and its `host` header are used.
+[[nodiscard]] std::optional<wire::TrustUpdate> exchange_trust(
+    pg::Session& session,
+    const ServedTrust& served,
+    const Caller& caller,
+    const std::optional<wire::TrustReport>& report,
+    const std::string& host
+);
+
+/// Empty members are unknown.
+struct DeviceTrust {
+    std::string controller;
+    std::vector<std::string> root_ids;
+    std::string issuer_id;
+    std::string address;
+    bool old_agent = false;  ///< it gets roots only by renewal, and follows no announcement
+};
+
+/// All devices that have a certificate and are neither revoked nor retired, by name. Returns
+/// nullopt before t0018 or without the grants.
+[[nodiscard]] std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session);
+
+struct TrustLag {
+    std::string controller;
+    bool lacks_root = false;
+    bool old_issuer = false;  ///< its certificate is from a CA that no longer signs
+    bool lacks_address = false;
+    bool old_agent = false;
+};
+
+/// The devices that still depend on an old root or address.
+[[nodiscard]] std::vector<TrustLag> lagging_devices(pg::Session& session);
+
+/// Empty if there is none.
+[[nodiscard]] std::string announced_address(pg::Session& session);
+/// An empty URL withdraws the announcement.
+void announce_address(pg::Session& session, const std::string& url);
+
+}  // namespace tapline::fleet
