@@ -16,6 +16,9 @@ namespace {
 namespace asio = boost::asio;
 
 constexpr std::chrono::hours warn_before_end{30 * 24};
+/// The date is polled, because the clock may be set.
+constexpr std::chrono::seconds renewal_poll{5};
+constexpr std::chrono::hours renewal_retry{24};
 
 /// Which route took how long.
 asio::awaitable<http::Response> measured(
@@ -68,6 +71,8 @@ GatewayRun::GatewayRun(
     }
     if (material) {
         use(*material);
+        renew_if_due();
+        schedule_renewal();
         hangups_.add(SIGHUP);
         reload_on_signal();
     }
@@ -98,14 +103,50 @@ void GatewayRun::use(const trust::Material& material) {
         std::chrono::duration_cast<std::chrono::seconds>(end.time_since_epoch()).count();
     if (page_) {
         const auto root = pki::Certificate::all_from_pem(material.server_chain).back();
-        page_->use_fleet(root.fingerprint(), page::When{*certificate_end_s_});
+        page_->use_fleet(root.fingerprint(), page::When{certificate_end_s_.load()});
     }
-    const SystemClock clock;
-    if (end < clock.now_utc() + warn_before_end) {
+    material_ = material;
+    renewal_due_ = end - trust::server_renewal_margin;
+}
+
+/// Where the files are read-only, as systemd's credentials are, each start renews again.
+void GatewayRun::renew_if_due() {
+    const UtcTime now = SystemClock().now_utc();
+    if (now < renewal_due_) {
+        return;
+    }
+    renewal_due_ = now + renewal_retry;
+    const trust::Material before = *material_;
+    try {
+        if (const auto extended = trust::extend_if_due(before, now)) {
+            server_.use(server_tls(*extended));
+            use(*extended);
+            spdlog::info("the server's certificate is renewed");
+            if (!options_.tls->by_systemd) {
+                trust::store_extended(options_.tls->paths, before, *extended);
+            }
+        }
+    } catch (const Error& failure) {
+        spdlog::warn("the file of the server's certificate stays as it was: {}", failure.what());
+    }
+    const auto end = pki::Certificate::from_pem(material_->server_chain).not_after();
+    if (end < now + warn_before_end) {
         spdlog::warn(
-            "the server's certificate expires at {}: run tapline-central tls renew", format_utc(end)
+            "the server's certificate expires at {}: run tapline-central tls renew, or tls rotate "
+            "if the CA expires too",
+            format_utc(end)
         );
     }
+}
+
+void GatewayRun::schedule_renewal() {
+    renewal_timer_.expires_after(renewal_poll);
+    renewal_timer_.async_wait([this](const boost::system::error_code& cancelled) {
+        if (!cancelled && !stopping_) {
+            renew_if_due();
+            schedule_renewal();
+        }
+    });
 }
 
 void GatewayRun::reload_on_signal() {
@@ -125,6 +166,7 @@ void GatewayRun::reload_on_signal() {
             const auto material = trust::load(options_.tls->paths);
             server_.use(server_tls(material));
             use(material);
+            renew_if_due();
             spdlog::info("SIGHUP: new connections get the reloaded certificates");
         } catch (const Error& failure) {
             spdlog::error("SIGHUP: the certificates stay as they were: {}", failure.what());
@@ -142,7 +184,7 @@ void GatewayRun::start_metrics() {
         moment.load = server_.load();
         moment.settle_queue = parts_.settler.waiting();
         moment.question_queue = parts_.backend.waiting();
-        moment.certificate_end_s = certificate_end_s_;
+        moment.certificate_end_s = certificate_end_s();
         if (page_) {
             moment.more = page_->gauges();
         }
@@ -194,6 +236,8 @@ void GatewayRun::stop() {
         listener_->stop();
     }
     hangups_.cancel();
+    stopping_ = true;
+    renewal_timer_.cancel();
 }
 
 void GatewayRun::run() {

@@ -1,6 +1,7 @@
 // The sockets of `serve`, from listening to the signal that ends it. Private to central/cli.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <exception>
 #include <optional>
@@ -8,6 +9,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 
 #include "central/ingest/gateway/pg_backend.hpp"
@@ -39,11 +41,19 @@ class GatewayRun {
     /// read again; bad ones are refused and the old ones stay. One thread: this one.
     void run();
 
+    /// When the server's certificate expires; nullopt without TLS. Any thread may call this.
+    [[nodiscard]] std::optional<std::int64_t> certificate_end_s() const {
+        const std::int64_t end_s = certificate_end_s_;
+        return end_s == 0 ? std::nullopt : std::optional(end_s);
+    }
+
   private:
     [[nodiscard]] gateway::ServerOptions server_options(
         const std::optional<trust::Material>& material
     );
     void use(const trust::Material& material);
+    void renew_if_due();
+    void schedule_renewal();
     void reload_on_signal();
     void start_metrics();
     void start_page();
@@ -59,12 +69,16 @@ class GatewayRun {
     gateway::Routes routes_;
     metrics::Metrics metrics_;
     metrics::FleetNumbers fleet_;
-    std::optional<std::int64_t> certificate_end_s_;
+    std::atomic<std::int64_t> certificate_end_s_{0};
     gateway::Server server_;
     std::optional<metrics::Listener> listener_;
     std::optional<page::Service> page_;
     boost::asio::signal_set signals_;
     boost::asio::signal_set hangups_;
+    std::optional<trust::Material> material_;
+    UtcTime renewal_due_;
+    boost::asio::steady_timer renewal_timer_{io_};
+    bool stopping_ = false;
     int running_ = 0;
     std::exception_ptr failed_;
 };
