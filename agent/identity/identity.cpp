@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "common/error.hpp"
+#include "common/strings.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
@@ -35,7 +36,45 @@ std::filesystem::path key_file(const std::filesystem::path& directory) {
     );
 }
 
+void read_addresses(std::string_view text, Identity& identity) {
+    for (const std::string& whole : split_at(text.substr(0, text.find("-----BEGIN")), '\n')) {
+        std::string_view line = trimmed(whole);
+        if (take_prefix(line, "previous ")) {
+            identity.previous.emplace_back(line);
+        } else if (take_prefix(line, "announced ")) {
+            identity.announced = line;
+        }
+    }
+}
+
+std::string address_lines(const Identity& identity) {
+    std::string lines;
+    for (const auto& url : identity.previous) {
+        lines += fmt::format("previous {}\n", url);
+    }
+    if (!identity.announced.empty()) {
+        lines += fmt::format("announced {}\n", identity.announced);
+    }
+    return fmt::format(
+        "{}{}\n{}{}", first_word, identity.central, lines.empty() ? "" : "format 2\n", lines
+    );
+}
+
+void copy_other_key(const std::filesystem::path& file, const std::string& key) {
+    const auto text = read_file_if_exists(file);
+    if (text && text->find(key) == std::string::npos) {
+        write_secret_file(
+            fmt::format("{}.{:.16}.old", file.string(), to_hex(sha256(*text))), *text
+        );
+    }
+}
+
 }  // namespace
+
+std::string address_in_use(const Identity& identity, const std::string& configured) {
+    return configured.empty() || has_item(identity.previous, configured) ? identity.central
+                                                                         : configured;
+}
 
 Identity assemble(const std::string& central, sync::Credentials credentials) {
     try {
@@ -71,7 +110,7 @@ std::optional<Identity> load(const std::filesystem::path& directory) {
     if (!text->starts_with(first_word) || end == std::string::npos) {
         broken("the first line of identity.pem is missing");
     }
-    const std::string central = text->substr(first_word.size(), end - first_word.size());
+    const std::string central(trimmed(text->substr(first_word.size(), end - first_word.size())));
     sync::Credentials credentials;
     try {
         credentials.key = pki::Key::from_pem(*text).pem();
@@ -82,18 +121,17 @@ std::optional<Identity> load(const std::filesystem::path& directory) {
     for (std::size_t i = 0; i < all.size(); ++i) {
         (i == 0 ? credentials.certificate : credentials.roots) += all[i].pem();
     }
-    return assemble(central, std::move(credentials));
+    Identity identity = assemble(central, std::move(credentials));
+    read_addresses(*text, identity);
+    return identity;
 }
 
 void save(const std::filesystem::path& directory, const Identity& identity) {
     make_secret_directory(directory);
     const auto& parts = *identity.credentials;
-    write_secret_file(
-        identity_file(directory),
-        fmt::format(
-            "{}{}\n{}{}{}", first_word, identity.central, parts.key, parts.certificate, parts.roots
-        )
-    );
+    const auto file = identity_file(directory);
+    copy_other_key(file, parts.key);
+    write_secret_file(file, address_lines(identity) + parts.key + parts.certificate + parts.roots);
 }
 
 pki::Key enrolling_key(const std::filesystem::path& directory) {

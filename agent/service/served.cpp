@@ -14,7 +14,15 @@ namespace tapline::service {
 
 namespace {
 
-sync::SyncOptions with_reopening(sync::SyncOptions options, Served& served) {
+sync::SyncOptions with_callbacks(
+    sync::SyncOptions options, Served& served, identity::Renewer* renewer
+) {
+    if (renewer != nullptr) {
+        options.trust_report = [renewer] { return renewer->report(); };
+        options.trust_update = [renewer](const wire::TrustUpdate& update) {
+            renewer->update(update);
+        };
+    }
     options.reopening.is_missing = [&served] { return !journal::key_of(served.file); };
     options.reopening.is_whole_copy = [&served] { return journal::is_whole_copy(served.file); };
     options.reopening.abandon_request = [&served] { served.transport.abandon(); };
@@ -25,7 +33,7 @@ sync::SyncOptions with_reopening(sync::SyncOptions options, Served& served) {
 
 Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions options)
     : file(named),
-      transport(wiring.central, {}, std::move(wiring.trust)),
+      transport(wiring.central, std::move(wiring.trust), wiring.renewer),
       store(
           std::move(wiring.storage),
           [named, spare = wiring.state_dir] {
@@ -36,24 +44,25 @@ Served::Served(const std::string& named, Wiring wiring, sync::SyncOptions option
           }
       ),
       syncer(
-          with_reopening(std::move(options), *this),
+          with_callbacks(std::move(options), *this, wiring.renewer),
           sync::Syncer::Seams{wiring.clock, transport, store}
       ) {}
 
-Trust::Trust(
-    const std::string& state_dir,
-    identity::Identity identity,
-    const sync::CentralAddress& central,
-    Clock& clock
-)
-    : time(clock, &clock_synchronized, std::filesystem::path(state_dir) / "time"),
-      renewer(state_dir, std::move(identity), clock, time),
-      transport(central, {}, for_transport()) {}
+Trust::Trust(const Settings& settings, identity::Identity identity, Clock& clock)
+    : proxy(settings.proxy),
+      time(clock, &clock_synchronized, std::filesystem::path(settings.state_dir) / "time"),
+      renewer(settings.state_dir, std::move(identity), clock, time),
+      transport(sync::parse_central_url(settings.central), for_transport(), &renewer) {
+    renewer.follow_address(settings.central, [this](std::string url) {
+        return probe_central(std::move(url), for_transport());
+    });
+}
 
 sync::TransportTrust Trust::for_transport() {
     sync::TransportTrust trust;
     trust.credentials = [this] { return renewer.credentials(); };
     trust.dates_count = [this] { return time.dates_count(); };
+    trust.proxy = proxy;
     return trust;
 }
 
@@ -71,7 +80,7 @@ std::unique_ptr<Trust> find_trust(const Settings& settings, Clock& clock) {
             fmt::format("enrol it: tapline-agent enroll {}", settings.central)
         );
     }
-    return std::make_unique<Trust>(settings.state_dir, std::move(*identity), central, clock);
+    return std::make_unique<Trust>(settings, std::move(*identity), clock);
 }
 
 }  // namespace tapline::service

@@ -7,6 +7,7 @@
 
 #include "agent/identity/central_clock.hpp"
 #include "agent/identity/renewer.hpp"
+#include "agent/service/central_transport.hpp"
 #include "agent/service/settings.hpp"
 #include "agent/sync/https_transport.hpp"
 #include "agent/sync/store.hpp"
@@ -21,12 +22,13 @@ struct Served {
         boost::asio::any_io_executor storage;
         Clock& clock;
         std::string state_dir{};
+        identity::Renewer* renewer = nullptr;  ///< null without TLS
     };
 
     Served(const std::string& file, Wiring wiring, sync::SyncOptions options);
 
     std::string file;  ///< as the settings name it
-    sync::HttpsTransport transport;
+    CentralTransport transport;
     sync::Store store;
     sync::Syncer syncer;
     int generation = 0;    ///< of the settings that it runs by
@@ -37,18 +39,14 @@ struct Served {
 
 /// This device's certificate and what keeps it alive; its own connection to central.
 struct Trust {
-    Trust(
-        const std::string& state_dir,
-        identity::Identity identity,
-        const sync::CentralAddress& central,
-        Clock& clock
-    );
+    Trust(const Settings& settings, identity::Identity identity, Clock& clock);
 
     [[nodiscard]] sync::TransportTrust for_transport();
 
+    sync::ProxySettings proxy;
     identity::CentralClock time;
     identity::Renewer renewer;
-    sync::HttpsTransport transport;
+    CentralTransport transport;
     bool ended = false;
 };
 
