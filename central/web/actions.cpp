@@ -65,7 +65,7 @@ http::Response make_token(Action& action) {
         taps.push_back(whole_number("tap", take_until(rest, ','), 1, INT32_MAX));
     }
     const std::string name = action.fields.trimmed("name");
-    const auto namesakes = read_devices(action.session, name);
+    const auto namesakes = health::read_devices(action.session, name);
     const bool taken = std::ranges::any_of(namesakes, [](const Device& device) {
         return device.status != "pending" && device.status != "revoked";
     });

@@ -104,7 +104,7 @@ http::Response mark_gap_seen(Action& action) {
 
 http::Response mark_clock_seen(Action& action) {
     const std::string name = action.fields.text("name");
-    if (read_devices(action.session, name).empty()) {
+    if (health::read_devices(action.session, name).empty()) {
         refuse("not_found");
     }
     action.session.query(mark_clock_sql, name, action.who());

@@ -9,42 +9,22 @@
 #include <string>
 #include <vector>
 
+#include "central/health/state.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
-#include "central/ingest/rollout/overview.hpp"
 #include "central/ops/plan/lock_warnings.hpp"
-#include "central/web/when.hpp"
 
 namespace tapline::page {
 
+using health::day_s;
+using health::Device;
+using health::hour_s;
+using health::QuarantineKind;
+using health::RolloutStatus;
+using health::When;
+using health::when_of;
+
 /// Of every list that has a link to its next part.
 inline constexpr std::size_t rows_per_page = 50;
-
-/// What `tapline-agent report` found, in its own words.
-struct DeviceFinding {
-    std::string text;
-    std::string advice;
-    When since;
-};
-
-/// A controller, by its last report.
-struct Device {
-    std::string name;
-    std::string bar;  ///< empty: nobody has said
-    std::string status;
-    When heard;                   ///< by a hello or by pours
-    std::int64_t waiting = 0;     ///< pours on the device
-    std::int64_t free_bytes = 0;  ///< 0: it didn't say
-    When stuck_since;             ///< it reports waiting pours, and none has arrived since then
-    When certificate_ends;        ///< only if it should have been renewed by now
-    When pending_since;           ///< of a certificate that waits for approval
-    std::string fork;             ///< a state of fleet::ListedFork; empty: none
-    When fork_since;
-    std::vector<DeviceFinding> findings;  ///< in a list of devices, only the gravest
-    /// The device's clock minus central's. It is 0 unless the clock is wrong.
-    std::int64_t clock_offset_s = 0;
-    /// Somebody has marked the wrong clock as seen, or the device is known to lack a time server.
-    bool clock_accepted = false;
-};
 
 /// For how many seconds a device can keep pours, by its name.
 using KeepTimes = std::map<std::string, std::int64_t>;
@@ -81,11 +61,6 @@ struct JournalLine {
     When reported;
 };
 
-struct RolloutStatus {
-    rollout::Overview overview;
-    When paused_since;
-};
-
 struct DeviceDetails {
     Device device;
     bool held = false;
@@ -99,30 +74,6 @@ struct DeviceDetails {
     std::vector<PourLine> pours;
     std::vector<fleet::SharedTap> shared_taps;
     std::optional<RolloutStatus> rollout;
-};
-
-struct QuarantineKind {
-    std::string code;
-    std::int64_t pours = 0;
-    When since;
-    std::int64_t newest_id = 0;
-};
-
-struct UnseenFlag {
-    std::string name;
-    std::int64_t pours = 0;
-    When since;
-};
-
-/// Times are shown without seconds, so the end of a period must be rounded up.
-[[nodiscard]] inline When next_minute(When when) {
-    return {when.utc_s + 60, when.offset_s};
-}
-
-struct UnseenGap {
-    std::int64_t id = 0;
-    When from;
-    When until;
 };
 
 /// A keg that will be empty sooner than this needs somebody.
@@ -200,36 +151,20 @@ struct ChangeDetails {
     std::vector<std::vector<std::string>> events;  ///< time, kind, who
 };
 
-/// A part that couldn't be read must not look like one in which all is well.
-using Unread = std::map<std::string, std::string>;
-
-struct DashboardData {
-    When now;
+struct DashboardData : health::State {
     When yesterday;  ///< its start
     When today;
-    Unread unread;         ///< the error, by the name of the part
-    std::string no_rules;  ///< why no settling rules fit
-    std::vector<Device> devices;
     KeepTimes keeps;
-    std::vector<QuarantineKind> quarantine;
-    std::vector<UnseenFlag> flags;
-    std::vector<UnseenGap> gaps;
     std::optional<std::int64_t> kegs_on_tap;  ///< nullopt: the rules don't tell
     std::vector<Keg> kegs;                    ///< those that are empty soonest
     std::int64_t empty_kegs = 0;              ///< of all kegs on tap, also those not listed
     std::int64_t low_kegs = 0;                ///< the same for those within keg_warning_s
     std::map<std::string, Takings> takings;   ///< by bar
     std::vector<Hour> hours;
-    When backup;  ///< when the newest verified one was begun
-    When hold_since;
-    When hold_until;
-    std::string hold_reason;
     When window_from;
     When window_until;
     std::string window_title;
-    When server_certificate_ends;
-    std::vector<ChangeSummary> changes;    ///< the newest first
-    std::optional<RolloutStatus> rollout;  ///< absent in a fleet without user revisions
+    std::vector<ChangeSummary> changes;  ///< the newest first
 };
 
 }  // namespace tapline::page

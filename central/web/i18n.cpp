@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "central/health/kinds.hpp"
+#include "central/health/when.hpp"
 #include "central/web/web.hpp"
-#include "central/web/when.hpp"
 #include "common/error.hpp"
+#include "common/problem_catalog.hpp"
 #include "common/revision/embedded.hpp"
 
 namespace tapline::page {
@@ -16,7 +18,23 @@ Translations::Translations(std::string_view language, std::string_view file) : l
     while (!file.empty()) {
         std::string_view line = take_until(file, '\n');
         if (const std::string_view key = take_until(line, '='); !key.empty()) {
-            texts_[key] = take_until(line, '\n');
+            texts_[std::string(key)] = take_until(line, '\n');
+        }
+    }
+    if (language == "en") {
+        add_problem_texts();
+    }
+}
+
+/// The file keeps its own remedy where the page offers more than a command. For quarantine, it has
+/// one for each code.
+void Translations::add_problem_texts() {
+    for (const health::Kind& kind : health::all_kinds()) {
+        const std::string name(kind.name);
+        texts_.emplace("need." + name, kind.summary);
+        if (const ProblemType* type = find_problem_type(kind.code);
+            type != nullptr && name != "quarantine") {
+            texts_.emplace("help." + name, type->advice);
         }
     }
 }
@@ -55,11 +73,11 @@ Html Translations::litres(std::int64_t ml) const {
 }
 
 Html Translations::duration(std::int64_t seconds) const {
-    if (seconds >= 2 * day_s) {
-        return (*this)("unit.days", {number(seconds / day_s)});
+    if (seconds >= 2 * health::day_s) {
+        return (*this)("unit.days", {number(seconds / health::day_s)});
     }
-    if (seconds >= 2 * hour_s) {
-        return (*this)("unit.hours", {seconds / hour_s});
+    if (seconds >= 2 * health::hour_s) {
+        return (*this)("unit.hours", {seconds / health::hour_s});
     }
     return (*this)("unit.minutes", {seconds < 60 ? Html("<1") : Html(seconds / 60)});
 }

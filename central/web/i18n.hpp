@@ -1,5 +1,6 @@
 // The page's texts and numbers in one language. Each file in i18n/ is a language, with one
-// "key = text" a line. Texts put counts after a colon, so that none needs plural forms. Pure.
+// "key = text" a line. Texts put counts after a colon, so that none needs plural forms. The
+// English texts of problems, need.KIND and help.KIND, are those that the commands print. Pure.
 #pragma once
 
 #include <map>
@@ -37,8 +38,10 @@ class Translations {
     [[nodiscard]] Html duration(std::int64_t seconds) const;
 
   private:
+    void add_problem_texts();
+
     std::string_view language_;
-    std::map<std::string_view, std::string_view> texts_;
+    std::map<std::string, std::string_view, std::less<>> texts_;
 };
 
 [[nodiscard]] const std::vector<Translations>& all_languages();

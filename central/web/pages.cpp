@@ -113,7 +113,7 @@ const Snapshot& Pages::snapshot(pg::Session& session) {
     }
     DashboardData& dashboard = snapshot_.dashboard;
     pg::Session* second = dashboard.devices.size() >= large_fleet ? second_() : nullptr;
-    dashboard = read_dashboard(session, second, options_.change.directory);
+    dashboard = read_dashboard(session, second, options_.change.directory, idle_taps_);
     dashboard.server_certificate_ends = options_.fleet_certificate_ends;
     snapshot_.findings = evaluate(dashboard, options_.change.backup_age_h);
     try {
@@ -183,10 +183,10 @@ Page Pages::page_for(View& view, pg::Session& session) {
     }
     view.now = read_now(session);
     if (path == "/device") {
-        return device_page(view, read_device(session, query.text("name")));
+        return device_page(view, read_device(session, query.text("name"), idle_taps_));
     }
     if (path == "/quarantine") {
-        const auto kinds = read_quarantine_kinds(session);
+        const auto kinds = health::read_quarantine_kinds(session);
         const auto pours =
             read_waiting(session, query.text("code"), query.number("after").value_or(0));
         const Labels labels = query.has("code") ? read_labels(view, session, {}, {}) : Labels();

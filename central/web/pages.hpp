@@ -3,6 +3,7 @@
 
 #include <functional>
 
+#include "central/health/idle_taps.hpp"
 #include "central/web/auth_middleware.hpp"
 #include "common/system/clock.hpp"
 
@@ -44,6 +45,7 @@ class Pages {
 
     const Options& options_;
     SecondSession second_;
+    health::IdleTapFinder idle_taps_;
     Snapshot snapshot_;
     MonoTime fresh_until_;
 };

@@ -3,18 +3,16 @@
 #pragma once
 
 #include "central/db/pg/session.hpp"
+#include "central/health/read.hpp"
 #include "central/web/facts.hpp"
 
 namespace tapline::page {
 
-inline constexpr std::int64_t max_devices = 100'000;
+using health::in_zone;
+using health::read_now;
+
 inline constexpr std::int64_t max_kegs = 200;
 inline constexpr std::int64_t max_quarantined_a_day = 20'000;
-
-[[nodiscard]] When read_now(pg::Session& session);
-
-/// A time in any form that PostgreSQL reads, as it prints it in the bar's zone. Empty stays empty.
-[[nodiscard]] std::string in_zone(pg::Session& session, const std::string& time);
 
 /// Returns a subquery like tapline.receipt, with each pour's last correction applied. It adds the
 /// column is_corrected. `key_type` is that of keg_id.
@@ -27,12 +25,10 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
 /// yesterday's takings and the hours on another thread meanwhile; in a large chain they are half of
 /// the work.
 [[nodiscard]] DashboardData read_dashboard(
-    pg::Session& session, pg::Session* second, const std::string& changes_directory
-);
-
-/// By name. only: one name, or nullopt for all. Error{data, "too_many_rows"} beyond max_devices.
-[[nodiscard]] std::vector<Device> read_devices(
-    pg::Session& session, const std::optional<std::string>& only
+    pg::Session& session,
+    pg::Session* second,
+    const std::string& changes_directory,
+    health::IdleTapFinder& idle_taps
 );
 
 /// As `hold status` has them. It reads 500 receipts of each, so ask only for what is shown.
@@ -40,14 +36,10 @@ inline constexpr std::int64_t max_quarantined_a_day = 20'000;
     pg::Session& session, const std::vector<std::string>& names
 );
 
-/// Returns nullopt if the fleet has no user revisions, or this role can't read them.
-[[nodiscard]] std::optional<RolloutStatus> read_rollout(pg::Session& session);
-
 /// Error{usage, "not_found"}.
-[[nodiscard]] DeviceDetails read_device(pg::Session& session, const std::string& name);
-
-/// The 100 codes that have waited longest.
-[[nodiscard]] std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session);
+[[nodiscard]] DeviceDetails read_device(
+    pg::Session& session, const std::string& name, health::IdleTapFinder& idle_taps
+);
 
 /// Waiting pours, the oldest first; one more than rows_per_page if there are more. Empty code: all.
 [[nodiscard]] std::vector<PourLine> read_waiting(

@@ -6,15 +6,11 @@
 #include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/db/settling_rules/settings.hpp"
-#include "central/ingest/pours/flags.hpp"
-#include "central/ingest/pours/store.hpp"
-#include "central/ingest/settle/gaps.hpp"
+#include "central/health/columns.hpp"
+#include "central/ingest/pours/settled_pour.hpp"
 #include "central/web/changes.hpp"
-#include "central/web/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"
-#include "common/log.hpp"
-#include "common/one_line.hpp"
 #include "common/wire/wire.hpp"
 
 namespace tapline::page {
@@ -26,16 +22,11 @@ constexpr std::string_view calendar_sql = R"sql(
 SELECT now(), (current_date - 1)::timestamptz, current_date::timestamptz, pg_typeof((NULL::tapline.receipt).pour_id)
 )sql";
 
-// A hold that ends in 9999 is a pause, whose end nobody knows.
-constexpr std::string_view safety_sql = R"sql(
-SELECT (SELECT max(begun_at) FROM tapline.backup WHERE verified_at IS NOT NULL),
-    h.opened_at, CASE WHEN h.ends_at < '9999-01-01Z' THEN h.ends_at END, left(h.reason, 300),
-    w.opens, w.closes, left(w.title, 300)
-FROM (SELECT) one
-LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends_at > now())
-LEFT JOIN (SELECT (value::json ->> 'from')::timestamptz AS opens, value::json ->> 'title' AS title,
+constexpr std::string_view window_sql = R"sql(
+SELECT w.opens, w.closes, left(w.title, 300)
+FROM (SELECT (value::json ->> 'from')::timestamptz AS opens, value::json ->> 'title' AS title,
         nullif(value::json ->> 'until', '')::timestamptz AS closes
-    FROM tapline.setting WHERE key = 'planned_window' OFFSET 0) w ON w.closes IS NULL OR w.closes > now()
+    FROM tapline.setting WHERE key = 'planned_window' OFFSET 0) w WHERE w.closes IS NULL OR w.closes > now()
 )sql";
 
 // {0} is join_last_correction, and {1} the type of keys.
@@ -145,27 +136,20 @@ FROM tapline.receipt WHERE settled_at >= $1::timestamptz - interval '1 hour'
 AND coalesce(corrected_at, settled_at) >= $1::timestamptz GROUP BY 1, 2
 )sql";
 
-// Reading a table's size takes no rights on it.
-constexpr std::string_view has_published_revisions_sql =
-    "SELECT coalesce(pg_relation_size(to_regclass('tapline.user_revision')) > 0, false)";
-
 class DashboardReader {
   public:
     DashboardReader(pg::Session& session, pg::Result calendar)
         : session_(session), calendar_(std::move(calendar)) {
-        dashboard_.now = when_of(now());
         dashboard_.yesterday = when_of(yesterday());
         dashboard_.today = when_of(today());
     }
 
-    DashboardData read_present(const std::string& changes_directory) {
+    DashboardData read_present(
+        const std::string& changes_directory, health::IdleTapFinder& idle_taps
+    ) {
         constexpr std::size_t recent_changes = 10;
-        part("safety", [&] { read_safety(); });
-        part("devices", [&] { dashboard_.devices = read_devices(session_, std::nullopt); });
-        part("quarantine", [&] { dashboard_.quarantine = read_quarantine_kinds(session_); });
-        part("flags", [&] { read_flags(); });
-        part("gaps", [&] { read_gaps(); });
-        part("rollout", [&] { read_rollout_status(); });
+        static_cast<health::State&>(dashboard_) = health::read_state(session_, idle_taps);
+        part("safety", [&] { read_window(); });
         part("kegs", [&] { read_kegs(); });
         part("changes", [&] {
             dashboard_.changes = read_changes(session_, changes_directory, recent_changes);
@@ -188,26 +172,14 @@ class DashboardReader {
 
     [[nodiscard]] std::string_view key_type() const { return calendar_[0].text(3); }
 
-    /// While a migration locks the bar's tables, the rest of the page is needed most.
     void part(const char* name, const std::function<void()>& read_it) {
-        try {
-            read_it();
-        } catch (const Error& error) {
-            if (!session_.is_open()) {
-                throw;
-            }
-            dashboard_.unread[name] = printable_message(error.what());
-        }
+        health::read_part(session_, dashboard_, name, read_it);
     }
 
     /// Not choose_rules: settling shares what that remembers, and has another role's rights.
     std::string_view section(bar::SqlStatement bar::Rules::*text) {
         if (!rules_) {
             const bar::Situation there = bar::inspect_schema(session_);
-            const auto fit = bar::usable(there.rules, there.schema);
-            if (const auto* obstacle = std::get_if<std::string>(&fit)) {
-                dashboard_.no_rules = *obstacle;
-            }
             rules_ = bar::readable(there.rules, there.schema);
         }
         return *rules_ == nullptr ? std::string_view() : ((*rules_)->*text).sql;
@@ -222,53 +194,12 @@ class DashboardReader {
 
     std::string receipts() { return corrected_receipts_sql(has_charge_records(), key_type()); }
 
-    void read_flags() {
-        const auto unseen = pours::count_unseen(session_);
-        if (!unseen) {
-            // An older revision has nothing to show, but forgotten grants must not hide flags.
-            if (session_.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0)) {
-                pours::require_charge_records(session_);
-            }
-            return;
+    void read_window() {
+        for (const pg::Row row : session_.run(window_sql)) {
+            pg::decode_into(
+                row, dashboard_.window_from, dashboard_.window_until, dashboard_.window_title
+            );
         }
-        for (const pours::FlagCount& flag : unseen->by_flag) {
-            if (flag.pours > 0) {
-                const pg::Result since =
-                    session_.query("SELECT to_timestamp($1::bigint / 1000000)", flag.oldest_us);
-                dashboard_.flags.push_back({flag.name, flag.pours, when_of(since[0].text(0))});
-            }
-        }
-    }
-
-    void read_gaps() {
-        if (!has_charge_records()) {
-            return;
-        }
-        for (const settle::Gap& gap : settle::list_gaps(session_, settle::GapFilter::unseen)) {
-            const When from = when_of(in_zone(session_, gap.lost_from));
-            dashboard_.gaps.push_back({gap.id, from, when_of(in_zone(session_, gap.lost_until))});
-        }
-    }
-
-    void read_rollout_status() {
-        dashboard_.rollout = read_rollout(session_);
-        // Forgotten grants must not hide a stopped rollout.
-        if (!dashboard_.rollout && session_.run(has_published_revisions_sql)[0].boolean(0)) {
-            bar::require_rollout_tables(session_);
-        }
-    }
-
-    void read_safety() {
-        pg::decode_into(
-            session_.run(safety_sql)[0],
-            dashboard_.backup,
-            dashboard_.hold_since,
-            dashboard_.hold_until,
-            dashboard_.hold_reason,
-            dashboard_.window_from,
-            dashboard_.window_until,
-            dashboard_.window_title
-        );
     }
 
     void read_kegs() {
@@ -412,17 +343,11 @@ std::string corrected_receipts_sql(bool has_charge_records, std::string_view key
                : "(SELECT *, false AS is_corrected FROM tapline.receipt)";
 }
 
-When read_now(pg::Session& session) {
-    return when_of(session.run("SELECT now()")[0].text(0));
-}
-
-std::string in_zone(pg::Session& session, const std::string& time) {
-    return time.empty() ? time
-                        : std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
-}
-
 DashboardData read_dashboard(
-    pg::Session& session, pg::Session* second, const std::string& changes_directory
+    pg::Session& session,
+    pg::Session* second,
+    const std::string& changes_directory,
+    health::IdleTapFinder& idle_taps
 ) {
     const pg::Result calendar = session.run(calendar_sql);
     DashboardReader of_past(second != nullptr ? *second : session, calendar);
@@ -430,7 +355,8 @@ DashboardData read_dashboard(
         std::async(second != nullptr ? std::launch::async : std::launch::deferred, [&of_past] {
             return of_past.read_past();
         });
-    DashboardData dashboard = DashboardReader(session, calendar).read_present(changes_directory);
+    DashboardData dashboard =
+        DashboardReader(session, calendar).read_present(changes_directory, idle_taps);
     DashboardData past = reading.get();
     dashboard.takings = std::move(past.takings);
     dashboard.hours = std::move(past.hours);

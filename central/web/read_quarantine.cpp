@@ -1,8 +1,8 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
+#include "central/health/columns.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
-#include "central/web/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -11,11 +11,6 @@
 namespace tapline::page {
 
 namespace {
-
-constexpr std::string_view kinds_sql = R"sql(
-SELECT code, count(*), min(created_at), max(quarantine_id) FROM tapline.quarantine
-WHERE state = 'waiting' GROUP BY code ORDER BY 3, 1 LIMIT 100
-)sql";
 
 constexpr std::string_view waiting_sql = R"sql(
 SELECT q.raw, q.quarantine_id, q.corrected_at, q.created_at, j.controller, q.code
@@ -41,10 +36,6 @@ std::string cell_text(const Value* value) {
 }
 
 }  // namespace
-
-std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session) {
-    return pg::decode_all<QuarantineKind>(session.run(kinds_sql));
-}
 
 PourLine line_of(const std::string& raw) {
     const RawPour pour = wire::decode_row(raw);

@@ -10,13 +10,15 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "central/health/when.hpp"
 #include "central/metrics/gauge.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/web/settings.hpp"
-#include "central/web/when.hpp"
 #include "common/row_hash.hpp"
 
 namespace tapline::page {
+
+using health::When;
 
 struct Options {
     Settings settings;  ///< its database_url is set

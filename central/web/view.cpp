@@ -58,21 +58,22 @@ Html freshness(const View& view, bool refreshes) {
     return note(line);
 }
 
-Html rollout_help(const View& view, const Alert& alert) {
+Html rollout_help(const View& view, const Problem& alert) {
     const auto command = [](const std::string& words) {
         return html("<code>tapline-central rollout {}</code><br>", {words});
     };
     const Html skip = command("resume --skip " + in_shell_quotes(alert.subject));
     Html help =
         verbatim(alert.detail) + view.translate("help." + alert.kind, {command("resume"), skip});
-    if (!alert.command.empty()) {
-        help += " " + view.translate("rollout.or_roll_back");
+    if (alert.can_roll_back) {
+        help += " " + view.translate("rollout.or_roll_back") +
+                html(" <code>tapline-central rollout rollback</code>");
     }
     return help;
 }
 
 /// Returns the translated detail of an alert, and its remedy.
-std::pair<Html, Html> detail_and_help(const View& view, const Alert& alert) {
+std::pair<Html, Html> detail_and_help(const View& view, const Problem& alert) {
     const auto& translate = view.translate;
     if (alert.kind == "quarantine") {
         return {code_text(view, "why", alert.detail), code_text(view, "fix", alert.detail)};
@@ -80,34 +81,56 @@ std::pair<Html, Html> detail_and_help(const View& view, const Alert& alert) {
     if (alert.kind == "rollout_failed" || alert.kind == "rollout_paused") {
         return {Html(), rollout_help(view, alert)};
     }
-    const Html help = translate("help." + alert.kind, {alert.advice});
+    Html help = translate("help." + alert.kind, {alert.advice});
     if (alert.kind == "flagged") {
         return {
             translate.term("flag.", alert.detail),
             translate.term("advice.", alert.detail) + " " + help};
     }
+    // A gap has a button instead, and a device's advice includes its command.
+    const std::string command = problem_command(health::code_of(alert), alert.subject);
+    if (!command.empty() && alert.kind != "gap" && alert.kind != "finding") {
+        help += html(" <code>{}</code>", {command});
+    }
     return {alert.kind == "clock" ? translate.duration(-alert.margin) : Html(alert.detail), help};
 }
 
+/// Returns the address of the page that has the details, or "" if there is none.
+std::string details_address(const Problem& alert) {
+    if (!alert.device.empty()) {
+        return "/device?name=" + url_encoded(alert.device);
+    }
+    const std::string key = url_encoded(alert.key);
+    const std::map<std::string_view, std::string> by_part{
+        {"quarantine", "/quarantine?code=" + key},
+        {"flags", "/pours?show=unseen&flag=" + key},
+        {"gaps", "/gap?id=" + key},
+        {"changes", "/change?id=" + key},
+        {"kegs", "/kegs"},
+        {"rollout", "/rollout"}};
+    const auto found = by_part.find(health::find_kind(alert.kind)->part);
+    return found == by_part.end() ? "" : found->second;
+}
+
 /// Returns the address of the list that has all alerts of this kind.
-std::string list_address(const Alert& alert) {
+std::string list_address(const Problem& alert, const std::string& link) {
     if (alert.kind == "flagged") {
         return "/pours?show=unseen";
     }
     // Gaps have no list. The next one appears when one is marked as seen.
     if (alert.kind == "gap") {
-        return alert.link;
+        return link;
     }
-    if (alert.link.starts_with("/device")) {
+    if (link.starts_with("/device")) {
         return "/devices?need=" + alert.kind;
     }
-    if (alert.link.starts_with("/change")) {
+    if (link.starts_with("/change")) {
         return "/changes";
     }
-    return alert.link.empty() ? "/bars" : alert.link.substr(0, alert.link.find('?'));
+    return link.empty() ? "/bars" : link.substr(0, link.find('?'));
 }
 
-Html alert_line(const View& view, const Alert& alert) {
+Html alert_line(const View& view, const Problem& alert, std::int64_t more) {
     const auto& translate = view.translate;
     auto [detail, help] = detail_and_help(view, alert);
     const Html what = translate(
@@ -119,19 +142,17 @@ Html alert_line(const View& view, const Alert& alert) {
         where += Html(where.empty() ? "" : " · ") +
                  translate("needs.since", {time_ago(view, alert.since)});
     }
-    if (!alert.command.empty()) {
-        help += html(" <code>{}</code>", {alert.command});
-    }
-    if (alert.more > 0) {
+    const std::string link = details_address(alert);
+    if (more > 0) {
         help += html(
             "<br><b>{}</b>",
-            {link_to(list_address(alert), translate("needs.more", {translate.number(alert.more)}))}
+            {link_to(list_address(alert, link), translate("needs.more", {translate.number(more)}))}
         );
     }
-    const bool linked = !alert.link.empty() && view.path == "/";
+    const bool linked = !link.empty() && view.path == "/";
     return html(
         "<li data-need='{}'><b>{}</b> <span class='note'>{}</span><br>{}</li>",
-        {alert.kind, linked ? link_to(alert.link, what) : what, where, help}
+        {alert.kind, linked ? link_to(link, what) : what, where, help}
     );
 }
 
@@ -259,10 +280,18 @@ Html code_text(const View& view, const std::string& part, const std::string& cod
     return view.translate(part + ".other");
 }
 
-Html alert_list(const View& view, const std::vector<Alert>& alerts) {
+Html alert_list(
+    const View& view,
+    const std::vector<Problem>& alerts,
+    const std::map<std::string, std::int64_t>& counts
+) {
     Html lines;
-    for (const Alert& alert : alerts) {
-        lines += alert_line(view, alert);
+    std::map<std::string, std::int64_t> shown;
+    for (const Problem& alert : alerts) {
+        const std::int64_t place = ++shown[alert.kind];
+        const bool is_last = place == std::ranges::count(alerts, alert.kind, &Problem::kind);
+        const auto all = counts.find(alert.kind);
+        lines += alert_line(view, alert, is_last && all != counts.end() ? all->second - place : 0);
     }
     return lines.empty() ? html("<p class='well'>{}</p>", {view.translate("needs.nothing")})
                          : html("<ol class='needs'>{}</ol>", {lines});

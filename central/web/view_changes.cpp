@@ -82,11 +82,7 @@ Page changes_page(const View& view, const std::vector<ChangeSummary>& changes) {
 Page change_page(const View& view, const ChangeSummary& summary, const ChangeDetails& details) {
     const auto& translate = view.translate;
     if (summary.state == "broken") {
-        return {
-            summary.id,
-            alert_list(
-                view, {{"change_broken", {}, summary.id, "", "tapline-central audit verify"}}
-            )};
+        return {summary.id, alert_list(view, {{"change_broken", summary.key(), {}, summary.id}})};
     }
     Html facts = fact(
         translate("column.state"), state_text(view, summary.state) + verbatim(details.failure)

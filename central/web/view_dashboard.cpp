@@ -2,12 +2,15 @@
 #include <numeric>
 
 #include "central/web/views.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::page {
 
 namespace {
 
 constexpr std::size_t dashboard_kegs = 8;
+constexpr std::array<std::string_view, 7> kinds_with_keep_time{
+    "fork", "pending", "stuck", "silent", "unheard", "finding", "room"};
 
 Html part_of(
     const View& view, const DashboardData& dashboard, const std::string& name, const Html& body
@@ -28,10 +31,11 @@ Html troubles_of(const View& view, const DashboardData& dashboard, const BarStat
     const std::size_t shown = std::min(state.troubled.size(), dashboard_devices_per_bar);
     for (std::size_t i = 0; i < shown; ++i) {
         const Device& device = dashboard.devices[state.troubled[i]];
-        const auto alerts = alerts_of(device, dashboard.now, dashboard.hold_since.known());
+        const auto alerts =
+            health::problems_of(device, dashboard.now, dashboard.hold_since.known());
         Html line = device_link(device.name) + ": " + troubles_in_short(view, alerts);
         // Beside a certificate's last day alone, the card's time would look like the deadline.
-        if (alerts.front().kind != "certificate" && alerts.front().kind != "clock" &&
+        if (has_item(kinds_with_keep_time, alerts.front().kind) &&
             dashboard.keeps.contains(device.name)) {
             line += "; " +
                     view.translate("bars.keeps", {keep_time(view, dashboard.keeps, device.name)});
@@ -295,7 +299,7 @@ Page dashboard_page(const View& view, const DashboardData& dashboard, const Find
     const Slice bars = first_rows(view, findings.bars.size(), dashboard_bars, "/bars");
     const Slice kegs = first_rows(view, dashboard.kegs.size(), dashboard_kegs, "/kegs");
     const Slice takings = first_rows(view, lines.size(), dashboard_bars, "/bars#yesterday");
-    Html body = section(view, "needs", alert_list(view, findings.alerts));
+    Html body = section(view, "needs", alert_list(view, findings.alerts, findings.counts));
     body += part_of(view, dashboard, "bars", bars_table(view, dashboard, findings, bars));
     body += part_of(view, dashboard, "kegs", kegs_table(view, dashboard, kegs));
     body += part_of(view, dashboard, "yesterday", takings_table(view, dashboard, lines, takings));

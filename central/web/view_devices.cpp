@@ -10,14 +10,14 @@ namespace tapline::page {
 namespace {
 
 Html device_state(const View& view, const Device& device, bool held) {
-    const Html troubles = troubles_in_short(view, alerts_of(device, view.now, held));
+    const Html troubles = troubles_in_short(view, health::problems_of(device, view.now, held));
     return troubles.empty() ? view.translate.term("status.", device.status) : warning(troubles);
 }
 
 /// One link for each kind of trouble that some device has.
 Html trouble_links(const View& view, const Findings& findings) {
     Html links;
-    for (const std::string_view name : device_alert_kinds) {
+    for (const std::string_view name : health::device_kinds) {
         const std::string kind(name);
         if (findings.counts.contains(kind)) {
             links += Html(links.empty() ? "" : " · ") +
@@ -37,7 +37,9 @@ Html last_report(const View& view, const DeviceDetails& details) {
             : translate(
                   "device.free",
                   {translate.number(device.free_bytes >> 20),
-                   translate.term("room.", std::string(free_space_level(device.free_bytes)))}
+                   translate.term(
+                       "room.", std::string(health::free_space_level(device.free_bytes))
+                   )}
               );
     Html facts = fact(translate("column.heard"), time_ago(view, device.heard));
     if (device.heard.known()) {
@@ -100,10 +102,10 @@ Html shared_tap_warnings(const View& view, const std::vector<fleet::SharedTap>& 
     return text.empty() ? text : text + paragraph(view.translate("device.shared_tap"));
 }
 
-Html troubles_in_short(const View& view, const std::vector<Alert>& alerts) {
+Html troubles_in_short(const View& view, const std::vector<Problem>& alerts) {
     Html troubles;
     std::string_view last;
-    for (const Alert& alert : alerts) {
+    for (const Problem& alert : alerts) {
         if (std::exchange(last, alert.kind) != alert.kind) {
             troubles += Html(troubles.empty() ? "" : "; ") + view.translate("short." + alert.kind);
         }
@@ -128,9 +130,10 @@ std::vector<const Device*> selected_devices(const View& view, const DashboardDat
         if (!found || (only_bar && device.bar != *only_bar)) {
             continue;
         }
-        const auto alerts = alerts_of(device, dashboard.now, dashboard.hold_since.known());
+        const auto alerts =
+            health::problems_of(device, dashboard.now, dashboard.hold_since.known());
         const auto alert =
-            kind.empty() ? alerts.begin() : std::ranges::find(alerts, kind, &Alert::kind);
+            kind.empty() ? alerts.begin() : std::ranges::find(alerts, kind, &Problem::kind);
         if (alert != alerts.end()) {
             ranked.emplace_back(urgency_of(*alert), &device);
         } else if (kind.empty()) {
@@ -203,13 +206,13 @@ Page devices_page(
 
 Page device_page(const View& view, const DeviceDetails& details) {
     const auto& translate = view.translate;
-    auto alerts = alerts_of(details.device, view.now, details.held);
-    if (const auto stopped = rollout_alert(details.rollout);
+    auto alerts = health::problems_of(details.device, view.now, details.held);
+    if (const auto stopped = health::rollout_problem(details.rollout);
         stopped && details.rollout->overview.pause->failed_device == details.device.name) {
         alerts.push_back(*stopped);
     }
     Html others;
-    if (std::ranges::count(alerts, "clock", &Alert::kind) > 0) {
+    if (std::ranges::count(alerts, "clock", &Problem::kind) > 0) {
         others += view.may(Role::settle) ? form(
                                                view,
                                                "/device/clock-seen",

@@ -24,7 +24,7 @@ inline constexpr std::int64_t token_minutes = 60;
 // view_devices.cpp
 [[nodiscard]] Html shared_tap_warnings(const View& view, const std::vector<fleet::SharedTap>& taps);
 /// The needs of one device, for a cell of a table.
-[[nodiscard]] Html troubles_in_short(const View& view, const std::vector<Alert>& alerts);
+[[nodiscard]] Html troubles_in_short(const View& view, const std::vector<Problem>& alerts);
 /// Those that the fields `bar`, `need` and `find` of the query select; the most urgent first.
 [[nodiscard]] std::vector<const Device*> selected_devices(
     const View& view, const DashboardData& dashboard

@@ -33,7 +33,7 @@ class Morning(PageCase):
             "fork": "pi-44.*Невский.*5 h ago.*tapline-central controllers forks",
             "keg_empty": "Tap 12 is empty.*Old Town.*Change the keg",
             "quarantine": "quarantine: 3 – The guest's card is not known.*Add the card",
-            "room": "pi-25.*80 MiB.*Hafen.*tapline-agent doctor",
+            "room": "pi-25.*80 MiB.*Hafen.*never delete a journal",
             "certificate": "pi-7 has not renewed.*tapline-agent doctor",
         }
         self.assertEqual([kind for kind, _ in needs], list(expected))

@@ -1,15 +1,16 @@
 // fleet: the controllers as they last reported, and who a contract would wait for.
 #include <algorithm>
-#include <cstdlib>
 #include <map>
 #include <memory>
 
 #include <fmt/format.h>
 
+#include "central/cli/ingest/problems_output.hpp"
 #include "central/cli/ingest/rollout_output.hpp"
 #include "central/cli/support/fleet_text.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/compat/blockers.hpp"
+#include "central/health/read.hpp"
 #include "central/ingest/fleet/overview.hpp"
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/hold/hold.hpp"
@@ -174,15 +175,18 @@ std::string wrong_clocks_text(const std::vector<fleet::WrongClock>& clocks) {
     const TextTable table({{"name", 20}, {"offset"}, {"direction"}}, 2);
     std::string lines;
     for (const auto& [controller, offset_ms] : clocks) {
-        const std::int64_t minutes = (std::abs(offset_ms / 1'000) + 30) / 60;
-        const std::int64_t hours = (minutes + 30) / 60;
-        const std::string span = hours >= 48      ? counted((hours + 12) / 24, "day")
-                                 : minutes >= 120 ? counted(hours, "hour")
-                                                  : counted(minutes, "minute");
+        const std::string span = health::clock_error_text(offset_ms / 1'000);
         lines += table.row(controller, span, offset_ms > 0 ? "ahead of central" : "behind central");
     }
-    return lines.empty() ? ""
-                         : "\nwrong clock; check the time server with `timedatectl`:\n" + lines;
+    return lines.empty() ? "" : "\nwrong clock:\n" + lines;
+}
+
+std::vector<health::Problem> read_fleet_problems(const Context& context, pg::Session& session) {
+    session.run("SET jit = off");
+    health::IdleTapFinder idle_taps;
+    return health::find_problems(
+        health::read_state(session, idle_taps), context.settings().change.backup_age_h
+    );
 }
 
 void list_fleet(const Context& context) {
@@ -228,18 +232,20 @@ void list_fleet(const Context& context) {
     );
     const fleet::Silence silence = fleet::find_silence(session);
     const auto clocks = fleet::find_wrong_clocks(session);
+    const auto problems = read_fleet_problems(context, session);
     Json json{
         {"fleet", lines},
         {"journal_revisions", terms.known},
         {"journal_minimum", minimum},
         {"silent", silence_json(silence)},
         {"wrong_clocks", clocks},
+        {"problems", problems_json(problems)},
         {"upgrades_readable", silence.history_readable}};
     if (const auto revisions = rollout::read_overview(session)) {
         json["rollout"] = rollout_json(*revisions);
         text += "\n" + rollout_text(*revisions);
     }
-    text += silence_text(silence) + wrong_clocks_text(clocks);
+    text += problems_text(problems) + silence_text(silence) + wrong_clocks_text(clocks);
     print(context, json, lines.empty() ? "no controllers\n" : text);
 }
 
@@ -283,7 +289,8 @@ void add_fleet_verbs(Command& app, Context& context) {
     family->footer(
         "OLDEST: the revision of the oldest pour that isn't acked yet. ROOM: free space, and how "
         "long it lasts.\n"
-        "Controllers that have been silent for 3 minutes are listed below the table.\nIf an "
+        "Problems and their remedies are listed below the table; they don't change the exit code.\n"
+        "A controller is silent after 3 minutes, or later if its heartbeat is slower.\nIf an "
         "upgrade may explain the silence, the list says so.\n"
         "Clocks that are off by more than a minute are listed too.\n"
         "JOURNAL is the built-in revision. Your own revisions are counted below the table.\n"

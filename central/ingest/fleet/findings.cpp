@@ -24,6 +24,10 @@ WHERE c.name = $1 RETURNING true
 
 }  // namespace
 
+bool has_page_revision(pg::Session& session) {
+    return session.run(has_findings_sql)[0].boolean(0);
+}
+
 bool store_findings(
     pg::Session& session, const std::string& controller, const wire::Findings& findings
 ) {
@@ -31,7 +35,7 @@ bool store_findings(
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = off");
     session.set_local_timeouts(findings_lock_timeout, findings_statement_timeout);
     const bool stored =
-        session.run(has_findings_sql)[0].boolean(0) &&
+        has_page_revision(session) &&
         !session.query(store_findings_sql, controller, wire::encode(findings)).empty();
     transaction.commit();
     return stored;

@@ -1,4 +1,4 @@
-// Stores the latest findings of a controller's doctor, for the web page.
+// Stores the latest findings of a controller's doctor, for central's list of problems.
 #pragma once
 
 #include <string>
@@ -7,6 +7,9 @@
 #include "common/wire/wire_findings.hpp"
 
 namespace tapline::fleet {
+
+/// Whether t0009_page is applied, which gives controllers their findings and their bar.
+[[nodiscard]] bool has_page_revision(pg::Session& session);
 
 /// Replaces the earlier ones. false: the controller is unknown, or the database lacks t0009_page.
 [[nodiscard]] bool store_findings(

@@ -3,13 +3,14 @@
 #include <map>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "central/db/pg/decode.hpp"
 
 namespace tapline::fleet {
 
 namespace {
 
-constexpr std::int64_t silent_after_s = 180;
 constexpr std::int64_t own_change_within_s = 86'400;
 constexpr std::int64_t other_change_within_s = 3'600;
 
@@ -18,18 +19,23 @@ constexpr pg::Statement insert_agent_change{
     "INSERT INTO tapline.controller_event (controller, action, who, detail)"
     " VALUES ($1::text, 'agent_changed', $1::text, $2::text || ' -> ' || $3::text)"};
 
-// An agent that is busy with a backlog may send pours and no hello.
-constexpr pg::Statement select_silent{"silence_controllers", R"sql(
+constexpr std::string_view has_heartbeat_sql =
+    "SELECT FROM pg_attribute WHERE attrelid = 'tapline.journal'::regclass AND attname = "
+    "'heartbeat_s'";
+
+// An agent that is busy with a backlog may send pours and no hello. The heartbeat, {}, is that of
+// the latest hello.
+constexpr std::string_view silent_controllers_sql = R"sql(
 SELECT name, agent_version, to_char(heard AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
-    extract(epoch FROM now() - heard)::bigint, extract(epoch FROM heard)::bigint
+    extract(epoch FROM now() - heard)::bigint, extract(epoch FROM heard)::bigint, heartbeat_s
 FROM (SELECT c.name, coalesce(c.agent_version, '') AS agent_version,
-        greatest(c.last_seen, max(k.updated_at)) AS heard
+        greatest(c.last_seen, max(k.updated_at)) AS heard, (array_agg({} ORDER BY j.reported_at DESC))[1] AS heartbeat_s
     FROM tapline.controller c
     JOIN tapline.journal j ON j.controller = c.name AND j.reported_at IS NOT NULL
     LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id
     WHERE c.status NOT IN ('revoked', 'retired') GROUP BY c.name) h
 WHERE heard < now() - $1::bigint * interval '1 second' ORDER BY heard DESC, name
-)sql"};
+)sql";
 
 constexpr std::string_view may_read_events_sql =
     "SELECT WHERE has_table_privilege('tapline.controller_event', 'SELECT')";
@@ -48,6 +54,7 @@ struct SilentRow {
     std::string last_heard;
     std::int64_t silent_s = 0;
     std::int64_t heard_s = 0;
+    std::int64_t heartbeat_s = 0;
 };
 
 struct AgentChangeRow {
@@ -94,6 +101,13 @@ class AgentHistory {
 
 }  // namespace
 
+std::string heartbeat_sql(pg::Session& session) {
+    // The column comes with t0018_fleet.
+    return session.run(has_heartbeat_sql).empty()
+               ? std::to_string(default_heartbeat_s)
+               : fmt::format("greatest(j.heartbeat_s, {})", default_heartbeat_s);
+}
+
 void log_agent_change(
     pg::Session& session, std::string_view controller, std::string_view from, std::string_view to
 ) {
@@ -103,7 +117,11 @@ void log_agent_change(
 Silence find_silence(pg::Session& session) {
     Silence silence;
     silence.history_readable = !session.run(may_read_events_sql).empty();
-    const auto rows = pg::decode_all<SilentRow>(session.exec(select_silent, silent_after_s));
+    const std::string sql = fmt::format(silent_controllers_sql, heartbeat_sql(session));
+    auto rows = pg::decode_all<SilentRow>(session.query(sql, silent_after_s(default_heartbeat_s)));
+    std::erase_if(rows, [](const SilentRow& row) {
+        return row.silent_s < silent_after_s(row.heartbeat_s);
+    });
     AgentHistory history;
     if (silence.history_readable && !rows.empty()) {
         history.read(session, rows.back().heard_s - own_change_within_s);

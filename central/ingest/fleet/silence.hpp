@@ -14,6 +14,17 @@
 
 namespace tapline::fleet {
 
+/// The longest time between two hellos, unless a device says that it is slower.
+inline constexpr std::int64_t default_heartbeat_s = 60;
+
+/// A device may miss two hellos, and has another minute to connect.
+[[nodiscard]] constexpr std::int64_t silent_after_s(std::int64_t heartbeat_s) {
+    return 2 * heartbeat_s + 60;
+}
+
+/// Returns an SQL expression for the heartbeat of the journal `j`, in seconds.
+[[nodiscard]] std::string heartbeat_sql(pg::Session& session);
+
 /// A hello named another version than the one before. A downgrade counts, too.
 struct AgentChange {
     std::string from;
@@ -46,8 +57,8 @@ void log_agent_change(
     pg::Session& session, std::string_view controller, std::string_view from, std::string_view to
 );
 
-/// Those not heard for three minutes, which is three of the longest heartbeats. Leaves out the
-/// revoked, the retired, and those that never said hello.
+/// Those not heard for silent_after_s(). Leaves out the revoked, the retired, and those that never
+/// said hello.
 [[nodiscard]] Silence find_silence(pg::Session& session);
 
 }  // namespace tapline::fleet

@@ -91,17 +91,15 @@ TEST_CASE("Words.NeverShowADifferenceAsZero") {
     CHECK(translations_for("en").litres(0).markup() == "0.00\u00A0L");
 }
 
-TEST_CASE("Needs.NameTheCauseOfADeviceAndNotItsSymptom") {
-    Device device;
-    device.heard = {noon.utc_s - 180};
-    device.free_bytes = 256 << 20;
-    CHECK(alerts_of(device, noon, false).empty());
-    --device.heard.utc_s;
-    CHECK(alerts_of(device, noon, false).at(0).kind == "silent");
-    device.pending_since = noon;
-    CHECK(alerts_of(device, noon, false).back().kind == "pending");
-    device.status = "retired";
-    CHECK(alerts_of(device, noon, false).empty());
+TEST_CASE("Needs.HaveTextsForEveryKindInEveryLanguage") {
+    for (const Translations& language : all_languages()) {
+        for (const health::Kind& kind : health::all_kinds()) {
+            CHECK_NOTHROW(alert_list(View{language}, {{std::string(kind.name), "", {}, "rules"}}));
+        }
+        for (const std::string_view kind : health::device_kinds) {
+            CHECK(language.has("short." + std::string(kind)));
+        }
+    }
 }
 
 TEST_CASE("Needs.WarnBeforeAKegOrACertificateEnds") {

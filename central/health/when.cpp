@@ -1,4 +1,4 @@
-#include "central/web/when.hpp"
+#include "central/health/when.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-namespace tapline::page {
+namespace tapline::health {
 
 std::string When::local() const {
     const std::chrono::sys_seconds time{std::chrono::seconds(utc_s + offset_s)};
@@ -21,6 +21,11 @@ std::string When::local() const {
         minutes / 60,
         minutes % 60
     );
+}
+
+std::string When::iso_utc() const {
+    const When utc{utc_s};
+    return fmt::format("{}T{}:{:02}Z", utc.day(), utc.clock(), utc_s % 60);
 }
 
 When when_of(std::string_view text) {
@@ -45,4 +50,4 @@ When when_of(std::string_view text) {
     return when;
 }
 
-}  // namespace tapline::page
+}  // namespace tapline::health

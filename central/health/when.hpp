@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace tapline::page {
+namespace tapline::health {
 
 inline constexpr std::int64_t hour_s = 3'600;
 inline constexpr std::int64_t day_s = 24 * hour_s;
@@ -20,6 +20,9 @@ struct When {
     /// "2026-11-20 18:03"
     [[nodiscard]] std::string local() const;
 
+    /// "2026-11-20T17:03:11Z"
+    [[nodiscard]] std::string iso_utc() const;
+
     [[nodiscard]] std::string day() const { return local().substr(0, 10); }
 
     [[nodiscard]] std::string clock() const { return local().substr(11); }
@@ -28,4 +31,4 @@ struct When {
 /// "2026-11-20 18:03:11.5+05:30" or "2026-11-20T18:03:11Z". Anything else isn't known.
 [[nodiscard]] When when_of(std::string_view text);
 
-}  // namespace tapline::page
+}  // namespace tapline::health

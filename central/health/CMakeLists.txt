@@ -1,0 +1,3 @@
+tapline_library(tapline_health SMALL
+    SOURCES idle_taps.cpp kinds.cpp pour_hours.cpp problems.cpp read.cpp read_devices.cpp when.cpp
+    LINK tapline_fleet tapline_hold tapline_pours tapline_rollout tapline_settle)

@@ -1,0 +1,1 @@
+tapline_tests(health_tests unit SOURCES pour_hours_test.cpp problems_test.cpp LINK tapline_health)
