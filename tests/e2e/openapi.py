@@ -117,6 +117,10 @@ class OpenApi(WireCase):
         tried = self.stage.token("bar-4").split("-")[2]
         self.stage.cluster.rows("UPDATE tapline.enrollment SET attempts = max_attempts WHERE controller = 'bar-4'")
         self.ask(ENROLL, "403 code_locked", {"code": tried, "csr": csr})
+        image = self.stage.verb("controllers", "token", "create", self.tls.url, "--devices", "1", "--tls", self.stage.tls)
+        shared = image["token"].split("-")[2]
+        self.ask(ENROLL, "200", {"code": shared, "csr": csr, "name": "copy", "taps": [1]})
+        self.ask(ENROLL, "403 code_used_up", {"code": shared, "csr": self.csr(self.key("surplus"))})
         wrong = {"code": "0" * 32, "csr": csr}
         self.ask(ENROLL, "403 code_wrong", wrong)
         for _ in range(9):

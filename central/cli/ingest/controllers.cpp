@@ -7,11 +7,14 @@
 
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/code.hpp"
+#include "central/ingest/fleet/image_tokens.hpp"
 #include "central/ingest/fleet/retire.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
 #include "common/json_mapping.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
@@ -33,6 +36,7 @@ TAPLINE_TO_JSON(
     code_until
 )
 TAPLINE_TO_JSON(SharedTap, tap, controller)
+TAPLINE_TO_JSON(ImageToken, id, state, used_devices, max_devices, expires_at, created_by)
 
 }  // namespace tapline::fleet
 
@@ -42,6 +46,9 @@ namespace {
 
 constexpr std::int64_t default_minutes = 60;
 constexpr std::int64_t max_minutes = 7 * 24 * 60;
+constexpr std::int64_t default_token_days = 30;
+constexpr std::int64_t max_token_days = 730;
+constexpr std::int64_t max_token_devices = 10'000;
 
 struct ControllerFlags {
     std::string name;
@@ -51,6 +58,12 @@ struct ControllerFlags {
     std::string tls_directory;
     std::string ca;
     std::int64_t minutes = default_minutes;
+    std::vector<std::string> names;
+    bool all = false;
+    std::string url;
+    std::string token_id;
+    std::int64_t devices = 0;
+    std::int64_t days = default_token_days;
 };
 
 std::string taps_text(const std::vector<std::int64_t>& taps) {
@@ -181,11 +194,99 @@ void retire(const Context& context, const ControllerFlags& flags) {
     );
 }
 
-void approve_controller(const Context& context, const ControllerFlags& flags) {
+void approve_controllers(Context& context, const ControllerFlags& flags) {
+    if (!flags.all && flags.names.empty()) {
+        throw Error(ErrorKind::usage, "usage", "no device is named", "give names, or --all");
+    }
     pg::Session session(context.connect_options());
-    fleet::approve(session, flags.name, revision::who());
+    const auto candidates = flags.all ? fleet::pending_image_devices(session) : flags.names;
+    std::set<std::string> approved(candidates.begin(), candidates.end());
+    std::vector<std::string> skipped;
+    std::string warnings;
+    for (const auto& device : fleet::list_controllers(session)) {
+        if (!approved.contains(device.name)) {
+            continue;
+        }
+        // A copy that still has the image's tap number would charge another tap's price and keg.
+        const auto shared = fleet::find_shared_taps(session, device.name, device.taps);
+        if (flags.all && !shared.empty()) {
+            approved.erase(device.name);
+            skipped.push_back(device.name);
+            const auto& [tap, other] = shared.front();
+            warnings +=
+                fmt::format("{} is skipped: {} also uses tap {}\n", device.name, other, tap);
+        } else {
+            warnings += shared_taps_text(device.name, shared);
+        }
+    }
+    fleet::approve(session, approved, revision::who());
+    std::string text = candidates.empty() ? "no device with an image token is waiting\n" : "";
+    for (const std::string& name : approved) {
+        text += name + " may send pours\n";
+    }
+    if (!skipped.empty()) {
+        warnings +=
+            "Correct TAP_ID on the device and run `controllers taps NAME --tap N`. If the number "
+            "is "
+            "right, approve the device by name.\n";
+        context.exit_code = 1;
+    }
+    nlohmann::ordered_json result{{"controllers", approved}, {"skipped", skipped}};
+    if (flags.names.size() == 1) {
+        result["approved"] = flags.names.front();
+    }
+    print(context, result, text + warnings);
+}
+
+/// The text is the device's tapline.toml.
+void create_token(const Context& context, const ControllerFlags& flags) {
+    const auto root = root_of(context, flags);
+    pg::Session session(context.connect_options());
+    const auto made =
+        fleet::create_image_token(session, flags.devices, flags.days, revision::who());
+    const std::string token = fleet::token_of(root.fingerprint(), made.code);
+    const std::string id = fleet::code_id(made.code);
     print(
-        context, {{"approved", flags.name}}, fmt::format("{} may send pours again\n", flags.name)
+        context,
+        {{"id", id},
+         {"central", flags.url},
+         {"token", token},
+         {"max_devices", flags.devices},
+         {"expires_at", made.expires_at}},
+        fmt::format(
+            "# Save this as tapline.toml on each SD card's boot partition.\n"
+            "# Token {} enrols up to {} until {}.\n"
+            "central = \"{}\"\n"
+            "token = \"{}\"\n"
+            "# name = \"bar-3\"    # default: the host name\n",
+            id,
+            counted(flags.devices, "device"),
+            made.expires_at,
+            flags.url,
+            token
+        )
+    );
+}
+
+void print_tokens(const Context& context) {
+    pg::Session session(context.connect_options());
+    const auto tokens = fleet::list_image_tokens(session);
+    const TextTable table({{"id", 9}, {"state", 8}, {"devices", 12}, {"expires", 21}, {"by"}});
+    std::string text = tokens.empty() ? "no image tokens\n" : table.header();
+    for (const auto& token : tokens) {
+        const auto devices = fmt::format("{} of {}", token.used_devices, token.max_devices);
+        text += table.row(token.id, token.state, devices, token.expires_at, token.created_by);
+    }
+    print(context, {{"tokens", tokens}}, text);
+}
+
+void revoke_token(const Context& context, const std::string& id) {
+    pg::Session session(context.connect_options());
+    fleet::revoke_image_token(session, id, revision::who());
+    print(
+        context,
+        {{"revoked", id}},
+        fmt::format("token {} is revoked; devices that have used it keep their status\n", id)
     );
 }
 
@@ -214,14 +315,59 @@ void add_taps(Command& verb, ControllerFlags& flags) {
         ->type_name("N");
 }
 
+void add_root_options(Command& verb, ControllerFlags& flags) {
+    verb.add_option("--tls", flags.tls_directory, "the directory that `tls init` wrote")
+        ->type_name("DIR");
+    verb.add_option("--tls-ca", flags.ca, "the CA certificate")->type_name("FILE");
+}
+
 void add_enroll_options(Command& verb, ControllerFlags& flags) {
     add_taps(verb, flags);
     verb.add_option("--minutes", flags.minutes, "how long the token can be used")
         ->in_range(std::int64_t{1}, max_minutes)
         ->capture_default_str();
-    verb.add_option("--tls", flags.tls_directory, "the directory that `tls init` wrote")
-        ->type_name("DIR");
-    verb.add_option("--tls-ca", flags.ca, "the CA certificate")->type_name("FILE");
+    add_root_options(verb, flags);
+}
+
+std::string check_token_url(const std::string& url) {
+    std::string_view address = url;
+    const bool is_https = take_prefix(address, "https://");
+    address = trimmed(address, "/");
+    const bool is_plain =
+        lower_case(address).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-:[]") ==
+        std::string::npos;
+    return is_https && is_plain && !address.empty() ? "" : "write it as https://HOST:PORT";
+}
+
+void add_token_commands(Command& controllers, Context& context) {
+    const auto flags = std::make_shared<ControllerFlags>();
+    Command* family =
+        add_verb(controllers, context, "token", "manage tokens for many devices from one SD image");
+    family->require_subcommand();
+    family->footer(
+        "Devices that enrol with such a token wait for `controllers approve` (docs/images.md).\n"
+        "Example:\n"
+        "  tapline-central controllers token create https://central.example:8443 --devices 20"
+    );
+    Command* verb = add_verb(*family, context, "create", "print a tapline.toml with a new token");
+    verb->add_option("url", flags->url, "central's address for the devices: https://HOST:PORT")
+        ->required()
+        ->check(check_token_url);
+    verb->add_option("--devices", flags->devices, "how many devices may enrol")
+        ->required()
+        ->in_range(std::int64_t{1}, max_token_devices);
+    verb->add_option("--days", flags->days, "how long the token can be used")
+        ->in_range(std::int64_t{1}, max_token_days)
+        ->capture_default_str();
+    add_root_options(*verb, *flags);
+    verb->callback([&context, flags] { create_token(context, *flags); });
+
+    verb = add_verb(*family, context, "list", "list the tokens and how many devices used each");
+    verb->callback([&context] { print_tokens(context); });
+
+    verb = add_verb(*family, context, "revoke", "let no more devices enrol with a token");
+    verb->add_option("id", flags->token_id, "the id that `token list` shows")->required();
+    verb->callback([&context, flags] { revoke_token(context, flags->token_id); });
 }
 
 }  // namespace
@@ -264,12 +410,18 @@ void add_controllers_verbs(Command& app, Context& context) {
         "  tapline-central controllers retire bar-3 --reason 'drowned in the cellar'"
     );
 
-    add("approve", "approve a device that is unknown after a restore", approve_controller);
+    verb = add_verb(*family, context, "approve", "let devices that wait for approval send pours");
+    const Option* names = verb->add_option("name", flags->names, "the controllers");
+    verb->add_flag("--all", flags->all, "every waiting device that enrolled with an image token")
+        ->excludes(names);
+    verb->footer("--all skips a device that shares its tap number with another, and then exits 1.");
+    verb->callback([&context, flags] { approve_controllers(context, *flags); });
 
     verb = add("taps", "set the taps that a device may report for", set_taps);
     add_taps(*verb, *flags);
     verb->footer("Without --tap the device may report for every tap.");
 
+    add_token_commands(*family, context);
     add_bar_verb(*family, context);
     add_forks_verbs(*family, context);
 }

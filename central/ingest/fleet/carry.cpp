@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/row_copy.hpp"
+#include "central/ingest/fleet/image_tokens.hpp"
 
 namespace tapline::fleet {
 
@@ -88,6 +89,44 @@ constexpr const char* journal_tables[] = {
     "tapline.quarantine_decision",
     "tapline.release"};
 
+struct CarriedRows {
+    const char* table;
+    std::string_view read_if = "true";   ///< about the row t, in the database that goes
+    std::string_view write_if = "true";  ///< about the row r, in the restored database
+};
+
+// In the order of their foreign keys. The restored database may lack a retired controller.
+constexpr CarriedRows t0018_rows[] = {
+    {"tapline.setting", "t.key = 'announced_address'"},
+    {"tapline.served_trust"},
+    {"tapline.device_trust", "true", "r.controller IN (SELECT name FROM tapline.controller)"},
+    {"tapline.image_token"},
+    {"tapline.image_token_use",
+     "true",
+     "r.fingerprint IN (SELECT fingerprint FROM tapline.certificate)"},
+    {"tapline.alert"},
+    {"tapline.alert_outbox"},
+};
+
+void copy_rows(
+    pg::Session& from, pg::Session& to, const CarriedRows& carried, const pg::Params& params
+) {
+    const pg::SharedTable table = pg::shared_table(from, to, carried.table);
+    const std::string insert = fmt::format(
+        "{} WHERE {}", pg::insert_sql(table, "unnest($1::text[]) AS j", "j::json"), carried.write_if
+    );
+    const std::string select =
+        fmt::format("SELECT to_json(t)::text FROM {} AS t WHERE {}", table.name, carried.read_if);
+    pg::read_pages(from, select, params, [&](const pg::Result& page) {
+        pg::ArrayBuilder rows;
+        for (const pg::Row row : page) {
+            rows.text(row.text(0));
+        }
+        to.query(insert, rows);
+    });
+    pg::pass_sequences(to, table.name);
+}
+
 /// journals: $1, those that stay as the backup has them.
 void carry_journals(pg::Session& from, pg::Session& to, const pg::Params& journals) {
     constexpr std::string_view theirs = "t.journal_id <> ALL($1::uuid[])";
@@ -95,19 +134,24 @@ void carry_journals(pg::Session& from, pg::Session& to, const pg::Params& journa
         to.exec_params(fmt::format("DELETE FROM {} AS t WHERE {}", *table, theirs), journals);
     }
     for (const char* name : journal_tables) {
-        const pg::SharedTable table = pg::shared_table(from, to, name);
-        const std::string insert = pg::insert_sql(table, "unnest($1::text[]) AS j", "j::json");
-        const std::string select =
-            fmt::format("SELECT to_json(t)::text FROM {} AS t WHERE {}", name, theirs);
-        pg::read_pages(from, select, journals, [&](const pg::Result& page) {
-            pg::ArrayBuilder rows;
-            for (const pg::Row row : page) {
-                rows.text(row.text(0));
-            }
-            to.query(insert, rows);
-        });
-        pg::pass_sequences(to, name);
+        copy_rows(from, to, {name, theirs}, journals);
     }
+}
+
+void carry_t0018_tables(pg::Session& from, pg::Session& to) {
+    for (auto rows = std::rbegin(t0018_rows); rows != std::rend(t0018_rows); ++rows) {
+        to.run(fmt::format("DELETE FROM {} AS t WHERE {}", rows->table, rows->read_if));
+    }
+    for (const CarriedRows& rows : t0018_rows) {
+        copy_rows(from, to, rows, pg::Params());
+    }
+    pg::sync_columns(
+        from,
+        to,
+        pg::shared_table(from, to, "tapline.certificate"),
+        {"root_ids", "issuer_id"},
+        std::nullopt
+    );
 }
 
 }  // namespace
@@ -128,6 +172,10 @@ void carry_fleet(
         const pg::Result rows =
             from.exec_params(fmt::format("{}{}", table.read, stays_sql), journals);
         to.query(table.write, rows[0].text(0));
+    }
+    if (from.run(has_image_tokens_sql)[0].boolean(0) &&
+        to.run(has_image_tokens_sql)[0].boolean(0)) {
+        carry_t0018_tables(from, to);
     }
     const std::int64_t last = to.run(last_event_sql)[0].integer(0);
     const pg::Result events = from.query(events_sql, last);

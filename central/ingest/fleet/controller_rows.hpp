@@ -18,6 +18,9 @@ inline constexpr std::string_view set_status_sql =
 inline constexpr std::string_view cancel_all_codes_sql =
     "UPDATE tapline.enrollment SET cancelled_at = now() "
     "WHERE controller = $1 AND cancelled_at IS NULL";
+inline constexpr std::string_view add_taps_sql =
+    "INSERT INTO tapline.controller_tap (controller, tap_id) SELECT $1, unnest($2::int[]) "
+    "ON CONFLICT DO NOTHING";
 inline constexpr pg::Statement insert_event{
     "controller_event",
     "INSERT INTO tapline.controller_event (controller, action, who, detail) "

@@ -31,9 +31,6 @@ constexpr std::string_view add_code_sql =
     "RETURNING to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')";
 constexpr std::string_view clear_taps_sql =
     "DELETE FROM tapline.controller_tap WHERE controller = $1 AND NOT tap_id = ANY ($2::int[])";
-constexpr std::string_view add_taps_sql =
-    "INSERT INTO tapline.controller_tap (controller, tap_id) SELECT $1, unnest($2::int[]) "
-    "ON CONFLICT DO NOTHING";
 constexpr std::string_view revoke_certificates_sql =
     "UPDATE tapline.certificate SET state = 'revoked', revoked_at = now(), revoked_reason = $2 "
     "WHERE controller = $1 AND state <> 'revoked'";
@@ -87,6 +84,24 @@ void write_taps(
     const std::string list = array_of(taps);
     session.query(clear_taps_sql, name, list);
     session.query(add_taps_sql, name, list);
+}
+
+void approve_one(pg::Session& session, const std::string& name, const std::string& who) {
+    const std::string status = lock_controller(session, name);
+    const auto changed = session.query(approve_certificates_sql, name);
+    const bool open = status == "pending" || status == "enrolled";
+    if (changed.affected() == 0 || !open) {
+        throw Error(
+            ErrorKind::refused,
+            "nothing_pending",
+            fmt::format("{} is {} and has no certificate awaiting approval", name, status),
+            "enrol a new or revoked device with `tapline-central controllers enroll`"
+        );
+    }
+    session.query(set_status_sql, name, "enrolled", "approved", who);
+    log_controller_event(
+        session, name, "approved", who, counted(changed.affected(), "certificate")
+    );
 }
 
 }  // namespace
@@ -191,23 +206,11 @@ bool revoke(
     return fresh;
 }
 
-void approve(pg::Session& session, const std::string& name, const std::string& who) {
+void approve(pg::Session& session, const std::set<std::string>& names, const std::string& who) {
     pg::Transaction transaction(session);
-    const std::string status = lock_controller(session, name);
-    const auto changed = session.query(approve_certificates_sql, name);
-    const bool open = status == "pending" || status == "enrolled";
-    if (changed.affected() == 0 || !open) {
-        throw Error(
-            ErrorKind::refused,
-            "nothing_pending",
-            fmt::format("{} is {} and has no certificate awaiting approval", name, status),
-            "enrol a new or revoked device with `tapline-central controllers enroll`"
-        );
+    for (const std::string& name : names) {
+        approve_one(session, name, who);
     }
-    session.query(set_status_sql, name, "enrolled", "approved", who);
-    log_controller_event(
-        session, name, "approved", who, counted(changed.affected(), "certificate")
-    );
     transaction.commit();
 }
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -57,9 +58,9 @@ bool revoke(
     pg::Session& session, const std::string& name, const std::string& reason, const std::string& who
 );
 
-/// A device that came with a certificate of ours and wasn't known is known from now on.
+/// Admits devices that enrolled with an image token or are unknown after a restore: all or none.
 /// Error{usage, "unknown_controller"}; Error{refused, "nothing_pending"}.
-void approve(pg::Session& session, const std::string& name, const std::string& who);
+void approve(pg::Session& session, const std::set<std::string>& names, const std::string& who);
 
 /// Replaces the list; an empty one means every tap. Error{usage, "unknown_controller"}.
 void set_taps(

@@ -1,5 +1,6 @@
 #include "central/ingest/fleet/enrollment.hpp"
 
+#include <algorithm>
 #include <optional>
 
 #include <fmt/format.h>
@@ -9,11 +10,14 @@
 #include "central/ingest/fleet/admission.hpp"
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controller_rows.hpp"
+#include "central/ingest/fleet/image_tokens.hpp"
 #include "central/ingest/fleet/problems.hpp"
+#include "central/ingest/settle/problems.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::fleet {
 
@@ -67,6 +71,43 @@ constexpr pg::Statement set_enrolled{
     "UPDATE tapline.controller SET status = 'enrolled', status_reason = 'enrolled with a code',"
     " status_by = $2::text, status_at = now(), agent_version = $3::text, last_seen = now()"
     " WHERE name = $1::text"};
+
+struct ImageTokenRow {
+    pg::Bytes code_hash;
+    bool is_revoked = false;
+    bool is_expired = false;
+    bool is_used_up = false;
+};
+
+constexpr std::string_view lock_image_token_sql =
+    "SELECT code_hash, revoked_at IS NOT NULL, expires_at <= now(), used_devices >= max_devices"
+    " FROM tapline.image_token WHERE token_id = $1 FOR NO KEY UPDATE";
+
+struct ImageDevice {
+    std::string name;
+    std::string certificate_pem;
+    std::string certificate_state;
+};
+
+constexpr std::string_view find_image_device_sql =
+    "SELECT k.controller, k.pem, k.state FROM tapline.image_token_use u"
+    " JOIN tapline.certificate k ON k.fingerprint = u.fingerprint"
+    " WHERE u.token_id = $1 AND k.key_hash = $2::bytea";
+
+constexpr std::string_view add_pending_controller_sql = R"sql(
+INSERT INTO tapline.controller (name, status, status_reason, status_by, status_at, agent_version)
+VALUES ($1, 'pending', 'enrolled with image token ' || $2, $3, now(), $4) ON CONFLICT (name) DO NOTHING
+)sql";
+
+constexpr std::string_view use_image_token_sql = R"sql(
+WITH counted AS (UPDATE tapline.image_token SET used_devices = used_devices + 1 WHERE token_id = $1),
+pending AS (UPDATE tapline.certificate SET state = 'pending' WHERE fingerprint = $2::bytea)
+INSERT INTO tapline.image_token_use (token_id, fingerprint) VALUES ($1, $2::bytea)
+)sql";
+
+constexpr std::string_view newest_expiry_ms_sql =
+    "SELECT coalesce(extract(epoch FROM max(not_after)) * 1000, 0)::bigint FROM tapline.certificate"
+    " WHERE controller = $1 AND key_hash = $2::bytea";
 
 std::optional<pki::Request> read_request(const std::string& pem) {
     try {
@@ -139,6 +180,103 @@ bool same(const std::string& left, const RowHash& right) {
            CRYPTO_memcmp(left.data(), right.data(), right.size()) == 0;
 }
 
+/// Returns the new controller's name. A name that is taken gets a random suffix: copies of an image
+/// share their host name, and an image token must never replace a device.
+std::string add_pending_controller(
+    pg::Session& session, const wire::EnrollRequest& request, const std::string& from
+) {
+    constexpr std::size_t max_stem_chars = 57;
+    constexpr std::size_t suffix_chars = 6;
+    std::string stem = request.name.substr(0, max_stem_chars);
+    const auto is_illegal = [](char c) { return !is_controller_name(std::string_view(&c, 1)); };
+    std::replace_if(stem.begin(), stem.end(), is_illegal, '-');
+    // On a command line, a leading dash would make the name an option.
+    stem = std::string(trimmed(stem, "-."));
+    if (stem.empty()) {
+        stem = "device";
+    }
+    const std::string id = code_id(request.code);
+    const std::string reported = printable(request.agent_version, 200);
+    for (const auto& name : {stem, stem + "-" + lower_case(pki::random_code(suffix_chars))}) {
+        if (session.query(add_pending_controller_sql, name, id, from, reported).affected() > 0) {
+            return name;
+        }
+    }
+    throw Error(ErrorKind::unreachable, "name_taken", "a random name was taken", "try again");
+}
+
+ImageDevice add_image_device(
+    pg::Session& session,
+    const Issuer& issuer,
+    const wire::EnrollRequest& request,
+    const pki::Request& csr,
+    const std::string& from
+) {
+    const std::string id = code_id(request.code);
+    const std::string name = add_pending_controller(session, request, from);
+    session.query(add_taps_sql, name, "{" + joined(request.taps, ",") + "}");
+    const auto made = issue(session, issuer, csr, name, "enrolled");
+    session.query(use_image_token_sql, id, settle::bytea_of(made.fingerprint()));
+    const auto detail = fmt::format("certificate {}, image token {}", made.serial(), id);
+    session.exec(insert_event, name, "enrolled", from, detail);
+    return {name, made.pem(), "pending"};
+}
+
+/// Runs in the caller's transaction. Wrong codes don't lock an image token, because one mistyped
+/// card would then shut out all the others.
+EnrollOutcome enroll_with_image_token(
+    pg::Session& session,
+    const Issuer& issuer,
+    const wire::EnrollRequest& request,
+    const pki::Request& csr,
+    const std::string& from
+) {
+    if (!session.run(has_image_tokens_sql)[0].boolean(0)) {
+        return problems::code_wrong();
+    }
+    const std::string id = code_id(request.code);
+    const auto tokens = pg::decode_all<ImageTokenRow>(session.query(lock_image_token_sql, id));
+    if (tokens.empty() || !same(tokens[0].code_hash.value, code_hash(request.code))) {
+        return problems::code_wrong();
+    }
+    // A known key has lost central's answer and asks again.
+    const auto known =
+        session.query(find_image_device_sql, id, settle::bytea_of(csr.public_hash()));
+    if (tokens[0].is_revoked || (known.empty() && tokens[0].is_expired)) {
+        return problems::code_expired();
+    }
+    if (known.empty() && tokens[0].is_used_up) {
+        return problems::code_used_up();
+    }
+    const auto is_tap = [](std::int64_t tap) { return tap >= 1 && tap <= INT32_MAX; };
+    if (!std::all_of(request.taps.begin(), request.taps.end(), is_tap)) {
+        return settle::problems::bad_request("bad_request", "a tap's number is out of range");
+    }
+    const auto device = known.empty() ? add_image_device(session, issuer, request, csr, from)
+                                      : pg::decode<ImageDevice>(known[0]);
+    if (device.certificate_state == "revoked") {
+        return problems::revoked(device.name);
+    }
+    auto enrolled = answer(session, issuer, device.name, device.certificate_pem);
+    enrolled.pending = device.certificate_state == "pending";
+    return enrolled;
+}
+
+void log_image_enrollment(const EnrollOutcome& outcome, const std::string& from) {
+    if (const auto* enrolled = std::get_if<wire::Enrolled>(&outcome)) {
+        spdlog::info("enrolled {} from {} with an image token", enrolled->name, from);
+    } else {
+        spdlog::warn("enrolling from {}: {}", from, std::get<wire::Problem>(outcome).code);
+    }
+}
+
+/// A device with a read-only root presents its first certificate again after each reboot.
+UtcTime newest_expiry(pg::Session& session, const Caller& caller) {
+    const auto rows =
+        session.query(newest_expiry_ms_sql, caller.name, settle::bytea_of(caller.key_hash));
+    return std::max(caller.not_after, UtcTime(std::chrono::milliseconds(rows[0].integer(0))));
+}
+
 }  // namespace
 
 EnrollOutcome enroll(
@@ -156,8 +294,10 @@ EnrollOutcome enroll(
     session.set_local_timeouts(enrollment_lock_timeout, enrollment_statement_timeout);
     const auto found = session.exec(find_code, id);
     if (found.empty()) {
-        spdlog::warn("enrolling from {}: code_wrong", from);
-        return problems::code_wrong();
+        auto outcome = enroll_with_image_token(session, issuer, request, *csr, from);
+        transaction.commit();
+        log_image_enrollment(outcome, from);
+        return outcome;
     }
     const auto row = pg::decode<EnrollmentRow>(found[0]);
     const std::string& name = row.controller;
@@ -211,7 +351,7 @@ EnrollOutcome renew(
         return problems::not_same_key();
     }
     const SystemClock clock;
-    if (clock.now_utc() > caller.not_after + issuer.grace) {
+    if (clock.now_utc() > newest_expiry(session, caller) + issuer.grace) {
         return problems::grace_over();
     }
     switch (admit(session, caller)) {

@@ -17,7 +17,7 @@ struct Issuer {
     trust::Authority authority;
     std::string roots;  ///< PEM; what a device shall believe
     std::chrono::seconds lifetime{180 * 86'400};
-    /// How long an ended certificate may still ask for the next one.
+    /// How long a key can be renewed after its newest certificate has expired.
     std::chrono::seconds grace{365 * 86'400};
 };
 
@@ -26,6 +26,8 @@ using EnrollOutcome = std::variant<wire::Enrolled, wire::Problem>;
 /// Blocks: one short transaction. The same key with the same code gives the same certificate as
 /// long as the code is valid: the answer may have been lost. A Problem is one of
 /// problems::code_wrong, code_locked, code_expired, code_used (403) or malformed_request (400).
+/// With an image token's code, the device becomes a new, pending controller; further Problems are
+/// code_used_up and revoked (403).
 /// from: the address, for the record. Throws Error{pg | unreachable}.
 [[nodiscard]] EnrollOutcome enroll(
     pg::Session& session,

@@ -46,6 +46,14 @@ wire::Problem code_used() {
     );
 }
 
+wire::Problem code_used_up() {
+    return refusal(
+        "code_used_up",
+        "This token has enrolled as many devices as it may",
+        "ask an operator for a new one: tapline-central controllers token create"
+    );
+}
+
 wire::Problem malformed_request() {
     return refusal(
         "bad_request",
@@ -135,7 +143,7 @@ wire::Problem too_many_epochs(const std::string& journal_id) {
 
 std::string pending_words(const std::string& name) {
     return fmt::format(
-        "central doesn't know this device. An operator can approve it with: tapline-central "
+        "this device isn't approved yet. An operator can approve it with: tapline-central "
         "controllers approve {}",
         name
     );

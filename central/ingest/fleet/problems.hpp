@@ -8,10 +8,11 @@
 
 namespace tapline::fleet::problems {
 
-[[nodiscard]] wire::Problem code_wrong();                      // 403
-[[nodiscard]] wire::Problem code_locked();                     // 403
-[[nodiscard]] wire::Problem code_expired();                    // 403
-[[nodiscard]] wire::Problem code_used();                       // 403
+[[nodiscard]] wire::Problem code_wrong();    // 403
+[[nodiscard]] wire::Problem code_locked();   // 403
+[[nodiscard]] wire::Problem code_expired();  // 403
+[[nodiscard]] wire::Problem code_used();
+[[nodiscard]] wire::Problem code_used_up();                    // 403
 [[nodiscard]] wire::Problem malformed_request();               // 400
 [[nodiscard]] wire::Problem malformed_epoch_request();         // 400
 [[nodiscard]] wire::Problem revoked(const std::string& name);  // 403

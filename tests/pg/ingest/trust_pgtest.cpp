@@ -5,8 +5,10 @@
 #include <catch2/catch.hpp>
 
 #include "central/ingest/fleet/admission.hpp"
+#include "central/ingest/fleet/carry.hpp"
 #include "central/ingest/fleet/controllers.hpp"
 #include "central/ingest/fleet/enrollment.hpp"
+#include "central/ingest/fleet/image_tokens.hpp"
 #include "central/ingest/fleet/retire.hpp"
 #include "common/error.hpp"
 #include "tests/pg/ingest/bar.hpp"
@@ -131,10 +133,10 @@ TEST_CASE("a certificate that a backup lacks is never turned away, nor believed 
     CHECK(room.standing(newcomer) == fleet::Standing::pending);
     CHECK(room.bar.number("SELECT count(*) FROM tapline.certificate WHERE state = 'pending'") == 2);
     CHECK(room.standing(known) == fleet::Standing::enrolled);
-    fleet::approve(room.session, "bar-9", "tester");
+    fleet::approve(room.session, {"bar-9"}, "tester");
     CHECK(room.standing(newcomer) == fleet::Standing::enrolled);
     CHECK(room.standing(stranger) == fleet::Standing::pending);
-    CHECK_THROWS_AS(fleet::approve(room.session, "bar-9", "tester"), Error);
+    CHECK_THROWS_AS(fleet::approve(room.session, {"bar-9"}, "tester"), Error);
 }
 
 TEST_CASE("revoking shuts out every certificate of a controller, also those not seen yet") {
@@ -154,7 +156,7 @@ TEST_CASE("revoking shuts out every certificate of a controller, also those not 
     wire::RenewRequest request;
     request.csr = pki::Request::make(key);
     CHECK(outcome_code_of(fleet::renew(room.session, room.issuer, known, request)) == "revoked");
-    CHECK_THROWS_AS(fleet::approve(room.session, "bar-3", "tester"), Error);
+    CHECK_THROWS_AS(fleet::approve(room.session, {"bar-3"}, "tester"), Error);
     CHECK_THROWS_AS(fleet::revoke(room.session, "nobody", "x", "tester"), Error);
     // The way back is a new code, and a new key.
     const auto back = room.enrolled("bar-3", pki::Key::generate());
@@ -178,7 +180,7 @@ TEST_CASE("a retired device is still heard, and its name is never given to anoth
     CHECK(outcome_code_of(fleet::renew(room.session, room.issuer, known, request)) == "enrolled");
     CHECK(outcome_code_of(room.enroll(room.session, open, pki::Key::generate())) == "code_expired");
     CHECK_THROWS_AS(room.code("bar-3"), Error);
-    CHECK_THROWS_AS(fleet::approve(room.session, "bar-3", "tester"), Error);
+    CHECK_THROWS_AS(fleet::approve(room.session, {"bar-3"}, "tester"), Error);
     // A key that this database doesn't know waits for an operator, as ever.
     CHECK(room.standing(room.unknown("bar-3", pki::Key::generate())) == fleet::Standing::pending);
     CHECK(fleet::revoke(room.session, "bar-3", "stolen after all", "tester"));
@@ -205,6 +207,9 @@ TEST_CASE("a renewal keeps the key, both certificates count, and the grace time 
     CHECK(room.standing(known) == fleet::Standing::enrolled);  // the answer may have been lost
     auto late = known;
     late.not_after = SystemClock().now_utc() - 91h;
+    // The key has a newer certificate, which a device with a read-only root has forgotten.
+    CHECK(outcome_code_of(fleet::renew(room.session, room.issuer, late, request)) == "enrolled");
+    room.session.run("UPDATE tapline.certificate SET not_after = now() - interval '91 hours'");
     CHECK(outcome_code_of(fleet::renew(room.session, room.issuer, late, request)) == "grace_over");
     late.not_after = SystemClock().now_utc() - 89h;
     CHECK(outcome_code_of(fleet::renew(room.session, room.issuer, late, request)) == "enrolled");
@@ -269,6 +274,40 @@ TEST_CASE("names and lists of taps have limits") {
     room.session.run("UPDATE tapline.controller SET status = 'retired'");
     CHECK_THROWS_AS(room.code(std::string(64, 'x')), Error);
     CHECK(fleet::list_controllers(room.session).size() == 1);
+}
+
+TEST_CASE("a rollback carries image tokens, the devices' roots and alerts") {
+    TrustRoom failed;
+    TrustRoom restored;
+    const auto token = fleet::create_image_token(failed.session, 2, 1, "tester");
+    failed.enroll(failed.session, token.code, pki::Key::generate());
+    failed.enroll(failed.session, token.code, pki::Key::generate());
+    fleet::retire(failed.session, "device", "drowned", "tester");
+    failed.session.run(R"sql(
+UPDATE tapline.certificate SET root_ids = '{a,b}', issuer_id = 'a';
+INSERT INTO tapline.device_trust SELECT name, '{a}', 'a', NULL, false FROM tapline.controller;
+INSERT INTO tapline.served_trust VALUES (true, '{a,b}', 'a');
+INSERT INTO tapline.alert VALUES ('silent', 'x', '', 'x', '', 'firing', now(), NULL, false);
+INSERT INTO tapline.alert_outbox (receiver, message) VALUES ('r', 'unsent');
+)sql");
+    restored.session.run(R"sql(
+INSERT INTO tapline.setting (key, value) VALUES ('announced_address', 'https://withdrawn.example');
+INSERT INTO tapline.alert_outbox (receiver, message) VALUES ('r', 'sent');
+)sql");
+    const pg::Transaction reading(failed.session);
+    pg::Transaction writing(restored.session);
+    fleet::carry_fleet(failed.session, restored.session, std::nullopt);
+    writing.commit();
+
+    CHECK(fleet::list_image_tokens(restored.session).at(0).state == "used_up");
+    CHECK(fleet::pending_image_devices(restored.session).size() == 1);
+    const auto rows = restored.session.run(R"sql(
+SELECT concat_ws(' ', k.root_ids, k.issuer_id, d.root_ids, s.root_ids, a.state, o.message,
+    (SELECT value FROM tapline.setting WHERE key = 'announced_address'))
+FROM tapline.certificate k, tapline.device_trust d, tapline.served_trust s, tapline.alert a, tapline.alert_outbox o
+)sql");
+    REQUIRE(rows.rows() == 1);
+    CHECK(std::string(rows[0].text(0)) == "{a,b} a {a} {a,b} firing unsent");
 }
 
 }  // namespace tapline::test

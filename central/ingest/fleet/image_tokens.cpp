@@ -1,0 +1,93 @@
+#include "central/ingest/fleet/image_tokens.hpp"
+
+#include <string_view>
+
+#include "central/db/pg/decode.hpp"
+#include "central/ingest/fleet/code.hpp"
+#include "central/ingest/settle/stored_hash.hpp"
+#include "common/error.hpp"
+#include "common/net/pki.hpp"
+
+namespace tapline::fleet {
+
+namespace {
+
+constexpr std::string_view create_image_token_sql = R"sql(
+INSERT INTO tapline.image_token (token_id, code_hash, max_devices, expires_at, created_by)
+VALUES ($1, $2::bytea, $3::int, now() + make_interval(days => $4::int), $5)
+RETURNING to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')
+)sql";
+
+constexpr std::string_view list_image_tokens_sql = R"sql(
+SELECT token_id,
+    CASE WHEN revoked_at IS NOT NULL THEN 'revoked' WHEN expires_at <= now() THEN 'expired'
+         WHEN used_devices >= max_devices THEN 'used_up' ELSE 'valid' END,
+    used_devices, max_devices, to_char(expires_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), created_by
+FROM tapline.image_token ORDER BY created_at, token_id
+)sql";
+
+constexpr std::string_view revoke_image_token_sql = R"sql(
+UPDATE tapline.image_token SET revoked_at = coalesce(revoked_at, now()), revoked_by = coalesce(revoked_by, $2)
+WHERE token_id = upper($1)
+)sql";
+
+constexpr std::string_view pending_image_devices_sql = R"sql(
+SELECT c.name FROM tapline.image_token t
+JOIN tapline.image_token_use u ON u.token_id = t.token_id
+JOIN tapline.certificate k ON k.fingerprint = u.fingerprint
+JOIN tapline.controller c ON c.name = k.controller
+WHERE t.revoked_at IS NULL AND k.state = 'pending' AND c.status = 'pending' ORDER BY c.name
+)sql";
+
+void require_image_tokens(pg::Session& session) {
+    if (!session.run(has_image_tokens_sql)[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "behind_head",
+            "image tokens need the revision t0018_fleet",
+            "run `tapline-central upgrade`, or in production `tapline-central change apply`"
+        );
+    }
+}
+
+}  // namespace
+
+NewImageToken create_image_token(
+    pg::Session& session, std::int64_t max_devices, std::int64_t days, const std::string& who
+) {
+    require_image_tokens(session);
+    const std::string code = pki::random_code(code_chars);
+    const std::string hash = settle::bytea_of(code_hash(code));
+    pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
+    const auto rows =
+        session.query(create_image_token_sql, code_id(code), hash, max_devices, days, who);
+    transaction.commit();
+    return {code, std::string(rows[0].text(0))};
+}
+
+std::vector<ImageToken> list_image_tokens(pg::Session& session) {
+    require_image_tokens(session);
+    return pg::decode_all<ImageToken>(session.run(list_image_tokens_sql));
+}
+
+void revoke_image_token(pg::Session& session, const std::string& id, const std::string& who) {
+    require_image_tokens(session);
+    pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");
+    if (session.query(revoke_image_token_sql, id, who).affected() == 0) {
+        // The message leaves the id out, because it may be a whole token.
+        throw Error(
+            ErrorKind::usage,
+            "unknown_token",
+            "no image token has this id",
+            "`tapline-central controllers token list` shows the ids"
+        );
+    }
+    transaction.commit();
+}
+
+std::vector<std::string> pending_image_devices(pg::Session& session) {
+    require_image_tokens(session);
+    return pg::decode_all<std::string>(session.run(pending_image_devices_sql));
+}
+
+}  // namespace tapline::fleet

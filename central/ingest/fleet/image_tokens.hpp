@@ -1,0 +1,44 @@
+// Operator actions on image tokens. Such a token enrols a limited number of devices, which then
+// wait for approval (enrollment.hpp). Before the revision t0018_fleet, each function throws
+// Error{refused, "behind_head"}.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+
+namespace tapline::fleet {
+
+inline constexpr const char* has_image_tokens_sql =
+    "SELECT to_regclass('tapline.image_token') IS NOT NULL";
+
+struct ImageToken {
+    std::string id;
+    std::string state;  ///< valid, used_up, expired or revoked
+    std::int64_t used_devices = 0;
+    std::int64_t max_devices = 0;
+    std::string expires_at;
+    std::string created_by;
+};
+
+struct NewImageToken {
+    std::string code;  ///< The database stores only its hash.
+    std::string expires_at;
+};
+
+[[nodiscard]] NewImageToken create_image_token(
+    pg::Session& session, std::int64_t max_devices, std::int64_t days, const std::string& who
+);
+
+/// The oldest comes first.
+[[nodiscard]] std::vector<ImageToken> list_image_tokens(pg::Session& session);
+
+/// Devices that have used the token keep their status. Throws Error{usage, "unknown_token"}.
+void revoke_image_token(pg::Session& session, const std::string& id, const std::string& who);
+
+/// The names of the devices that wait for approval and whose token isn't revoked.
+[[nodiscard]] std::vector<std::string> pending_image_devices(pg::Session& session);
+
+}  // namespace tapline::fleet
