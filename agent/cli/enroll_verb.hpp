@@ -15,6 +15,9 @@ struct EnrollArguments {
     std::string url;
     bool again = false;
     bool json = false;
+    bool unattended = false;
+    std::string boot_file;
+    std::int64_t wait_s = 0;
 };
 
 /// Returns the result for --json. Without that flag it also prints the result as text.

@@ -25,6 +25,7 @@ sync::EnrollAnswer ask(const EnrollOptions& options, const wire::EnrollRequest& 
     sync::TransportTrust trust;
     trust.credentials = [shown] { return shown; };
     trust.dates_count = options.dates_count;
+    trust.proxy = options.proxy;
     sync::HttpsTransport transport(sync::parse_central_url(options.url), {}, std::move(trust));
     sync::Client client(transport, "", options.agent_version);
     std::optional<sync::EnrollAnswer> answer;
@@ -56,12 +57,14 @@ Error refusal(const wire::Problem& problem) {
     );
 }
 
-Identity enroll(const EnrollOptions& options) {
+Enrollment enroll(const EnrollOptions& options) {
     const pki::Key key = enrolling_key(options.directory);
     wire::EnrollRequest request;
     request.code = options.token.code;
     request.csr = pki::Request::make(key);
     request.agent_version = options.agent_version;
+    request.name = options.name;
+    request.taps = options.taps;
     test_stop_at("enroll.key");
     const auto answer = ask(options, request);
     test_stop_at("enroll.answer");
@@ -77,7 +80,7 @@ Identity enroll(const EnrollOptions& options) {
     save(options.directory, identity);
     test_stop_at("enroll.saved");
     forget_enrolling_key(options.directory);
-    return identity;
+    return {identity, enrolled.pending};
 }
 
 }  // namespace tapline::identity

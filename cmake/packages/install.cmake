@@ -49,7 +49,8 @@ endfunction()
 tapline_install_program(tapline-agent agent)
 tapline_install_papers(agent)
 tapline_install_service(agent)
-tapline_install_units(agent tapline-report.service tapline-report.timer tapline-endpoint.socket tapline-endpoint.service)
+tapline_install_units(agent tapline-report.service tapline-report.timer tapline-endpoint.socket tapline-endpoint.service
+    tapline-enroll.service)
 # Whoever reads them beside a tap has no network.
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION share/doc/tapline-agent COMPONENT agent)
 if(TAPLINE_STATIC)

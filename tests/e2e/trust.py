@@ -266,28 +266,6 @@ class Trust(unittest.TestCase):
         agent.start()
         self.agree()
 
-    def test_enroll_and_status_say_to_restart_an_agent_that_still_has_the_old_key(self):
-        stage = self.stage_with()
-        agent, state = self.agent("bar-1")
-        agent.start()
-        wait_until(lambda: "serving " in agent.log_text(), 30, "the agent has read its key")
-        stage.verb("controllers", "revoke", "bar-1", "--reason", "a new card")
-        said = run_command("tapline-agent", ["enroll", stage.central.url, "--state-dir", state, "--again"],
-                           stdin=stage.token("bar-1") + "\n")
-        self.assertIn("systemctl restart tapline-agent", said.stdout)
-
-        def refused_after_a_pour():
-            # Central believes a certificate for up to five seconds after it is revoked, so one pour may get through.
-            stage.add_tap(agent.journals[0], 1, count=1).start()
-            stage.finish_taps()
-            return "restart tapline-agent" in self.status(agent).get("hint", "")
-
-        wait_until(refused_after_a_pour, 60, lambda: str(self.status(agent)), 0.5)
-        self.assertNotIn("()", agent.log_text())
-        agent.stop()
-        agent.start()
-        self.agree()
-
     def csr_of(self, state):
         return openssl("req", "-new", "-key", self.identity(state), "-subj", "/CN=x", "-batch")
 

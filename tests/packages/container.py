@@ -496,6 +496,20 @@ class Replaced(ServedCase):
         self.nothing_failed()
 
 
+class FirstBoot(ServedCase):
+    def test_the_unit_enrols_a_device_without_a_key_from_the_boot_partition(self):
+        machine, env = self.machine, {"DATABASE_URL": DATABASE_URL}
+        self.settled_once()
+        machine.run("systemctl", "stop", AGENT)
+        machine.run("find", "/var/lib/tapline", "-mindepth", "1", "-delete")
+        text = machine.run("tapline-central", "controllers", "token", "create", "https://localhost:8443", "--devices", "1", env=env)
+        machine.write("/boot/firmware/tapline.toml", text + '\nname = "copy"\n', 0o600)
+        machine.run("systemctl", "start", AGENT)
+        wait_until(lambda: "controllers approve copy" in machine.run("journalctl", "--unit", AGENT), PATIENCE_S,
+                   lambda: machine.run("journalctl", "--unit", AGENT, "--unit", "tapline-enroll.service"))
+        self.nothing_failed()
+
+
 class AddAColumn(ColumnManual, ServedCase):
     """docs/add-a-column.md, with both services in their sandboxes."""
 
