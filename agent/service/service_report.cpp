@@ -70,7 +70,11 @@ void Service::write_status() {
     status.pid = ::getpid();
     status.version = version;
     status.name = trust_ ? trust_->renewer.identity().name : settings_.name;
-    status.central = settings_.central;
+    status.central = trust_ ? trust_->renewer.address() : settings_.central;
+    if (trust_ && trust_->renewer.failure()) {
+        status.renewal_error = printable(trust_->renewer.failure()->what());
+        status.renewal_hint = trust_->renewer.failure()->hint();
+    }
     status.boot_id = boot_id();
     status.certificate_until =
         trust_ ? format_utc(trust_->renewer.identity().not_after) : std::string();

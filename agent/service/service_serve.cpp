@@ -157,6 +157,7 @@ bool Service::trust_ready() {
 }
 
 void Service::start_renewing() {
+    trust_->renewer.on_change([this] { write_status(); });
     auto renewing = trust_->renewer.run(trust_->transport, std::string(version));
     asio::co_spawn(io_, std::move(renewing), [this](std::exception_ptr failure) {
         trust_->ended = true;
@@ -203,6 +204,7 @@ void Service::serve(const std::string& file) {
     Served::Wiring wiring{central, {}, storage_.get_executor(), clock_};
     if (trust_) {
         wiring.trust = trust_->for_transport();
+        wiring.renewer = &trust_->renewer;
     }
     wiring.state_dir = settings_.state_dir;
     auto& served = served_.emplace_back(file, std::move(wiring), sync_options(file));

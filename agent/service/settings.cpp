@@ -224,13 +224,13 @@ void check_complete(const Settings& settings) {
     check_name(settings.name);
 }
 
-/// Empty: nowhere, or it can't be told; who needs the identity says why.
-std::string enrolled_at(const std::string& state_dir) {
+/// Follows a move that central announced. An unusable identity is reported where it is needed.
+std::string central_in_use(const std::string& state_dir, const std::string& configured) {
     try {
         const auto known = identity::load(state_dir);
-        return known ? known->central : std::string();
+        return known ? identity::address_in_use(*known, configured) : configured;
     } catch (const Error&) {
-        return {};
+        return configured;
     }
 }
 
@@ -248,9 +248,7 @@ Settings read(Source& source, ConfigFile& file, const Flags& flags, const Troubl
     settings.state_dir =
         source.text("state_dir", flags.state_dir)
             .value_or(source.variable("STATE_DIRECTORY").value_or(default_state_dir));
-    if (settings.central.empty()) {
-        settings.central = enrolled_at(settings.state_dir);
-    }
+    settings.central = central_in_use(settings.state_dir, settings.central);
     const auto integer = [&](const char* key, const auto& flag, std::int64_t max) {
         return troubles.without([&] { return source.integer(key, flag, max); });
     };
