@@ -1,5 +1,7 @@
 #include "central/ingest/gateway/pg_backend.hpp"
 
+#include <boost/asio/post.hpp>
+
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/fleet/admission.hpp"
 #include "central/ingest/fleet/epochs.hpp"
@@ -65,6 +67,13 @@ class Waiting {
     std::atomic<int>& count_;
 };
 
+EnrollOutcome with_roots_recorded(pg::Session& session, EnrollOutcome outcome) {
+    if (const auto* enrolled = std::get_if<wire::Enrolled>(&outcome)) {
+        fleet::record_issued(session, *enrolled);
+    }
+    return outcome;
+}
+
 }  // namespace
 
 PgBackend::PgBackend(settle::Settler& settler, PgBackendOptions options)
@@ -121,6 +130,16 @@ asio::awaitable<HelloOutcome> PgBackend::hello(
     co_return co_await ask<HelloOutcome>(what, std::move(work));
 }
 
+asio::awaitable<TrustOutcome> PgBackend::exchange_trust(
+    fleet::Caller caller, std::optional<wire::TrustReport> report, std::string host
+) {
+    const std::string what = "roots of " + caller.name;
+    auto work = [this, caller, report, host](pg::Session& session) -> TrustOutcome {
+        return fleet::exchange_trust(session, served_trust(), caller, report, host);
+    };
+    co_return co_await ask<TrustOutcome>(what, std::move(work));
+}
+
 asio::awaitable<EpochOutcome> PgBackend::epoch(
     std::string controller, std::string journal_id, wire::EpochRequest request
 ) {
@@ -152,9 +171,11 @@ asio::awaitable<EnrollOutcome> PgBackend::enroll(wire::EnrollRequest request, st
         co_return no_authority();
     }
     const std::string what = "enrolling from " + address;
-    auto work = [by, request = std::move(request), address = std::move(address)](
-                    pg::Session& session
-                ) -> EnrollOutcome { return fleet::enroll(session, *by, request, address); };
+    auto work = [by,
+                 request = std::move(request),
+                 address = std::move(address)](pg::Session& session) -> EnrollOutcome {
+        return with_roots_recorded(session, fleet::enroll(session, *by, request, address));
+    };
     co_return co_await ask<EnrollOutcome>(what, std::move(work));
 }
 
@@ -165,7 +186,9 @@ asio::awaitable<EnrollOutcome> PgBackend::renew(fleet::Caller caller, wire::Rene
     }
     const std::string what = "renewal of " + caller.name;
     auto work = [by, caller = std::move(caller), request = std::move(request)](pg::Session& session
-                ) -> EnrollOutcome { return fleet::renew(session, *by, caller, request); };
+                ) -> EnrollOutcome {
+        return with_roots_recorded(session, fleet::renew(session, *by, caller, request));
+    };
     co_return co_await ask<EnrollOutcome>(what, std::move(work));
 }
 
@@ -192,6 +215,26 @@ asio::awaitable<RevisionFileOutcome> PgBackend::revision_file(std::string id) {
 void PgBackend::use(std::shared_ptr<const fleet::Issuer> issuer) {
     const std::lock_guard lock(mutex_);
     options_.issuer = std::move(issuer);
+}
+
+void PgBackend::use_roots(const fleet::ServedTrust& served) {
+    const std::lock_guard lock(mutex_);
+    served_trust_ = served;
+    // `fleet` must show who lacks a new root even if no device says hello.
+    asio::post(threads_, [this] {
+        try {
+            auto session = take_session();
+            fleet::record_served(*session, served_trust());
+            give_back(std::move(session));
+        } catch (const Error& failure) {
+            spdlog::warn("recording the roots: {}", printable_message(failure.what()));
+        }
+    });
+}
+
+fleet::ServedTrust PgBackend::served_trust() {
+    const std::lock_guard lock(mutex_);
+    return served_trust_;
 }
 
 std::shared_ptr<const fleet::Issuer> PgBackend::issuer() {

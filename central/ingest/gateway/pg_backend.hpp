@@ -13,6 +13,7 @@
 #include <boost/asio/thread_pool.hpp>
 
 #include "central/db/pg/session.hpp"
+#include "central/ingest/fleet/device_trust.hpp"
 #include "central/ingest/fleet/enrollment.hpp"
 #include "central/ingest/gateway/backend.hpp"
 
@@ -42,6 +43,9 @@ class PgBackend final : public Backend {
     [[nodiscard]] boost::asio::awaitable<HelloOutcome> hello(
         std::string controller, wire::Hello hello, std::int64_t journals_per_s
     ) override;
+    [[nodiscard]] boost::asio::awaitable<TrustOutcome> exchange_trust(
+        fleet::Caller caller, std::optional<wire::TrustReport> report, std::string host
+    ) override;
     [[nodiscard]] boost::asio::awaitable<EpochOutcome> epoch(
         std::string controller, std::string journal_id, wire::EpochRequest request
     ) override;
@@ -68,6 +72,7 @@ class PgBackend final : public Backend {
 
     /// For requests that come from now on.
     void use(std::shared_ptr<const fleet::Issuer> issuer);
+    void use_roots(const fleet::ServedTrust& served);
 
   private:
     struct Remembered {
@@ -81,6 +86,7 @@ class PgBackend final : public Backend {
     template <typename Outcome, typename Work>
     [[nodiscard]] Outcome with_session(const std::string& what, Work& work);
     [[nodiscard]] std::shared_ptr<const fleet::Issuer> issuer();
+    [[nodiscard]] fleet::ServedTrust served_trust();
     [[nodiscard]] std::optional<fleet::Standing> remembered(const fleet::Caller& caller);
     void remember(const fleet::Caller& caller, fleet::Standing standing);
     [[nodiscard]] std::optional<wire::Problem> look_at_schema();
@@ -91,6 +97,7 @@ class PgBackend final : public Backend {
     PgBackendOptions options_;
     SystemClock clock_;
     std::mutex mutex_;
+    fleet::ServedTrust served_trust_;
     std::map<RowHash, Remembered> standings_;
     std::vector<std::unique_ptr<pg::Session>> sessions_;
     std::atomic<int> waiting_{0};

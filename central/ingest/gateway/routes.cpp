@@ -347,12 +347,22 @@ asio::awaitable<http::Response> Routes::hello(http::Request request) {
             co_return to_response(not_your_turn(*wait));
         }
     }
+    auto report = message.trust;
     HelloOutcome outcome =
         co_await backend_.hello(std::move(controller), std::move(message), rules_.pace.per_second);
     if (const auto* problem = std::get_if<wire::Problem>(&outcome)) {
         co_return to_response(*problem);
     }
     auto& reply = std::get<wire::HelloReply>(outcome);
+    if (request.peer.tls) {
+        const std::string host(http::find(request.headers, "Host"));
+        auto exchanging = backend_.exchange_trust(caller_of(request.peer), std::move(report), host);
+        TrustOutcome update = co_await std::move(exchanging);
+        if (const auto* problem = std::get_if<wire::Problem>(&update)) {
+            co_return to_response(*problem);
+        }
+        reply.trust = std::get<std::optional<wire::TrustUpdate>>(std::move(update));
+    }
     std::int64_t heartbeat_s = rules_.heartbeat.count();
     // The backend shortens the heartbeat of a device that is queued in a rollout.
     if (reply.directives.heartbeat_s < wire::Directives().heartbeat_s) {
