@@ -1,5 +1,5 @@
 tapline_library(tapline_central_cli SMALL
-    SOURCES db/access.cpp db/environment.cpp db/rules.cpp ingest/bars.cpp ingest/change_charges.cpp
+    SOURCES alerts.cpp db/access.cpp db/environment.cpp db/rules.cpp ingest/bars.cpp ingest/change_charges.cpp
         ingest/controllers.cpp ingest/controllers_forks.cpp ingest/fleet.cpp ingest/hold.cpp ingest/import_pours.cpp
         ingest/pours.cpp ingest/pours_json.cpp ingest/pours_text.cpp ingest/problems_output.cpp ingest/quarantine.cpp
         ingest/quarantine_output.cpp ingest/reconcile.cpp ingest/reconcile_output.cpp ingest/retention.cpp

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/alerts.hpp"
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
@@ -48,7 +49,7 @@ struct VerbGroup {
 constexpr VerbGroup verb_groups[] = {
     {"Commands to receive and check pours", " serve pours quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
-    {"Commands to manage taps", " tls controllers bars fleet rollout hold "},
+    {"Commands to manage taps", " tls controllers bars fleet alerts rollout hold "},
     {"Commands to connect an existing database",
      " setup recognise stamp accepted rules environment maintainers grants import-alembic "
      "export-alembic "
@@ -167,6 +168,7 @@ int run_program(int argc, char** argv) {
     add_controllers_verbs(app, context);
     add_bars_commands(app, context);
     add_fleet_verbs(app, context);
+    add_alerts_commands(app, context);
     add_rollout_commands(app, context);
     add_backup_verbs(app, context);
     add_change_verbs(app, context);

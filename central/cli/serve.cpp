@@ -95,6 +95,9 @@ void run_serve(const Context& context, const ServeFlags& flags) {
         options.metrics = parse_metrics(metrics, place_of_flag(context, flags.metrics, "metrics"));
     }
     options.page = page_options(context, flags.page);
+    options.alerts = settings.alerts;
+    options.alerts.backup_age_h = settings.change.backup_age_h;
+    options.alerts.state_directory = context.environment("STATE_DIRECTORY").value_or("");
     if (flags.embedded.empty()) {
         options.database_url = context.database().url;
     } else if (context.find_database(settings)) {

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "central/alerts/monitor.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
 #include "central/db/pg/embedded.hpp"
@@ -79,13 +80,16 @@ void upgrade_new(const revision::LineageSet& set, const std::string& url) {
 }
 
 /// After a power cut both come up at the same time, and PostgreSQL has its log to replay.
-void wait_for_database(const std::string& url) {
+/// Returns false if it hasn't answered in time.
+bool wait_for_database(const std::string& url) {
     pg::ConnectOptions options;
     options.url = url;
     const auto begin = std::chrono::steady_clock::now();
     bool told = false;
-    while (!pg::accepts_connections(options) &&
-           std::chrono::steady_clock::now() - begin < start_patience) {
+    while (!pg::accepts_connections(options)) {
+        if (std::chrono::steady_clock::now() - begin >= start_patience) {
+            return false;
+        }
         if (!told) {
             told = true;
             spdlog::warn(
@@ -94,6 +98,7 @@ void wait_for_database(const std::string& url) {
         }
         std::this_thread::sleep_for(start_pause);
     }
+    return true;
 }
 
 /// Those that concern this database.
@@ -195,7 +200,10 @@ void serve(const ServeOptions& options) {
         }
     }
     try {
-        wait_for_database(url);
+        alerts::Monitor monitor(options.alerts, url);
+        if (!wait_for_database(url)) {
+            monitor.report_failed_start();
+        }
         const revision::LineageSet set = load_lineages_for(url);
         if (check_database(set, url) && !embedded) {
             spdlog::warn(
@@ -222,6 +230,9 @@ void serve(const ServeOptions& options) {
             };
             gateway::PgBackend backend(settler, std::move(backend_options));
             GatewayRun gateway(options, material, GatewayParts{settler, backend, url});
+            const PeriodicTask alert_checks(std::chrono::seconds(options.alerts.check_s), [&] {
+                monitor.check(gateway.certificate_end_s());
+            });
             gateway.run();
         }
         settler.stop();

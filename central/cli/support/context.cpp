@@ -226,6 +226,7 @@ Settings read_settings(const std::string& path, bool required) {
     settings.backup = read_backup(file);
     settings.change = read_change(file);
     settings.page = read_page(file);
+    settings.alerts = alerts::read_settings(file, settings.change.receivers);
     file.finish();
     if (price != "beverage" && price != "journal") {
         bad_word(path, "settle.price", "beverage, journal");

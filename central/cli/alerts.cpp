@@ -1,0 +1,104 @@
+#include "central/cli/alerts.hpp"
+
+#include <fmt/format.h>
+#include <nlohmann/json.hpp>
+
+#include "central/alerts/messages.hpp"
+#include "central/alerts/store.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "common/counted.hpp"
+#include "common/json_mapping.hpp"
+#include "common/log.hpp"
+#include "common/system/clock.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+const alerts::Settings& enabled_alerts(const Context& context) {
+    const alerts::Settings& settings = context.settings().alerts;
+    if (settings.receivers.empty()) {
+        throw Error(
+            ErrorKind::usage,
+            "alerts_off",
+            "alerts are off: no webhook is set, or alerts.enabled is false",
+            "set webhooks, slack_webhooks, telegram_webhooks or ntfy_webhooks under [alerts] in "
+            "central.toml"
+        );
+    }
+    return settings;
+}
+
+nlohmann::ordered_json webhook_json(const webhook::Receiver& receiver, const std::string& error) {
+    return {{"format", format_name(receiver.format)}, {"host", receiver.host()}, {"error", error}};
+}
+
+std::string webhook_line(const webhook::Receiver& receiver, const std::string& outcome) {
+    return fmt::format(
+        "{} webhook at {}: {}\n", format_name(receiver.format), receiver.host(), outcome
+    );
+}
+
+void run_alerts_test(Context& context) {
+    const auto now_s = system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1);
+    const webhook::Message message = alerts::test_message(now_s);
+    auto webhooks = nlohmann::ordered_json::array();
+    std::string text;
+    for (const webhook::Receiver& receiver : enabled_alerts(context).receivers) {
+        const std::string error = webhook::post(webhook::make_request(receiver, message)).error;
+        webhooks.push_back(webhook_json(receiver, error));
+        text += webhook_line(receiver, error.empty() ? "delivered" : "FAILED, " + error);
+        if (!error.empty()) {
+            context.exit_code = 1;
+        }
+    }
+    print(context, {{"webhooks", webhooks}}, text);
+}
+
+void run_alerts_status(Context& context) {
+    const alerts::Settings& settings = enabled_alerts(context);
+    pg::Session session(context.connect_options());
+    alerts::require_tables(session);
+    const auto age_s = alerts::seconds_since_check(session);
+    const bool checking = age_s && *age_s <= alerts::longest_pause_s(settings);
+    context.exit_code = checking ? 0 : 1;
+    std::string text = checking
+                           ? "central is looking for problems\n"
+                           : "NO central is looking for problems; restart it and read its log\n";
+    auto webhooks = nlohmann::ordered_json::array();
+    for (const webhook::Receiver& receiver : settings.receivers) {
+        const alerts::Backlog backlog = alerts::read_backlog(session, receiver);
+        webhooks.push_back(webhook_json(receiver, backlog.last_error));
+        webhooks.back()["waiting"] = backlog.messages;
+        std::string outcome = counted(backlog.messages, "message waits", "messages wait");
+        if (!backlog.last_error.empty()) {
+            outcome += "; FAILED, " + printable(backlog.last_error);
+            context.exit_code = 1;
+        }
+        text += webhook_line(receiver, outcome);
+    }
+    auto list = nlohmann::ordered_json::array();
+    for (const auto& [key, alert] : alerts::read_alerts(session)) {
+        if (alert.phase == alerts::Phase::resolved) {
+            continue;
+        }
+        const char* state = alert.phase == alerts::Phase::firing ? "firing" : "pending";
+        list.push_back({{"kind", alert.code}, {"key", alert.subject}, {"state", state}});
+        text += fmt::format("{:8} {} {}\n", state, alert.code, printable(alert.subject));
+    }
+    print(context, {{"checking", checking}, {"webhooks", webhooks}, {"alerts", list}}, text);
+}
+
+}  // namespace
+
+void add_alerts_commands(Command& app, Context& context) {
+    Command* family = app.add_subcommand("alerts", "check the webhooks that are told of problems");
+    family->require_subcommand();
+    family->footer("Examples:\n  tapline-central alerts test\n  tapline-central alerts status");
+    add_verb(*family, context, "test", "send a test message to each webhook; exit 1 if one fails")
+        ->callback([&context] { run_alerts_test(context); });
+    add_verb(*family, context, "status", "list the open alerts; exit 1 if alerts don't go out")
+        ->callback([&context] { run_alerts_status(context); });
+}
+
+}  // namespace tapline::cli

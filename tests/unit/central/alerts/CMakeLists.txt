@@ -1,0 +1,1 @@
+tapline_tests(alerts_tests unit SOURCES alerts_test.cpp LINK tapline_alerts)
