@@ -5,6 +5,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/health/columns.hpp"
 #include "central/health/read.hpp"
+#include "central/ingest/fleet/device_trust.hpp"
 #include "central/ingest/fleet/findings.hpp"
 #include "central/ingest/fleet/forks.hpp"
 #include "central/ingest/fleet/overview.hpp"
@@ -52,7 +53,7 @@ constexpr std::string_view findings_sql = R"sql(
 SELECT c.name, f ->> 'check', f ->> 'subject', f ->> 'text', f ->> 'advice', f ->> 'severity', (f ->> 'since')::timestamptz
 FROM tapline.controller c, LATERAL (SELECT f FROM jsonb_array_elements(c.findings) f
     WHERE $1::text IS NOT NULL OR f ->> 'check' NOT IN ('disk_space', 'clock_synchronized')) shown
-WHERE c.findings IS NOT NULL AND c.examined_at > c.last_seen - interval '1 hour' AND ($1::text IS NULL OR c.name = $1)
+WHERE c.findings IS NOT NULL AND c.examined_at > c.last_seen - interval '90 minutes' AND ($1::text IS NULL OR c.name = $1)
 )sql";
 
 // $2 the allowed offset. As above, a bar that has no time server isn't asked to do anything.
@@ -156,6 +157,12 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
     }
     for (const pg::Row row : session.query(fmt::format(shared_identities_sql, heartbeat), only)) {
         named(row.text(0)).shares_identity = true;
+    }
+    for (const fleet::TrustLag& lag : fleet::lagging_devices(session)) {
+        Device& device = named(lag.controller);
+        device.lacks_root = lag.lacks_root;
+        device.has_old_issuer = lag.old_issuer;
+        device.lacks_address = lag.lacks_address;
     }
     for (const fleet::ListedFork& fork : fleet::list_forks(session, false)) {
         Device& device = named(fork.controller);

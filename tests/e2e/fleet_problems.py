@@ -70,6 +70,17 @@ class Problems(PageCase):
         self.sql("UPDATE tapline.quarantine SET journal_id = md5('journal2')::uuid")
         self.assertNotIn("idle", dict(site.get("/").needs()), "a pour in quarantine shows that the tap works")
 
+    def test_devices_that_depend_on_an_old_root_or_address_are_named(self):
+        furnish(self.stage.cluster, 4)
+        self.sql("INSERT INTO tapline.served_trust (root_ids, issuer_id) VALUES ('{a,b}', 'b');"
+                 "INSERT INTO tapline.setting (key, value) VALUES ('announced_address', %(new)s);"
+                 "INSERT INTO tapline.device_trust VALUES ('pi-1', '{a,b}', 'b', %(new)s, false),"
+                 " ('pi-2', '{a}', 'a', %(new)s, false), ('pi-3', '{a,b}', 'a', %(new)s, false),"
+                 " ('pi-4', '{a,b}', 'b', NULL, false)", {"new": "https://127.0.0.1:8443"})
+        kinds = ["old_root", "old_issuer", "old_address"]
+        self.assertEqual([self.devices_with(kind) for kind in kinds], [["pi-2"], ["pi-3"], ["pi-4"]])
+        self.assertEqual([kind for kind, _ in self.serve().get("/").needs()], ["backup", *kinds])
+
     def test_two_machines_under_one_name_are_told_from_a_replaced_one(self):
         sender = Sender(self.stage.central, "pi")
         other = hello(str(uuid.uuid4()), fingerprint="second")
