@@ -98,6 +98,8 @@ gateway::ServerOptions GatewayRun::server_options(const std::optional<trust::Mat
 /// What of the certificates isn't the listening socket's.
 void GatewayRun::use(const trust::Material& material) {
     parts_.backend.use(issuer_of(*options_.tls, material));
+    const std::string issuer_id = material.authority ? pki::root_id(material.authority->root) : "";
+    parts_.backend.use_roots({material.roots, pki::root_ids(material.roots), issuer_id});
     const auto end = pki::Certificate::from_pem(material.server_chain).not_after();
     certificate_end_s_ =
         std::chrono::duration_cast<std::chrono::seconds>(end.time_since_epoch()).count();
