@@ -1,7 +1,8 @@
 #include "central/ingest/fleet/device_trust.hpp"
 
-#include <algorithm>
+#include <fmt/format.h>
 
+#include "central/db/pg/decode.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "common/error.hpp"
@@ -61,6 +62,17 @@ WHERE c.status NOT IN ('revoked', 'retired')
 ORDER BY c.name
 )sql";
 
+// A device of which nothing is known has the first root, and a certificate from it.
+constexpr std::string_view trust_lag_sql = R"sql(
+SELECT d.name, lacks_root, old_issuer, lacks_address, d.old_agent
+FROM ({}) d (name, roots, issuer_id, address, old_agent) LEFT JOIN tapline.served_trust s ON true,
+LATERAL (SELECT
+    (s.root_ids[cardinality(s.root_ids)] <> ALL (string_to_array(coalesce(d.roots, s.root_ids[1]), ','))) IS TRUE,
+    (s.issuer_id <> coalesce(d.issuer_id, s.root_ids[1])) IS TRUE,
+    $1::text <> '' AND d.address IS DISTINCT FROM $1) l (lacks_root, old_issuer, lacks_address)
+WHERE lacks_root OR old_issuer OR lacks_address ORDER BY d.name
+)sql";
+
 /// Calls work(can_record) in a short transaction.
 template <typename Work>
 void in_trust_transaction(pg::Session& session, Work work) {
@@ -80,19 +92,8 @@ std::vector<std::string> split_root_ids(std::string_view text) {
     return text.empty() ? std::vector<std::string>() : split_at(text, ',');
 }
 
-/// A device of which nothing is known has the first root, and a certificate from it.
-TrustLag trust_lag_of(DeviceTrust device, const ServedTrust& served, const std::string& announced) {
-    if (device.root_ids.empty() && !served.root_ids.empty()) {
-        device.issuer_id = served.root_ids.front();
-        device.root_ids.push_back(device.issuer_id);
-    }
-    TrustLag lag;
-    lag.controller = device.controller;
-    lag.lacks_root = !served.root_ids.empty() && !has_item(device.root_ids, served.root_ids.back());
-    lag.old_issuer = !served.issuer_id.empty() && device.issuer_id != served.issuer_id;
-    lag.lacks_address = !announced.empty() && device.address != announced;
-    lag.old_agent = device.old_agent;
-    return lag;
+bool can_read_trust(pg::Session& session) {
+    return session.query(may_use_trust.sql, "SELECT")[0].boolean(0);
 }
 
 }  // namespace
@@ -157,7 +158,7 @@ std::optional<wire::TrustUpdate> exchange_trust(
 }
 
 std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session) {
-    if (!session.query(may_use_trust.sql, "SELECT")[0].boolean(0)) {
+    if (!can_read_trust(session)) {
         return std::nullopt;
     }
     std::vector<DeviceTrust> devices;
@@ -174,26 +175,11 @@ std::optional<std::vector<DeviceTrust>> read_device_trust(pg::Session& session) 
 }
 
 std::vector<TrustLag> lagging_devices(pg::Session& session) {
-    const auto devices = read_device_trust(session);
-    if (!devices) {
+    if (!can_read_trust(session)) {
         return {};
     }
-    ServedTrust served;
-    for (const auto row :
-         session.run("SELECT array_to_string(root_ids, ','), issuer_id FROM tapline.served_trust"
-         )) {
-        served.root_ids = split_root_ids(row.text(0));
-        served.issuer_id = row.text(1);
-    }
-    const std::string announced = announced_address(session);
-    std::vector<TrustLag> lagging;
-    for (const auto& device : *devices) {
-        TrustLag lag = trust_lag_of(device, served, announced);
-        if (lag.lacks_root || lag.old_issuer || lag.lacks_address) {
-            lagging.push_back(std::move(lag));
-        }
-    }
-    return lagging;
+    const std::string sql = fmt::format(trust_lag_sql, device_trust_sql);
+    return pg::decode_all<TrustLag>(session.query(sql, announced_address(session)));
 }
 
 std::string announced_address(pg::Session& session) {
