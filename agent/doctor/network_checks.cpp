@@ -51,12 +51,7 @@ void check_link(const Look& look, const Tell& tell) {
     }
     const bool none = up.empty();
     const auto trouble = down.empty() ? "no network device" : joined(down);
-    tell(warn_if(
-        none,
-        "network_link",
-        none ? trouble : joined(up),
-        "Plug the cable in, or check the Wi-Fi: ip link; nmcli device."
-    ));
+    tell(warn_if(none, "network_link", none ? trouble : joined(up)));
 }
 
 /// Addresses of this machine: in the kernel's routing trie each is a /32 that is LOCAL.
@@ -106,13 +101,7 @@ void check_address(const Look& look, const Tell& tell) {
         assigned = true;
         addresses.push_back(counted(count, "global IPv6 address", "global IPv6 addresses"));
     }
-    tell(warn_if(
-        !assigned,
-        "network_address",
-        addresses.empty() ? "none" : joined(addresses),
-        "No address was assigned. Check the router's DHCP and `ip address`, or set a "
-        "static address."
-    ));
+    tell(warn_if(!assigned, "network_address", addresses.empty() ? "none" : joined(addresses)));
 }
 
 /// Device, destination, gateway, flags, …: the destination 0 with the mask 0.
@@ -163,8 +152,7 @@ void check_route(const Look& look, bool is_needed, const Tell& tell) {
     tell(warn_if(
         !found,
         "default_route",
-        found ? "a default route is set" : "none: only the local network can be reached",
-        "Set the gateway, or check the router's DHCP: ip route."
+        found ? "a default route is set" : "none: only the local network can be reached"
     ));
 }
 
@@ -207,10 +195,6 @@ std::string addresses_of(const addrinfo* list) {
     return joined(found);
 }
 
-constexpr const char* name_advice =
-    "Check /etc/resolv.conf and the router. You can also give central's IP address instead of its "
-    "name, if central's certificate lists that address.";
-
 void check_name(const std::string& name, const Tell& tell) {
     addrinfo wanted{};
     wanted.ai_socktype = SOCK_STREAM;
@@ -219,7 +203,7 @@ void check_name(const std::string& name, const Tell& tell) {
     const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
     const auto measured = failure == 0 ? fmt::format("{} is {}", name, addresses_of(found))
                                        : fmt::format("{}: {}", name, ::gai_strerror(failure));
-    tell(warn_if(failure != 0, "central_name", measured, name_advice));
+    tell(warn_if(failure != 0, "central_name", measured));
 }
 
 }  // namespace
@@ -241,28 +225,13 @@ Group network_group(const Look& look, const std::string& central) {
     return group;
 }
 
-Group name_group(const std::string& central) {
+Group name_group(const service::Settings& settings) {
     Group group;
     group.ids = {"central_name"};
     group.limit = name_limit;
     group.late = Verdict::warn;
-    group.late_advice = name_advice;
-    group.look = [central](const Tell& tell) {
-        const auto name = name_of_central(central);
-        if (name.empty()) {
-            const auto* why = central.empty() ? "central's address is not set"
-                                              : "central is given by its IP address";
-            tell({"central_name", Verdict::skip, why, "", ""});
-            return;
-        }
-        check_name(name, tell);
-    };
-    return group;
-}
-
-Group name_group(const service::Settings& settings) {
-    Group group = name_group(settings.central);
-    group.look = [settings, direct = group.look](const Tell& tell) {
+    group.late_advice = problem_remedy("central_name");
+    group.look = [settings](const Tell& tell) {
         if (const auto proxy = proxy_in_use(settings)) {
             const std::string measured = fmt::format(
                 "left to the proxy {}, from {}",
@@ -272,7 +241,15 @@ Group name_group(const service::Settings& settings) {
             tell({"central_name", Verdict::skip, measured, "", ""});
             return;
         }
-        direct(tell);
+        const std::string& central = settings.central;
+        const auto name = name_of_central(central);
+        if (name.empty()) {
+            const auto* why = central.empty() ? "central's address is not set"
+                                              : "central is given by its IP address";
+            tell({"central_name", Verdict::skip, why, "", ""});
+            return;
+        }
+        check_name(name, tell);
     };
     return group;
 }
