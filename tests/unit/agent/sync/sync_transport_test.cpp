@@ -95,15 +95,17 @@ const std::string answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nX-Test: yes\
 
 struct Agent {
     explicit Agent(
-        tapline::sync::CentralAddress address, tapline::sync::TransportLimits limits = {}
+        tapline::sync::CentralAddress address,
+        tapline::sync::TransportLimits limits = {},
+        tapline::sync::TransportTrust trust = {}
     )
-        : transport(std::move(address), limits) {}
+        : transport(std::move(address), limits, std::move(trust)) {}
 
     /// The answer, or the code of the error.
     std::string ask(std::chrono::milliseconds deadline = 5s) {
         std::string result;
         Request request("POST", "/v1/hello");
-        request.body = "{}";
+        request.body = body;
         auto done = [&](std::exception_ptr failure, tapline::http::Response response) {
             try {
                 if (failure) {
@@ -124,6 +126,7 @@ struct Agent {
     asio::io_context io;
     tapline::sync::HttpsTransport transport;
     std::optional<tapline::ErrorKind> kind;
+    std::string body = "{}";
 };
 
 }  // namespace
@@ -287,4 +290,72 @@ TEST_CASE("Transport: addresses of central are taken apart or refused with what 
         CHECK(failure.code() == "central_url");
         CHECK_FALSE(failure.hint().empty());
     }
+}
+
+TEST_CASE("Transport: up to 16 interim responses are skipped") {
+    const int count = GENERATE(1, 16, 17);
+    Scripted server([count](tcp::socket& socket, int) {
+        read_request(socket);
+        say(socket, "HTTP/1.1 100 Continue\r\n\r\n");
+        for (int i = 1; i < count; ++i) {
+            say(socket, "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n");
+        }
+        say(socket, answer);
+    });
+    Agent agent(server.address());
+    CHECK(agent.ask() == (count <= 16 ? "200 ok" : "central_unreachable"));
+}
+
+TEST_CASE("Transport: an answer that keeps the minimum rate may outlast the deadline") {
+    Scripted server([](tcp::socket& socket, int) {
+        read_request(socket);
+        say(socket, "HTTP/1.1 200 OK\r\nContent-Length: 20001\r\n\r\n" + std::string(20'000, 'x'));
+        std::this_thread::sleep_for(1'400ms);
+        say(socket, "x");
+    });
+    Agent agent(server.address());
+    CHECK(agent.ask(1s).starts_with("200 x"));
+}
+
+TEST_CASE("Transport: a connection that was idle too long is replaced") {
+    Scripted server([](tcp::socket& socket, int) {
+        while (read_request(socket)) {
+            say(socket, answer);
+        }
+    });
+    tapline::sync::TransportLimits limits;
+    limits.max_idle = 0ms;
+    Agent agent(server.address(), limits);
+    CHECK(agent.ask() == "200 ok");
+    CHECK(agent.ask() == "200 ok");
+    CHECK(server.connections == 2);
+}
+
+TEST_CASE("Transport: a large request that TCP can't deliver gets no extra time") {
+    std::atomic<bool> gave_up{false};
+    Scripted server([&](tcp::socket& socket, int) {
+        if (!tapline::test::within(30s, [&] { return gave_up.load(); }) && read_request(socket)) {
+            say(socket, answer);
+        }
+    });
+    Agent agent(server.address());
+    agent.body.assign(4'000'000, ' ');
+    CHECK(agent.ask(300ms) == "central_unreachable");
+    gave_up = true;
+}
+
+TEST_CASE("Transport: TLS starts after the header of a proxy's 200, whatever length it gives") {
+    Scripted proxy([](tcp::socket& socket, int) {
+        read_request(socket);
+        say(socket, "HTTP/1.0 200 Established\r\nContent-Length: 1000\r\n\r\n");
+        boost::system::error_code ignored;
+        socket.wait(tcp::socket::wait_read, ignored);
+        say(socket, answer);
+        read_request(socket);
+    });
+    tapline::sync::TransportTrust trust;
+    trust.credentials = [none = std::make_shared<tapline::sync::Credentials>()] { return none; };
+    trust.proxy.url = "user:a-long-password@127.0.0.1:" + proxy.address().port;
+    Agent agent({true, "localhost", proxy.address().port}, {}, trust);
+    CHECK(agent.ask() == "tls_handshake");
 }

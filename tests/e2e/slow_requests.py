@@ -1,0 +1,88 @@
+"""Central waits for a device's request while it arrives at the minimum rate, in a bounded number of slots."""
+
+import contextlib
+import json
+import os
+import socket
+import ssl
+import time
+import unittest
+
+from lab import Stage
+from trust import HELLO
+
+READ_S = 2
+PIECES = 30
+
+
+class SlowUpload:
+    """A hello that is sent in pieces smaller than a TLS record, as a slow link delivers it."""
+
+    def __init__(self, stage, identity):
+        context = ssl.create_default_context(cafile=stage.path("tls/ca.pem"))
+        if identity:
+            context.load_cert_chain(identity)
+        self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = context.wrap_bio(self.incoming, self.outgoing, server_hostname="localhost")
+        self.socket = socket.create_connection(("127.0.0.1", stage.central.port), 30)
+        self.complete(self.tls.do_handshake)
+        self.socket.sendall(self.outgoing.read())
+        self.body = json.dumps(HELLO).ljust(12000).encode()
+        self.header = (b"POST /v1/hello HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
+                       b"Content-Length: 12000\r\n")
+
+    def complete(self, operation):
+        while True:
+            try:
+                return operation()
+            except ssl.SSLWantReadError:
+                self.socket.sendall(self.outgoing.read())
+                received = self.socket.recv(65536)
+                if not received:
+                    raise ConnectionResetError from None
+                self.incoming.write(received)
+
+    def in_one_record(self):
+        self.tls.write(self.header + b"\r\n" + self.body)
+        return self
+
+    def after_taking_a_slot(self):
+        self.tls.write(self.header + b"Expect: 100-continue\r\n\r\n")
+        assert self.status() == 100
+        self.tls.write(self.body)
+        return self
+
+    def send_piece(self):
+        with contextlib.suppress(ConnectionError):
+            self.socket.sendall(self.outgoing.read(len(self.body) // PIECES))
+
+    def status(self):
+        """Sends the rest, and returns None if central has closed the connection."""
+        try:
+            return int(self.complete(self.tls.read).split()[1])
+        except ConnectionError:
+            return None
+
+
+class SlowRequests(unittest.TestCase):
+    def test_devices_may_be_slow_in_half_of_the_slots_and_strangers_not_at_all(self):
+        with Stage(tls=True, central_toml=f"[gateway]\nread_ms = {READ_S * 1000}\nmax_requests = 2\n") as stage:
+            identity = os.path.join(stage.enroll("bar-1"), "identity.pem")
+            uploads = {
+                "slow body": SlowUpload(stage, identity).after_taking_a_slot(),
+                "last slot": SlowUpload(stage, identity).after_taking_a_slot(),
+                "slow header": SlowUpload(stage, identity).in_one_record(),
+                "stranger": SlowUpload(stage, None).after_taking_a_slot(),
+            }
+            for upload in uploads.values():
+                self.addCleanup(upload.socket.close)
+            for _ in range(PIECES):
+                for upload in uploads.values():
+                    upload.send_piece()
+                time.sleep(1.5 * READ_S / PIECES)
+            self.assertEqual({name: upload.status() for name, upload in uploads.items()},
+                             {"slow body": 200, "last slot": None, "slow header": 200, "stranger": None})
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
