@@ -57,9 +57,10 @@ class StatusProblems(DoctorCase):
 
     def start(self, central=None):
         self.agent = Agent(self.directory, self.journal, central or self.stage.central.url, "pi", state_dir=self.state)
+        self.agent.command.append("--keep-running")
         Path(self.agent.status_file).unlink(missing_ok=True)
         self.addCleanup(self.agent.start().sigkill)
-        wait_until(lambda: state_of(self.agent) not in ("starting", "sending"), 90, self.agent.log_tail)
+        wait_until(lambda: state_of(self.agent) not in ("starting", "sending"), 45, self.agent.log_tail)
 
     def restart(self):
         self.agent.stop()
