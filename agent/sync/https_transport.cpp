@@ -11,10 +11,10 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <fmt/format.h>
-#include <netinet/tcp.h>
 #include <openssl/ssl.h>
 
 #include "agent/sync/connector.hpp"
+#include "agent/sync/dead_peer_timer.hpp"
 #include "agent/sync/transport_errors.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
@@ -268,11 +268,7 @@ asio::awaitable<void> HttpsTransport::Connection::handshake() {
 }
 
 asio::awaitable<HttpExchange> HttpsTransport::Connection::exchange(HttpStream::Request request) {
-    // Only the kernel can tell a dead link from a slow one while a large request is on its way.
-    const auto timeout_ms = static_cast<unsigned>(deadline_.count());
-    ::setsockopt(
-        socket().native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms
-    );
+    const DeadPeerTimer dead_peer(socket(), deadline_);
     // A refusal (413) may be on its way although not all of the request was read: read it anyway.
     const boost::system::error_code write_failure = co_await stream_.write(request);
     const auto method = request.method();
@@ -285,6 +281,9 @@ asio::awaitable<HttpExchange> HttpsTransport::Connection::exchange(HttpStream::R
         const boost::system::error_code failure = co_await stream_.read(buffer_, parser);
         if (failure) {
             result.failure = write_failure ? write_failure : failure;
+            if (dead_peer.expired()) {
+                result.failure = asio::error::timed_out;
+            }
             co_return result;
         }
         if (parser.get().result_int() / 100 != 1) {

@@ -11,6 +11,7 @@
 #include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
 #include <catch2/catch.hpp>
+#include <linux/filter.h>
 
 #include "agent/sync/https_transport.hpp"
 #include "common/error.hpp"
@@ -331,17 +332,40 @@ TEST_CASE("Transport: a connection that was idle too long is replaced") {
     CHECK(server.connections == 2);
 }
 
-TEST_CASE("Transport: a large request that TCP can't deliver gets no extra time") {
+TEST_CASE("Transport: a large request gets no extra time on a link that drops every packet") {
+    std::atomic<bool> dropping{false};
     std::atomic<bool> gave_up{false};
     Scripted server([&](tcp::socket& socket, int) {
-        if (!tapline::test::within(30s, [&] { return gave_up.load(); }) && read_request(socket)) {
+        read_request(socket);
+        say(socket, answer);
+        const int handle = socket.native_handle();
+        sock_filter drop{BPF_RET | BPF_K, 0, 0, 0};
+        const sock_fprog filter{1, &drop};
+        dropping = ::setsockopt(handle, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0;
+        // The link returns for an agent that keeps waiting.
+        if (!tapline::test::within(30s, [&] { return gave_up.load(); })) {
+            ::setsockopt(handle, SOL_SOCKET, SO_DETACH_FILTER, &filter, sizeof filter);
+            read_request(socket);
             say(socket, answer);
         }
     });
     Agent agent(server.address());
-    agent.body.assign(4'000'000, ' ');
-    CHECK(agent.ask(300ms) == "central_unreachable");
+    CHECK(agent.ask() == "200 ok");
+    REQUIRE(tapline::test::within(30s, [&] { return dropping.load(); }));
+    agent.body.assign(150'000, ' ');
+    CHECK(agent.ask(100ms) == "central_unreachable");
     gave_up = true;
+}
+
+TEST_CASE("Transport: a large request waits for a live peer whose buffer is full") {
+    Scripted server([](tcp::socket& socket, int) {
+        std::this_thread::sleep_for(2s);
+        read_request(socket);
+        say(socket, answer);
+    });
+    Agent agent(server.address());
+    agent.body.assign(1'000'000, ' ');
+    CHECK(agent.ask(1s) == "200 ok");
 }
 
 TEST_CASE("Transport: TLS starts after the header of a proxy's 200, whatever length it gives") {
