@@ -505,7 +505,7 @@ class FirstBoot(ServedCase):
         text = machine.run("tapline-central", "controllers", "token", "create", "https://localhost:8443", "--devices", "1", env=env)
         machine.write("/boot/firmware/tapline.toml", text + '\nname = "copy"\n', 0o600)
         machine.run("systemctl", "start", AGENT)
-        wait_until(lambda: "controllers approve copy" in machine.run("journalctl", "--unit", AGENT), PATIENCE_S,
+        wait_until(lambda: self.one("SELECT count(*) FROM tapline.journal WHERE controller = 'copy'"), PATIENCE_S,
                    lambda: machine.run("journalctl", "--unit", AGENT, "--unit", "tapline-enroll.service"))
         self.nothing_failed()
 
