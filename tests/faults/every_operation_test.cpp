@@ -148,6 +148,45 @@ TEST_CASE("A rewind keeps the acked position through a fault at each operation o
     every_operation(disk, "rewind", campaign);
 }
 
+TEST_CASE("A copy has its old or its new identity after a fault at each operation of the disk") {
+    const TempDir dir;
+    const auto template_file = dir / "template.db";
+    make_journal(template_file, "gen8", pours_before);
+    static_cast<void>(journal::adopt(template_file, {}));
+    wire::NewJournal before;
+    {
+        const auto journal = journal::Journal::open(template_file);
+        journal->move_cursor(5, journal->hash_at(5).value());
+        before.journal_id = journal->identity().journal_id;
+    }
+    Plain(template_file).exec("UPDATE pours SET status = 'quarantined' WHERE seq = 2");
+    Plain(template_file).exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    const auto promised = ids_in(template_file);
+    const wire::NewJournal granted{"6f0c0f5e-6a53-8f5e-9d3a-0d8f6f3a1c11", 3};
+    const auto file = dir / "local_journal.db";
+    FaultyDisk disk(file);
+    Campaign campaign;
+    campaign.stride = stride_of(serving_stride);
+    campaign.begin = [&] {
+        for (const auto* suffix : {"", "-wal", "-shm"}) {
+            fs::remove(file.string() + suffix);
+        }
+        fs::copy_file(template_file, file);
+    };
+    campaign.path = [&] { journal::Journal::open(file)->change_id(granted); };
+    campaign.check = [&] {
+        check_sound(file);
+        check_kept(file, promised);
+        const auto identity = journal::Journal::open(file)->identity();
+        REQUIRE(identity.acked_through == 5);
+        if (const wire::NewJournal now{identity.journal_id, identity.epoch}; now != before) {
+            REQUIRE(now == granted);
+            REQUIRE(Plain(file).one("SELECT status FROM pours WHERE seq = 2") == "confirmed");
+        }
+    };
+    every_operation(disk, "change the id", campaign);
+}
+
 TEST_CASE("holding room in a journal survives faults all over its operations of the disk") {
     const TempDir dir;
     const auto template_file = dir / "template.db";

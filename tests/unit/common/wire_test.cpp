@@ -316,3 +316,34 @@ TEST_CASE("Wire: unusable evidence is dropped and the message is still read") {
     }
     CHECK(wire::decode_ack(wire::encode(ack)).evidence.size() == wire::max_batch_rows);
 }
+
+TEST_CASE("Wire: a hello's roots and interval are optional and limited") {
+    wire::Hello hello;
+    CHECK_FALSE(wire::decode_hello(wire::encode(hello)).trust);
+    hello.heartbeat_s = wire::max_heartbeat_s + 1;
+    hello.trust = wire::TrustReport{{}, "b", "https://central.example"};
+    hello.trust->roots.assign(wire::max_reported_roots, "a");
+    const auto decoded = wire::decode_hello(wire::encode(hello));
+    CHECK(decoded.trust == hello.trust);
+    CHECK(decoded.heartbeat_s == wire::max_heartbeat_s);
+    hello.trust->roots.emplace_back("a");
+    CHECK_THROWS_AS(wire::decode_hello(wire::encode(hello)), Error);
+}
+
+TEST_CASE("Wire: a reply carries whole roots, and tells an empty quarantine from an unknown one") {
+    wire::HelloReply reply;
+    CHECK_FALSE(wire::decode_hello_reply(wire::encode(reply)).quarantine_waiting);
+    reply.quarantine_waiting = 0;
+    reply.trust = wire::TrustUpdate{std::string(4'000, 'r'), "", ""};
+    const auto decoded = wire::decode_hello_reply(wire::encode(reply));
+    CHECK(decoded.quarantine_waiting == reply.quarantine_waiting);
+    CHECK(decoded.trust == reply.trust);
+}
+
+TEST_CASE("Wire: a new journal id is accepted only if it is a UUID") {
+    wire::Problem problem;
+    problem.new_journal = wire::NewJournal{"6f0c0f5e-6a53-8f5e-9d3a-0d8f6f3a1c11", 2};
+    CHECK(wire::decode_problem(403, wire::encode(problem)).new_journal == problem.new_journal);
+    problem.new_journal->journal_id = "6f0c0f5e";
+    CHECK_FALSE(wire::decode_problem(403, wire::encode(problem)).new_journal);
+}
