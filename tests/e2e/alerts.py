@@ -8,10 +8,10 @@ import threading
 import time
 import unittest
 
-from lab import Stage, wait_until
 from lab.long_run import only_long
 from lab.programs import Central, run_command
-from lab.waiting import report
+from lab.stage import Stage
+from lab.waiting import report, wait_until
 
 QUICK = "check_s = 1\ndelay_s = 0\n"
 SHORT = "alerts.test_each_webhook_is_told_once_by_two_centrals"
