@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/array.hpp"
 #include "central/db/settling_rules/choose.hpp"
 #include "central/health/columns.hpp"
 #include "central/health/read.hpp"
@@ -15,13 +16,14 @@ namespace tapline::health {
 
 namespace {
 
-// {0} the heartbeat, {1} the bar; $1 a name or NULL, $2 limit -> a row per epoch of each journal.
-// The last report of a card that was replaced says nothing about the device.
+// {0} the heartbeat, {1} the bar; $1 a name or NULL, $2 limit, $3 the default heartbeat -> a row
+// per epoch of each journal. The last report of a card that was replaced says nothing about the
+// device.
 constexpr std::string_view devices_sql = R"sql(
 SELECT c.name, {1}, c.status,
     CASE WHEN j.reported_at IS NOT NULL THEN greatest(c.last_seen, k.updated_at) END,
     CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.free_bytes END,
-    {0}, coalesce(date_part('epoch', j.reported_at), 0)
+    CASE WHEN {0} > $3 AND j.reported_at > c.last_seen - interval '1 minute' THEN {0} END
 FROM tapline.controller c
 LEFT JOIN tapline.journal j ON j.controller = c.name
 LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id
@@ -63,14 +65,14 @@ SELECT c.name, c.clock_offset_ms / 1000, coalesce(c.findings @> '[{"check": "clo
 FROM tapline.controller c WHERE c.clock_offset_ms NOT BETWEEN -$2::bigint AND $2::bigint AND ($1::text IS NULL OR c.name = $1)
 )sql";
 
-// {} is the heartbeat. Unlike with a replaced device, each journal has reported since the other one
-// appeared.
+// {} the heartbeat; $1 names. Unlike with a replaced device, each journal has reported since the
+// other one appeared.
 constexpr std::string_view shared_identities_sql = R"sql(
 SELECT DISTINCT j.controller FROM tapline.journal j
 JOIN tapline.journal o ON o.controller = j.controller AND o.fingerprint <> j.fingerprint
 WHERE j.reported_at > o.created_at AND j.reported_at <= o.reported_at AND j.retired_at IS NULL AND o.retired_at IS NULL
 AND j.reported_at > (SELECT last_seen FROM tapline.controller WHERE name = j.controller) - make_interval(secs => 600 + {})
-AND ($1::text IS NULL OR j.controller = $1)
+AND j.controller = ANY ($1::text[])
 )sql";
 
 struct DeviceRow {
@@ -79,15 +81,21 @@ struct DeviceRow {
     std::string_view status;
     When heard;
     std::optional<std::int64_t> free_bytes;
-    std::int64_t heartbeat_s = 0;
-    double reported_s = 0;
+    std::optional<std::int64_t> heartbeat_s;
 };
 
-std::vector<Device> devices_of(const pg::Result& result) {
-    auto rows = pg::decode_all<DeviceRow>(result);
-    std::ranges::sort(rows, {}, [](const DeviceRow& row) {
-        return std::pair(row.name, row.reported_s);
-    });
+/// Only these devices can have several journals.
+pg::ArrayBuilder repeated_names(const std::vector<DeviceRow>& rows) {
+    pg::ArrayBuilder names;
+    for (std::size_t i = 1; i < rows.size(); ++i) {
+        if (rows[i].name == rows[i - 1].name) {
+            names.text(rows[i].name);
+        }
+    }
+    return names;
+}
+
+std::vector<Device> devices_of(const std::vector<DeviceRow>& rows) {
     std::vector<Device> devices;
     devices.reserve(rows.size());
     for (const DeviceRow& row : rows) {
@@ -97,7 +105,7 @@ std::vector<Device> devices_of(const pg::Result& result) {
         Device& device = devices.back();
         device.bar = row.bar;
         device.status = row.status;
-        device.heartbeat_s = row.heartbeat_s;
+        device.heartbeat_s = row.heartbeat_s.value_or(device.heartbeat_s);
         if (row.heard.utc_s > device.heard.utc_s) {
             device.heard = row.heard;
         }
@@ -115,7 +123,7 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
     const bool has_page = fleet::has_page_revision(session);
     const std::string heartbeat = fleet::heartbeat_sql(session);
     const std::string sql = fmt::format(devices_sql, heartbeat, has_page ? "c.bar" : "''");
-    const pg::Result rows = session.query(sql, only, max_devices + 1);
+    const pg::Result rows = session.query(sql, only, max_devices + 1, fleet::default_heartbeat_s);
     if (rows.rows() > max_devices) {
         throw Error(
             ErrorKind::data,
@@ -124,7 +132,9 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
             "use `tapline-central fleet`"
         );
     }
-    std::vector<Device> devices = devices_of(rows);
+    auto sorted = pg::decode_all<DeviceRow>(rows);
+    std::ranges::sort(sorted, {}, &DeviceRow::name);
+    std::vector<Device> devices = devices_of(sorted);
     Device not_listed;
     const auto named = [&](std::string_view name) -> Device& {
         const auto found = std::ranges::lower_bound(devices, name, {}, &Device::name);
@@ -155,7 +165,9 @@ std::vector<Device> read_devices(pg::Session& session, const std::optional<std::
             device.clock_accepted = row.boolean(2);
         }
     }
-    for (const pg::Row row : session.query(fmt::format(shared_identities_sql, heartbeat), only)) {
+    pg::ArrayBuilder suspects = repeated_names(sorted);
+    for (const pg::Row row :
+         session.query(fmt::format(shared_identities_sql, heartbeat), suspects)) {
         named(row.text(0)).shares_identity = true;
     }
     for (const fleet::TrustLag& lag : fleet::lagging_devices(session)) {

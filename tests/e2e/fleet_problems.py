@@ -42,8 +42,9 @@ class Problems(PageCase):
 
         self.sql("UPDATE tapline.journal SET heartbeat_s = 1800 WHERE controller = 'pi-3'")
         for minutes, silent in (55, []), (62, ["pi-3"]):
-            self.sql("UPDATE tapline.controller SET last_seen = now() - make_interval(mins => %s) WHERE name = 'pi-3'",
-                     (minutes,))
+            self.sql("UPDATE tapline.controller SET last_seen = now() - %(ago)s WHERE name = 'pi-3';"
+                     "UPDATE tapline.journal SET reported_at = now() - %(ago)s WHERE controller = 'pi-3'",
+                     {"ago": datetime.timedelta(minutes=minutes)})
             self.assertEqual(self.devices_with("silent"), silent)
             self.assertEqual([one["controller"] for one in self.good("fleet")["silent"]], silent)
 
