@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "common/spdlog.hpp"
+#include "common/strings.hpp"
 #include "common/system/exclusive_lock.hpp"
 #include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
@@ -120,7 +121,9 @@ std::vector<FoundStatus> find_status_files(
             std::error_code unreadable;
             for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable)) {
                 const std::string name = entry.path().filename().string();
-                if (name.starts_with("agent-") && name.ends_with(".json")) {
+                // RUNTIME_DIRECTORY usually repeats /run/tapline.
+                if (name.starts_with("agent-") && name.ends_with(".json") &&
+                    !has_item(files, entry.path())) {
                     files.push_back(entry.path());
                 }
             }
