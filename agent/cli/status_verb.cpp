@@ -296,13 +296,17 @@ int status(const StatusArguments& arguments) {
         std::ranges::copy(journals.back().problems, std::back_inserter(problems));
     }
     problems = doctor::list_problems(scope, settings, std::move(problems));
-    int worst = 0;
+    const bool bad_settings =
+        !troubles.empty() || std::ranges::any_of(agents, [](const auto& agent) {
+            return !agent.refused_settings.empty();
+        });
+    int worst = bad_settings ? doctor::exit_needs_attention : 0;
     json lines = json::array();
     for (const auto& line : journals) {
         auto summary = doctor::summarize(line, problems);
         if (!troubles.empty() && line.state == "stopped" && summary.trouble.empty()) {
             summary.what_to_do.insert(0, "first fix the settings, as described below; then ");
-        } else if (!troubles.empty() && summary.what_to_do.empty()) {
+        } else if (bad_settings && summary.what_to_do.empty()) {
             summary.what_to_do = "fix the settings, as described below";
         }
         worst = std::max(worst, summary.exit_code);
@@ -315,7 +319,6 @@ int status(const StatusArguments& arguments) {
     }
     const json refused = tell_refused(agents, arguments.json);
     const json unreadable = tell_troubles(troubles, arguments.json);
-    worst = refused.empty() && unreadable.empty() ? worst : doctor::exit_needs_attention;
     const json wear = tell_wear(agents, arguments.json);
     json certificates = json::array();
     for (const auto& agent : agents) {
