@@ -126,7 +126,9 @@ class HandoverEndpoint(HandoverCase):
         self.assertIn("journal handover", status["journals"][0]["what_to_do"])
         self.handover("--check", expect=("old_loop_runs", 1))
         self.handover(expect=("handed_over", 0))
-        self.assertEqual(self.agent("status", "--root", self.root)["exit_code"], 0)
+        status = self.agent("status", "--root", self.root)
+        # Only the pour of the unknown card still needs somebody.
+        self.assertEqual([one["code"] for one in status["problems"] if one["severity"] == "critical"], ["quarantined"])
         self.pi.systemctl("stop", ENDPOINT_UNIT)
         self.assertEqual(self.doctor("endpoint")["verdict"], "fail")
 
