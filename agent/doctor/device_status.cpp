@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <tuple>
 
 #include "agent/doctor/looks.hpp"
 #include "agent/service/living.hpp"
@@ -23,9 +24,12 @@ constexpr std::array<std::string_view, 3> state_codes{"agent_state", "central_re
 constexpr std::array<std::string_view, 5> charging_codes{
     "quarantined", "second_sender", "clock_offset", "certificate_renewal", "certificate_dates"};
 
-std::pair<int, std::ptrdiff_t> problem_rank(const Check& problem) {
+std::tuple<bool, int, std::ptrdiff_t> problem_rank(const Check& problem) {
+    // A container loses its pours when it is restarted, so they are saved before any other repair.
+    const bool can_wait = problem.id != "journal_mounted_alone";
     const auto* symptom = std::ranges::find(symptom_codes, problem.id);
     return {
+        can_wait,
         -static_cast<int>(severity_of(problem)),
         symptom == symptom_codes.end() ? -1 : symptom - symptom_codes.begin()};
 }
@@ -44,11 +48,15 @@ void use_agent_settings(service::Settings& settings, const Environment& environm
 }
 
 std::vector<Group> quick_groups(const Scope& scope, const service::Settings& settings, bool away) {
+    const auto agents = service::living_agents(settings.status_file, scope.environment);
     std::vector<Group> groups;
     for (const auto& file : settings.journals) {
         groups.push_back(storage_group(file));
         groups.push_back(wal_group(scope.look, file));
-        groups.push_back(lock_group(scope.look, file));
+        // A running agent watches the locks itself, and can tell a busy tap from a stuck one.
+        if (!service::served_by(agents, file)) {
+            groups.push_back(lock_group(scope.look, file));
+        }
         groups.push_back(journal_group(file, status_integrity_limit, settings.status_file));
         groups.push_back(sender_group(scope.look, settings, file));
     }

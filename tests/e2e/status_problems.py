@@ -95,13 +95,15 @@ class StatusProblems(DoctorCase):
         self.start(self.plant("broken_central")["central"] if fault in NETWORK else None)
         if fault == "service_stopped":
             self.agent.stop()
-        else:
+        elif fault != "forgotten_write":
             freeze(self.agent.pid)
         if fault in NETWORK:
             # The network checks are skipped for a central on the loopback address.
             file = Path(self.agent.status_file)
             file.write_text(json.dumps({**json.loads(file.read_text()), "central": ""}))
         self.plant(fault)
+        if fault == "forgotten_write":
+            wait_until(lambda: "holder.py" in Path(self.agent.status_file).read_text(), 20, "the agent sees the lock")
         return [] if fault in NETWORK | {"unusable_address"} else ["--central", self.stage.central.url]
 
     def test_a_fault_that_stops_pours_fails_the_status_with_the_doctors_remedy(self):
