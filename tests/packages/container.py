@@ -38,6 +38,7 @@ JOURNAL = f"{HOME}/controller/local_journal.db"
 AGENT, CENTRAL = "tapline-agent.service", "tapline-central.service"
 BACKUP, BACKUPS = "tapline-backup.service", "tapline-backup.timer"
 ENDPOINT, SOCKET = "tapline-endpoint.service", "tapline-endpoint.socket"
+REPORT = "tapline-report.service"
 ENDPOINT_URL = "http://127.0.0.1:8471"
 SETTINGS = """# by hand
 first_retry_spread_s = 0
@@ -370,6 +371,37 @@ class Served(ServedCase):
         with self.pouring():
             pass
         self.assertEqual(reported(), {})
+
+    def test_the_report_sees_in_its_sandbox_what_root_sees_outside(self):
+        machine, directory = self.machine, os.path.dirname(JOURNAL)
+
+        def reported(*command):
+            machine.run(*command)
+            found = self.one("SELECT findings FROM tapline.controller WHERE name = 'bar-1'") or []
+            return sorted((one["check"], one["advice"], re.findall(r"pid \d+", one["text"])) for one in found)
+
+        def confined():
+            found = reported("systemctl", "start", REPORT)
+            self.assertEqual(found, reported("tapline-agent", "report"))
+            return str(found)
+
+        healthy = confined()
+        machine.run("systemd-run", "--unit=locker", "--uid=tapster", "sqlite3", JOURNAL, ".timeout 5000", "BEGIN IMMEDIATE",
+                    ".shell sleep 120")
+        try:
+            pid = machine.show("locker", "MainPID")
+            wait_until(lambda: pid in str(reported("tapline-agent", "report")), PATIENCE_S, "the lock is reported")
+            self.assertIn(pid, confined())
+        finally:
+            machine.run("systemctl", "stop", "locker")
+        machine.run("systemctl", "stop", AGENT)
+        self.addCleanup(machine.run, "systemctl", "start", AGENT)
+        for place in (directory, "/tmp", "/var/tmp"):
+            machine.run("mount", "-o", "bind,ro", place, place)
+            self.addCleanup(machine.run, "umount", place)
+        self.assertNotIn("read_only", healthy)
+        self.assertIn("read_only", confined())
+        report(machine.run("systemd-analyze", "security", "--no-pager", "--threshold=40", REPORT).splitlines()[-1])
 
     def test_without_certificates_central_serves_the_loopback_and_nobody_else(self):
         machine, settings = self.machine, self.machine.read("/etc/tapline/central.toml")
