@@ -34,6 +34,7 @@ std::string headline(const Group& group, bool begun, const health::State& state)
     const Alert& first = group.front()->alert;
     const bool silent = first.code == "silent";
     std::vector<std::string> parts;
+    parts.reserve(group.size());
     for (const Item* item : group) {
         parts.push_back(silent ? item->alert.device : item->alert.summary);
     }
