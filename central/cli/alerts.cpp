@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
-#include "central/alerts/messages.hpp"
-#include "central/alerts/store.hpp"
 #include "central/cli/support/revision_options.hpp"
+#include "central/ops/alerts/messages.hpp"
+#include "central/ops/alerts/store.hpp"
 #include "common/counted.hpp"
 #include "common/json_mapping.hpp"
 #include "common/log.hpp"

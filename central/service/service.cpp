@@ -9,7 +9,6 @@
 
 #include <fmt/format.h>
 
-#include "central/alerts/monitor.hpp"
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
 #include "central/db/pg/embedded.hpp"
@@ -17,6 +16,7 @@
 #include "central/db/settling_rules/choose.hpp"
 #include "central/ingest/gateway/pg_backend.hpp"
 #include "central/ingest/settle/settler.hpp"
+#include "central/ops/alerts/monitor.hpp"
 #include "central/schema/revision/execute.hpp"
 #include "central/schema/revision/own_tables.hpp"
 #include "central/service/gateway_run.hpp"

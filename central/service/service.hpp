@@ -7,10 +7,10 @@
 #include <optional>
 #include <string>
 
-#include "central/alerts/settings.hpp"
 #include "central/ingest/gateway/limits.hpp"
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/trust/files.hpp"
+#include "central/ops/alerts/settings.hpp"
 #include "central/web/service.hpp"
 
 namespace tapline::cli {

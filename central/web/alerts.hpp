@@ -1,9 +1,9 @@
-// Orders and shortens the list of central/health for the page, and adds the problems of kegs,
+// Orders and shortens the list of central/ops/health for the page, and adds the problems of kegs,
 // takings and changes. Pure.
 #pragma once
 
-#include "central/health/kinds.hpp"
-#include "central/health/problems.hpp"
+#include "central/ops/health/kinds.hpp"
+#include "central/ops/health/problems.hpp"
 #include "central/web/facts.hpp"
 
 namespace tapline::page {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "central/health/state.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
+#include "central/ops/health/state.hpp"
 #include "central/ops/plan/lock_warnings.hpp"
 
 namespace tapline::page {

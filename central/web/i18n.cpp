@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "central/health/kinds.hpp"
-#include "central/health/when.hpp"
+#include "central/ops/health/kinds.hpp"
+#include "central/ops/health/when.hpp"
 #include "central/web/web.hpp"
 #include "common/error.hpp"
 #include "common/problem_catalog.hpp"

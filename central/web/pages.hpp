@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "central/health/idle_taps.hpp"
+#include "central/ops/health/idle_taps.hpp"
 #include "central/web/auth_middleware.hpp"
 #include "common/system/clock.hpp"
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "central/db/pg/session.hpp"
-#include "central/health/read.hpp"
+#include "central/ops/health/read.hpp"
 #include "central/web/facts.hpp"
 
 namespace tapline::page {

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
-#include "central/health/columns.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
+#include "central/ops/health/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"

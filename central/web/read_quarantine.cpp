@@ -1,8 +1,8 @@
 #include <fmt/format.h>
 
 #include "central/db/settling_rules/choose.hpp"
-#include "central/health/columns.hpp"
 #include "central/ingest/pours/settled_pour.hpp"
+#include "central/ops/health/columns.hpp"
 #include "central/web/read.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"

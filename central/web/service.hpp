@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
-#include "central/health/when.hpp"
 #include "central/metrics/gauge.hpp"
+#include "central/ops/health/when.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/web/settings.hpp"
 #include "common/row_hash.hpp"

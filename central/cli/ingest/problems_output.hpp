@@ -1,4 +1,4 @@
-// Prints the problems that central/health finds.
+// Prints the problems that central/ops/health finds.
 #pragma once
 
 #include <string>
@@ -6,7 +6,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
-#include "central/health/problems.hpp"
+#include "central/ops/health/problems.hpp"
 
 namespace tapline::cli {
 

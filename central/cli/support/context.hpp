@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "central/alerts/settings.hpp"
 #include "central/db/pg/private_server.hpp"
 #include "central/db/pg/session.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/gateway/limits.hpp"
+#include "central/ops/alerts/settings.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/web/settings.hpp"
 #include "common/command_line.hpp"

@@ -1,0 +1,97 @@
+#include "central/ops/alerts/monitor.hpp"
+
+#include "central/ops/health/read.hpp"
+#include "common/counted.hpp"
+#include "common/error.hpp"
+#include "common/one_line.hpp"
+#include "common/spdlog.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::alerts {
+
+Monitor::Monitor(Settings settings, std::string database_url)
+    : settings_(std::move(settings)), database_url_(std::move(database_url)) {
+    for (const webhook::Receiver& receiver : settings_.receivers) {
+        senders_.emplace_back(
+            receiver, database_url_, settings_.state_directory, settings_.check_s
+        );
+    }
+}
+
+Monitor::~Monitor() {
+    wait_for_senders(std::chrono::seconds(2));
+}
+
+void Monitor::check(std::optional<std::int64_t> server_certificate_end_s) {
+    if (senders_.empty()) {
+        return;
+    }
+    try {
+        look(server_certificate_end_s);
+        note_database(false);
+    } catch (const Error& error) {
+        log_failure(error.what() + (error.hint().empty() ? "" : "; " + error.hint()));
+        note_database(
+            error.kind() == ErrorKind::unreachable || error.code() == "disk_full" ||
+            error.code() == "read_only"
+        );
+    } catch (const std::exception& error) {
+        // No failure of alerts may end the process that settles.
+        log_failure(error.what());
+    }
+}
+
+void Monitor::look(std::optional<std::int64_t> server_certificate_end_s) {
+    pg::Session session = connect(database_url_);
+    require_tables(session);
+    Situation situation;
+    situation.state = health::read_state(session, idle_taps_);
+    situation.state.server_certificate_ends.utc_s = server_certificate_end_s.value_or(0);
+    situation.problems = health::find_problems(situation.state, settings_.backup_age_h);
+    if (const std::int64_t expired = record(session, std::move(situation), settings_)) {
+        spdlog::error("dropped {} that found no receiver for a day", counted(expired, "alert"));
+    }
+    for (Sender& sender : senders_) {
+        sender.send_queued(session);
+    }
+}
+
+void Monitor::note_database(bool lost) {
+    const auto now = std::chrono::steady_clock::now();
+    if (lost != database_lost_) {
+        database_lost_ = lost;
+        database_changed_at_ = now;
+    }
+    if (now - database_changed_at_ >= std::chrono::seconds(settings_.delay_s) &&
+        !has_item(settings_.ignore, "database")) {
+        for (Sender& sender : senders_) {
+            sender.report_database(lost);
+        }
+    }
+}
+
+void Monitor::report_failed_start() {
+    if (settings_.state_directory.empty() || has_item(settings_.ignore, "database")) {
+        return;
+    }
+    for (Sender& sender : senders_) {
+        sender.report_database(true);
+    }
+    wait_for_senders(std::chrono::seconds(5));
+}
+
+void Monitor::log_failure(const std::string& text) {
+    if (const auto now = std::chrono::steady_clock::now(); now >= next_log_at_) {
+        next_log_at_ = now + std::chrono::minutes(15);
+        spdlog::warn("can't look for problems: {}", one_line(text));
+    }
+}
+
+void Monitor::wait_for_senders(std::chrono::seconds limit) {
+    const auto deadline = std::chrono::steady_clock::now() + limit;
+    for (Sender& sender : senders_) {
+        sender.wait_until(deadline);
+    }
+}
+
+}  // namespace tapline::alerts

@@ -1,0 +1,156 @@
+#include "central/ops/alerts/sender.hpp"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "central/ops/alerts/messages.hpp"
+#include "common/error.hpp"
+#include "common/one_line.hpp"
+#include "common/spdlog.hpp"
+#include "common/system/clock.hpp"
+#include "common/system/secret_file.hpp"
+
+namespace tapline::alerts {
+
+namespace {
+
+/// Chats limit bursts of messages.
+constexpr int max_messages_per_check = 3;
+constexpr std::int64_t late_after_s = 600;
+
+std::int64_t retry_wait_s(std::int64_t first_s, std::int64_t attempts) {
+    return std::min<std::int64_t>(first_s << std::clamp<std::int64_t>(attempts - 1, 0, 10), 300);
+}
+
+/// A message that the receiver keeps refusing for its content must not block the later ones.
+bool is_undeliverable(const webhook::Outcome& outcome, std::int64_t attempts) {
+    return attempts >= 3 &&
+           (outcome.status == 400 || outcome.status == 413 || outcome.status == 422);
+}
+
+std::string own_host_name() {
+    std::array<char, 256> name{};
+    return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "an unknown host";
+}
+
+}  // namespace
+
+pg::Session connect(const std::string& database_url) {
+    pg::Session session({database_url, "tapline alerts", std::chrono::seconds(3)});
+    session.run(
+        "SET statement_timeout = '5s'; SET lock_timeout = '500ms';"
+        " SET idle_in_transaction_session_timeout = '10s';"
+        " SET default_transaction_isolation = 'read committed'; SET synchronous_commit = local"
+    );
+    return session;
+}
+
+Sender::Sender(
+    webhook::Receiver receiver,
+    std::string database_url,
+    const std::filesystem::path& state_directory,
+    std::int64_t first_retry_s
+)
+    : receiver_(std::move(receiver)),
+      database_url_(std::move(database_url)),
+      first_retry_s_(first_retry_s) {
+    if (!state_directory.empty()) {
+        marker_ = state_directory / ("database-lost." + receiver_.id());
+        std::error_code unreadable;
+        knows_database_lost_ = std::filesystem::exists(marker_, unreadable);
+    }
+}
+
+Sender::~Sender() {
+    stop_ = true;
+}
+
+bool Sender::wait_until(std::chrono::steady_clock::time_point deadline) {
+    if (!work_.valid()) {
+        return true;
+    }
+    if (work_.wait_until(deadline) != std::future_status::ready) {
+        return false;
+    }
+    try {
+        work_.get();
+    } catch (const std::exception& error) {
+        spdlog::warn(
+            "an alert to {} may be repeated: {}", receiver_.host(), one_line(error.what())
+        );
+    }
+    return true;
+}
+
+void Sender::send_queued(pg::Session& session) {
+    if (!wait_until({})) {
+        return;
+    }
+    if (const auto first = claim(session, receiver_)) {
+        work_ = std::async(std::launch::async, [this, first] { drain(first); });
+    }
+}
+
+void Sender::report_database(bool lost) {
+    if (wait_until({}) && lost != knows_database_lost_ &&
+        std::chrono::steady_clock::now() >= database_retry_at_) {
+        work_ = std::async(std::launch::async, [this, lost] { send_database_message(lost); });
+    }
+}
+
+void Sender::drain(std::optional<Queued> next) {
+    for (int sent = 1; next; ++sent) {
+        webhook::Message message = parse_message(next->json);
+        if (next->age_s >= late_after_s) {
+            message.text = fmt::format("({} minutes ago) {}", next->age_s / 60, message.text);
+        }
+        const auto outcome = webhook::post(webhook::make_request(receiver_, message), &stop_);
+        pg::Session session = connect(database_url_);
+        if (is_undeliverable(outcome, next->attempts)) {
+            spdlog::error("an alert is dropped, because {} {}", receiver_.host(), outcome.error);
+        } else if (!outcome.error.empty()) {
+            log_failure(outcome.error, next->attempts);
+            retry_later(
+                session, next->id, retry_wait_s(first_retry_s_, next->attempts), outcome.error
+            );
+            return;
+        }
+        remove_message(session, next->id);
+        next = sent < max_messages_per_check && !stop_ ? claim(session, receiver_) : std::nullopt;
+    }
+}
+
+void Sender::send_database_message(bool lost) {
+    const auto now_s = system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1);
+    const webhook::Message message = database_message(lost, own_host_name(), now_s);
+    const auto outcome = webhook::post(webhook::make_request(receiver_, message), &stop_);
+    if (!outcome.error.empty()) {
+        log_failure(outcome.error, ++database_attempts_);
+        database_retry_at_ = std::chrono::steady_clock::now() +
+                             std::chrono::seconds(retry_wait_s(first_retry_s_, database_attempts_));
+        return;
+    }
+    database_attempts_ = 0;
+    knows_database_lost_ = lost;
+    if (marker_.empty()) {
+        return;
+    }
+    if (lost) {
+        write_secret_file(marker_, "");
+    } else {
+        std::filesystem::remove(marker_);
+    }
+}
+
+void Sender::log_failure(const std::string& error, std::int64_t attempts) const {
+    if (std::has_single_bit(static_cast<std::uint64_t>(attempts))) {
+        spdlog::warn("an alert to {} failed (attempt {}): {}", receiver_.host(), attempts, error);
+    }
+}
+
+}  // namespace tapline::alerts

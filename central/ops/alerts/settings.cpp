@@ -1,0 +1,35 @@
+#include "central/ops/alerts/settings.hpp"
+
+#include "central/ops/health/kinds.hpp"
+#include "common/config.hpp"
+#include "common/log.hpp"
+#include "common/problem_catalog.hpp"
+
+namespace tapline::alerts {
+
+Settings read_settings(ConfigFile& file, const std::vector<webhook::Receiver>& fallback) {
+    Settings settings;
+    settings.receivers = webhook::read_receivers(file, "alerts");
+    webhook::check_receivers(settings.receivers, "alerts");
+    if (!file.boolean("alerts.enabled").value_or(true)) {
+        settings.receivers.clear();
+    } else if (settings.receivers.empty()) {
+        settings.receivers = fallback;
+    }
+    settings.check_s = file.integer("alerts.check_s", 1, 300).value_or(settings.check_s);
+    settings.delay_s = file.integer("alerts.delay_s", 0, 3'600).value_or(settings.delay_s);
+    settings.ignore = file.texts("alerts.ignore");
+    for (const std::string& code : settings.ignore) {
+        if (health::find_kind(code) == nullptr && find_problem_type(code) == nullptr) {
+            throw Error(
+                ErrorKind::usage,
+                "config",
+                "alerts.ignore names the unknown problem '" + printable(code) + "'",
+                "write kinds as `tapline-central alerts status` shows them, such as backup"
+            );
+        }
+    }
+    return settings;
+}
+
+}  // namespace tapline::alerts

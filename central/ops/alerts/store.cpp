@@ -1,0 +1,195 @@
+#include "central/ops/alerts/store.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "central/db/pg/decode.hpp"
+#include "central/ops/alerts/messages.hpp"
+#include "common/error.hpp"
+
+namespace tapline::alerts {
+
+namespace {
+
+constexpr std::array<std::string_view, 3> phase_names{"pending", "firing", "resolved"};
+
+// The row's lock makes centrals take turns. $1 when the state was read, $2 the longest pause.
+// A last check in the future means that the clock was set back.
+constexpr std::string_view begin_check_sql = R"sql(
+INSERT INTO tapline.alert_check AS c (checked_at) VALUES (to_timestamp($1::bigint))
+ON CONFLICT (singleton) DO UPDATE SET checked_at = excluded.checked_at,
+    resumed_at = CASE WHEN abs(extract(epoch FROM excluded.checked_at - c.checked_at)) > $2::bigint
+        THEN excluded.checked_at ELSE c.resumed_at END
+WHERE c.checked_at <= excluded.checked_at OR c.checked_at > clock_timestamp()
+RETURNING coalesce(extract(epoch FROM resumed_at)::bigint, 0)
+)sql";
+
+// Devices that are switched on at opening time need a few minutes.
+constexpr std::string_view closed_bars_sql = R"sql(
+SELECT name FROM tapline.bar
+WHERE NOT (tapline.bar_is_open(name, now()) AND tapline.bar_is_open(name, now() - interval '5 minutes'))
+)sql";
+
+constexpr std::string_view select_alerts_sql = R"sql(
+SELECT code, subject, bar, device, summary, state, extract(epoch FROM began_at)::bigint,
+    coalesce(extract(epoch FROM cleared_at)::bigint, 0), recurring
+FROM tapline.alert
+)sql";
+
+constexpr pg::Statement upsert_alert{"alert_upsert", R"sql(
+INSERT INTO tapline.alert (code, subject, bar, device, summary, state, began_at, cleared_at, recurring)
+VALUES ($1, $2, $3, $4, $5, $6, to_timestamp($7::bigint), to_timestamp(nullif($8::bigint, 0)), $9)
+ON CONFLICT (code, subject) DO UPDATE SET bar = excluded.bar, device = excluded.device,
+    summary = excluded.summary, state = excluded.state, began_at = excluded.began_at,
+    cleared_at = excluded.cleared_at, recurring = excluded.recurring
+)sql"};
+
+constexpr pg::Statement delete_alert{
+    "alert_delete", "DELETE FROM tapline.alert WHERE code = $1 AND subject = $2"};
+
+constexpr std::string_view expire_sql =
+    "DELETE FROM tapline.alert_outbox WHERE queued_at < now() - interval '1 day'";
+
+constexpr pg::Statement claim_message{"alert_claim", R"sql(
+UPDATE tapline.alert_outbox SET due_at = now() + interval '1 minute', attempts = attempts + 1
+WHERE message_id = (SELECT min(message_id) FROM tapline.alert_outbox WHERE receiver = $1) AND due_at <= now()
+RETURNING message_id, message, attempts, extract(epoch FROM now() - queued_at)::bigint
+)sql"};
+
+void write_changes(pg::Session& session, const Alerts& before, const Alerts& after) {
+    for (const auto& [key, alert] : before) {
+        if (!after.contains(key)) {
+            session.exec(delete_alert, alert.code, alert.subject);
+        }
+    }
+    for (const auto& [key, alert] : after) {
+        if (before.contains(key) && before.at(key) == alert) {
+            continue;
+        }
+        session.exec(
+            upsert_alert,
+            alert.code,
+            alert.subject,
+            alert.bar,
+            alert.device,
+            alert.summary,
+            phase_names.at(static_cast<std::size_t>(alert.phase)),
+            alert.began_s,
+            alert.cleared_s,
+            alert.recurring
+        );
+    }
+}
+
+}  // namespace
+
+void require_tables(pg::Session& session) {
+    const pg::Result found =
+        session.run("SELECT has_table_privilege(to_regclass('tapline.alert'), 'SELECT')");
+    if (found[0].is_null(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "behind_head",
+            "alerts need the revision t0018_fleet",
+            "run `tapline-central upgrade`, or `change apply` in production"
+        );
+    }
+    if (!found[0].boolean(0)) {
+        throw Error(
+            ErrorKind::refused,
+            "missing_grants",
+            "this role may not use the tables of alerts",
+            "as the database's owner, repeat `tapline-central grants --gateway-role ROLE`"
+        );
+    }
+}
+
+Alerts read_alerts(pg::Session& session) {
+    Alerts alerts;
+    for (const pg::Row row : session.run(select_alerts_sql)) {
+        Alert alert;
+        std::string_view phase;
+        pg::decode_into(
+            row,
+            alert.code,
+            alert.subject,
+            alert.bar,
+            alert.device,
+            alert.summary,
+            phase,
+            alert.began_s,
+            alert.cleared_s,
+            alert.recurring
+        );
+        alert.phase =
+            static_cast<Phase>(std::ranges::find(phase_names, phase) - phase_names.begin());
+        alerts[{alert.code, alert.subject}] = alert;
+    }
+    return alerts;
+}
+
+std::int64_t record(pg::Session& session, Situation situation, const Settings& settings) {
+    pg::Transaction transaction(session);
+    const pg::Result check =
+        session.query(begin_check_sql, situation.state.now.utc_s, longest_pause_s(settings));
+    if (check.empty()) {
+        return 0;
+    }
+    situation.resumed_s = check[0].integer(0);
+    for (const pg::Row row : session.run(closed_bars_sql)) {
+        situation.closed_bars.emplace(row.text(0));
+    }
+    const Alerts before = read_alerts(session);
+    Alerts after = before;
+    const News news = advance(after, situation, settings);
+    write_changes(session, before, after);
+    for (const webhook::Message& message : compose(news, situation.state)) {
+        for (const webhook::Receiver& receiver : settings.receivers) {
+            session.query(
+                "INSERT INTO tapline.alert_outbox (receiver, message) VALUES ($1, $2)",
+                receiver.id(),
+                message.json
+            );
+        }
+    }
+    const std::int64_t expired = session.run(expire_sql).affected();
+    transaction.commit();
+    return expired;
+}
+
+std::optional<Queued> claim(pg::Session& session, const webhook::Receiver& receiver) {
+    const pg::Result rows = session.exec(claim_message, receiver.id());
+    return rows.empty() ? std::nullopt : std::optional(pg::decode<Queued>(rows[0]));
+}
+
+void remove_message(pg::Session& session, std::int64_t id) {
+    session.query("DELETE FROM tapline.alert_outbox WHERE message_id = $1", id);
+}
+
+void retry_later(
+    pg::Session& session, std::int64_t id, std::int64_t wait_s, const std::string& error
+) {
+    session.query(
+        "UPDATE tapline.alert_outbox SET due_at = now() + make_interval(secs => $2::bigint),"
+        " last_error = $3 WHERE message_id = $1",
+        id,
+        wait_s,
+        error
+    );
+}
+
+Backlog read_backlog(pg::Session& session, const webhook::Receiver& receiver) {
+    return pg::decode<Backlog>(session.query(
+        "SELECT count(*), max(last_error) FROM tapline.alert_outbox WHERE receiver = $1",
+        receiver.id()
+    )[0]);
+}
+
+std::optional<std::int64_t> seconds_since_check(pg::Session& session) {
+    const pg::Result age = session.run(
+        "SELECT extract(epoch FROM now() - max(checked_at))::bigint FROM tapline.alert_check"
+    );
+    return age[0].optional_integer(0);
+}
+
+}  // namespace tapline::alerts

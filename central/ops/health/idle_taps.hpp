@@ -1,0 +1,39 @@
+// Finds the devices whose tap has stopped pouring beside its neighbours, as with a dead card
+// reader. A journal counts as one tap. pour_hours.hpp has the rule. Blocking, and for one thread.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "central/db/pg/session.hpp"
+#include "central/ops/health/pour_hours.hpp"
+#include "central/ops/health/state.hpp"
+
+namespace tapline::health {
+
+/// Looks at the last four weeks. If they hold many pours, it keeps its result for five minutes, and
+/// then reads only the receipts that are new.
+class IdleTapFinder {
+  public:
+    /// Sets Device::idle_since. It needs the revision t0009_page.
+    void mark(pg::Session& session, When now, std::vector<Device>& devices);
+
+  private:
+    struct Activity {
+        PourHours hours;
+        std::int64_t last_pour_s = 0;
+    };
+
+    void read_activity(pg::Session& session, std::int64_t now_s);
+    void add_activity(const pg::Result& rows);
+    [[nodiscard]] std::map<std::string, When> find(pg::Session& session, std::int64_t now_s);
+
+    std::map<std::string, Activity> by_journal_;
+    std::int64_t pours_read_ = 0;
+    std::int64_t read_until_s_ = 0;
+    std::map<std::string, When> idle_since_;  ///< by device
+    std::int64_t found_at_s_ = 0;
+};
+
+}  // namespace tapline::health

@@ -1,0 +1,58 @@
+#include "central/ops/health/kinds.hpp"
+
+#include <algorithm>
+
+namespace tapline::health {
+
+namespace {
+
+constexpr auto kind_table = std::to_array<Kind>({
+    {"fork", "devices", "A second device shows the journal of {0}."},
+    {"pending", "devices", "{0} waits to be admitted."},
+    {"stuck", "devices", "{0} reports, but its pours don't arrive. Waiting: {1}."},
+    {"silent", "devices", "{0} is silent."},
+    {"unheard", "devices", "{0} is enrolled, but has not reported yet."},
+    {"finding", "devices", "{0} reports: {1}"},
+    {"shared_identity", "devices", "Several devices report as {0}."},
+    {"room", "devices", "The SD card of {0} is nearly full: {1} MiB are free.", "disk_space"},
+    {"certificate",
+     "devices",
+     "{0} has not renewed its certificate, whose last day is {1}.",
+     "certificate_renewal"},
+    {"clock", "devices", "The clock of {0} is wrong by {1}.", "clock_offset"},
+    {"old_root", "devices", "{0} doesn't trust the new CA yet."},
+    {"old_issuer", "devices", "{0} still has a certificate from the old CA."},
+    {"old_address", "devices", "{0} doesn't use the server's new address yet."},
+    {"idle", "activity", "{0} has stopped pouring, while other taps of its bar pour."},
+    {"quarantine", "quarantine", "Pours in quarantine: {0} – {1}", "quarantined"},
+    {"flagged", "flags", "Flagged pours: {0} – {1}."},
+    {"gap", "gaps", "The database may have lost what was entered between {0} and {1}."},
+    {"no_rules", "rules", "No pour can be charged: {0}"},
+    {"hold", "safety", "Charging is on hold: {0}"},
+    {"backup", "safety", "There is no recent verified backup."},
+    {"rollout_failed", "rollout", "The rollout has stopped, because the migration failed on {0}."},
+    {"rollout_paused", "rollout", "{0} has paused the rollout."},
+    {"server_certificate", "", "The last day of the server's certificate is {0}."},
+    {"unread", "", "The part “{0}” could not be read: {1}"},
+    // Only the page finds these, because they need the bar's tables or the records of changes.
+    {"keg_empty", "kegs", "The keg on {0} is empty ({1})."},
+    {"keg_low", "kegs", "The keg on {0} is nearly empty ({1})."},
+    {"altered", "yesterday", "Pours of yesterday that were edited or deleted after charging: {0}."},
+    {"change_rehearsed", "changes", "Change {0} waits for approval: {1}"},
+    {"change_failed", "changes", "Change {0} has failed: {1}"},
+    {"change_cut", "changes", "Change {0} was interrupted: {1}"},
+    {"change_broken", "changes", "The record of change {0} was altered or damaged."},
+});
+
+}  // namespace
+
+std::span<const Kind> all_kinds() noexcept {
+    return kind_table;
+}
+
+const Kind* find_kind(std::string_view name) noexcept {
+    const auto* found = std::ranges::find(kind_table, name, &Kind::name);
+    return found == kind_table.end() ? nullptr : found;
+}
+
+}  // namespace tapline::health

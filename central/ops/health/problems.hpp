@@ -1,0 +1,57 @@
+// Decides what needs attention. `fleet`, the page and the alerts all show this list, with the
+// remedies of the catalogue. Pure.
+#pragma once
+
+#include <string_view>
+
+#include "central/ops/health/state.hpp"
+#include "common/problem_catalog.hpp"
+
+namespace tapline::health {
+
+struct Problem {
+    std::string kind;  ///< a name in kinds.hpp
+    /// Tells it from others of its kind, and doesn't change while the problem lasts.
+    std::string key{};
+    When since{};
+    std::string subject{};  ///< {0} in its summary
+    std::string detail{};   ///< {1} in its summary
+    std::string bar{};
+    std::string device{};
+    /// Orders those of a kind that have no time: the least is the most urgent.
+    std::int64_t margin = 0;
+    std::string advice{};        ///< the remedy of a finding, as the device sent it
+    bool can_roll_back = false;  ///< `rollout rollback` would undo the failed rollout
+
+    // Each of these is set only if it differs from that of the kind.
+    std::string code{};
+    std::optional<ProblemSeverity> severity{};
+};
+
+/// Returns all of them. backup_age_h is the setting under [change].
+[[nodiscard]] std::vector<Problem> find_problems(const State& state, std::int64_t backup_age_h);
+
+/// The gravest first. held: a hold is open, so pours are meant to wait.
+[[nodiscard]] std::vector<Problem> problems_of(const Device& device, When now, bool held);
+
+/// Returns the problem of a rollout that a failure has stopped or an operator has paused.
+[[nodiscard]] std::optional<Problem> rollout_problem(const std::optional<RolloutStatus>& status);
+
+/// False if the part of the state that would show this kind of problem couldn't be read.
+[[nodiscard]] bool was_checked(const State& state, std::string_view kind);
+
+/// The code in the catalogue, which the agent's `status` and `doctor` use for the same problem.
+[[nodiscard]] std::string_view code_of(const Problem& problem);
+[[nodiscard]] ProblemSeverity severity_of(const Problem& problem);
+
+// Both are one line of English, with control characters escaped.
+[[nodiscard]] std::string summary_of(const Problem& problem);
+[[nodiscard]] std::string remedy_of(const Problem& problem);
+
+/// As `tapline-agent status` calls it: ample, low, scarce or alarm.
+[[nodiscard]] std::string free_space_level(std::int64_t free_bytes);
+
+/// The size of a clock's error in round words, such as "3 days".
+[[nodiscard]] std::string clock_error_text(std::int64_t offset_s);
+
+}  // namespace tapline::health

@@ -1,0 +1,146 @@
+#include "central/ops/health/read.hpp"
+
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/findings.hpp"
+#include "central/ingest/pours/flags.hpp"
+#include "central/ingest/pours/store.hpp"
+#include "central/ingest/settle/gaps.hpp"
+#include "central/ops/health/columns.hpp"
+#include "common/error.hpp"
+#include "common/log.hpp"
+#include "common/one_line.hpp"
+
+namespace tapline::health {
+
+namespace {
+
+// A hold that ends in 9999 is a pause, whose end nobody knows.
+constexpr std::string_view safety_sql = R"sql(
+SELECT (SELECT max(begun_at) FROM tapline.backup WHERE verified_at IS NOT NULL),
+    h.opened_at, CASE WHEN h.ends_at < '9999-01-01Z' THEN h.ends_at END, left(h.reason, 300)
+FROM (SELECT) one
+LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends_at > now())
+)sql";
+
+constexpr std::string_view kinds_sql = R"sql(
+SELECT code, count(*), min(created_at), max(quarantine_id) FROM tapline.quarantine
+WHERE state = 'waiting' GROUP BY code ORDER BY 3, 1 LIMIT 100
+)sql";
+
+// Reading a table's size takes no rights on it.
+constexpr std::string_view has_published_revisions_sql =
+    "SELECT coalesce(pg_relation_size(to_regclass('tapline.user_revision')) > 0, false)";
+
+void read_flags(pg::Session& session, State& state) {
+    const auto unseen = pours::count_unseen(session);
+    if (!unseen) {
+        // An older revision has nothing to show, but forgotten grants must not hide flags.
+        if (session.run("SELECT to_regclass('tapline.period') IS NOT NULL")[0].boolean(0)) {
+            pours::require_charge_records(session);
+        }
+        return;
+    }
+    for (const pours::FlagCount& flag : unseen->by_flag) {
+        if (flag.pours > 0) {
+            const When since = read_time(session, flag.oldest_us.value_or(0) / 1'000'000);
+            state.flags.push_back({flag.name, flag.pours, since});
+        }
+    }
+}
+
+void read_gaps(pg::Session& session, State& state) {
+    if (!bar::has_charge_records(session)) {
+        return;
+    }
+    for (const settle::Gap& gap : settle::list_gaps(session, settle::GapFilter::unseen)) {
+        const When from = when_of(in_zone(session, gap.lost_from));
+        state.gaps.push_back({gap.id, from, when_of(in_zone(session, gap.lost_until))});
+    }
+}
+
+void read_rollout_status(pg::Session& session, State& state) {
+    state.rollout = read_rollout(session);
+    // Forgotten grants must not hide a stopped rollout.
+    if (!state.rollout && session.run(has_published_revisions_sql)[0].boolean(0)) {
+        bar::require_rollout_tables(session);
+    }
+}
+
+void read_safety(pg::Session& session, State& state) {
+    pg::decode_into(
+        session.run(safety_sql)[0],
+        state.backup,
+        state.hold_since,
+        state.hold_until,
+        state.hold_reason
+    );
+}
+
+/// Not choose_rules: settling shares what that remembers, and may have another role's rights.
+void read_rules_fit(pg::Session& session, State& state) {
+    const bar::Situation situation = bar::inspect_schema(session);
+    const auto fit = bar::usable(situation.rules, situation.schema);
+    if (const auto* obstacle = std::get_if<std::string>(&fit)) {
+        state.no_rules = *obstacle;
+    }
+}
+
+}  // namespace
+
+When read_now(pg::Session& session) {
+    return when_of(session.run("SELECT now()")[0].text(0));
+}
+
+std::string in_zone(pg::Session& session, const std::string& time) {
+    return time.empty() ? time
+                        : std::string(session.query("SELECT $1::timestamptz", time)[0].text(0));
+}
+
+std::vector<QuarantineKind> read_quarantine_kinds(pg::Session& session) {
+    return pg::decode_all<QuarantineKind>(session.run(kinds_sql));
+}
+
+std::optional<RolloutStatus> read_rollout(pg::Session& session) {
+    auto overview = rollout::read_overview(session);
+    if (!overview) {
+        return std::nullopt;
+    }
+    const When paused = overview->pause ? when_of(in_zone(session, overview->pause->at)) : When();
+    return RolloutStatus{std::move(*overview), paused};
+}
+
+void read_part(
+    pg::Session& session, State& state, const char* name, const std::function<void()>& read
+) {
+    try {
+        read();
+    } catch (const Error& error) {
+        if (!session.is_open()) {
+            throw;
+        }
+        state.unread[name] = printable_message(error.what());
+    }
+}
+
+State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
+    State state;
+    state.now = read_now(session);
+    const auto part = [&](const char* name, const std::function<void()>& read) {
+        read_part(session, state, name, read);
+    };
+    part("safety", [&] { read_safety(session, state); });
+    part("devices", [&] { state.devices = read_devices(session, std::nullopt); });
+    part("activity", [&] {
+        if (!state.devices.empty() && fleet::has_page_revision(session)) {
+            idle_taps.mark(session, state.now, state.devices);
+        }
+    });
+    part("quarantine", [&] { state.quarantine = read_quarantine_kinds(session); });
+    part("flags", [&] { read_flags(session, state); });
+    part("gaps", [&] { read_gaps(session, state); });
+    part("rollout", [&] { read_rollout_status(session, state); });
+    part("rules", [&] { read_rules_fit(session, state); });
+    return state;
+}
+
+}  // namespace tapline::health

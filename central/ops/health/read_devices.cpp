@@ -1,0 +1,187 @@
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "central/db/pg/array.hpp"
+#include "central/db/settling_rules/choose.hpp"
+#include "central/ingest/fleet/device_trust.hpp"
+#include "central/ingest/fleet/findings.hpp"
+#include "central/ingest/fleet/forks.hpp"
+#include "central/ingest/fleet/overview.hpp"
+#include "central/ops/health/columns.hpp"
+#include "central/ops/health/read.hpp"
+#include "common/error.hpp"
+
+namespace tapline::health {
+
+namespace {
+
+// {0} the heartbeat, {1} the bar; $1 a name or NULL, $2 limit, $3 the default heartbeat -> a row
+// per epoch of each journal. The last report of a card that was replaced says nothing about the
+// device.
+constexpr std::string_view devices_sql = R"sql(
+SELECT c.name, {1}, c.status,
+    CASE WHEN j.reported_at IS NOT NULL THEN greatest(c.last_seen, k.updated_at) END,
+    CASE WHEN j.reported_at > c.last_seen - make_interval(secs => 600 + {0}) THEN j.free_bytes END,
+    CASE WHEN {0} > $3 AND j.reported_at > c.last_seen - interval '1 minute' THEN {0} END
+FROM tapline.controller c
+LEFT JOIN tapline.journal j ON j.controller = c.name
+LEFT JOIN tapline.cursor k ON k.journal_id = j.journal_id
+WHERE $1::text IS NULL OR c.name = $1 LIMIT $2
+)sql";
+
+// {} is the heartbeat. A depth is what a device says, up to the largest number there is.
+constexpr std::string_view backlogs_sql = R"sql(
+SELECT j.controller, least(sum(j.depth), 1e15)::bigint,
+    min(k.moved) FILTER (WHERE k.moved < j.reported_at - interval '10 minutes')
+FROM tapline.journal j JOIN tapline.controller c ON c.name = j.controller,
+LATERAL (SELECT coalesce(max(updated_at), j.created_at) AS moved FROM tapline.cursor WHERE journal_id = j.journal_id) k
+WHERE j.depth > 0 AND j.reported_at > c.last_seen - make_interval(secs => 600 + {}) AND ($1::text IS NULL OR c.name = $1)
+GROUP BY j.controller
+)sql";
+
+// An agent renews at half of the lifetime, so a certificate in its last quarter wasn't renewed.
+constexpr std::string_view certificates_sql = R"sql(
+SELECT k.controller, k.state = 'pending', k.created_at, k.not_after FROM tapline.certificate k
+WHERE ($1::text IS NULL OR k.controller = $1) AND (k.state = 'pending'
+    OR k.state = 'valid' AND k.not_after - now() < (k.not_after - k.created_at) / 4
+    AND NOT EXISTS (SELECT FROM tapline.certificate n
+        WHERE n.controller = k.controller AND n.state = 'valid' AND n.not_after > k.not_after))
+)sql";
+
+// Findings lapse when a device goes on talking but reports none any more. Lists leave out two:
+// central judges room itself, and it corrects the times of a bar that has no time server.
+constexpr std::string_view findings_sql = R"sql(
+SELECT c.name, f ->> 'check', f ->> 'subject', f ->> 'text', f ->> 'advice', f ->> 'severity', (f ->> 'since')::timestamptz
+FROM tapline.controller c, LATERAL (SELECT f FROM jsonb_array_elements(c.findings) f
+    WHERE $1::text IS NOT NULL OR f ->> 'check' NOT IN ('disk_space', 'clock_synchronized')) shown
+WHERE c.findings IS NOT NULL AND c.examined_at > c.last_seen - interval '90 minutes' AND ($1::text IS NULL OR c.name = $1)
+)sql";
+
+// $2 the allowed offset. As above, a bar that has no time server isn't asked to do anything.
+constexpr std::string_view wrong_clocks_sql = R"sql(
+SELECT c.name, c.clock_offset_ms / 1000, coalesce(c.findings @> '[{"check": "clock_synchronized"}]', false)
+    OR EXISTS (SELECT FROM tapline.controller_event e WHERE e.controller = c.name AND e.action = 'clock_seen')
+FROM tapline.controller c WHERE c.clock_offset_ms NOT BETWEEN -$2::bigint AND $2::bigint AND ($1::text IS NULL OR c.name = $1)
+)sql";
+
+// {} the heartbeat; $1 names. Unlike with a replaced device, each journal has reported since the
+// other one appeared.
+constexpr std::string_view shared_identities_sql = R"sql(
+SELECT DISTINCT j.controller FROM tapline.journal j
+JOIN tapline.journal o ON o.controller = j.controller AND o.fingerprint <> j.fingerprint
+WHERE j.reported_at > o.created_at AND j.reported_at <= o.reported_at AND j.retired_at IS NULL AND o.retired_at IS NULL
+AND j.reported_at > (SELECT last_seen FROM tapline.controller WHERE name = j.controller) - make_interval(secs => 600 + {})
+AND j.controller = ANY ($1::text[])
+)sql";
+
+struct DeviceRow {
+    std::string_view name;
+    std::string_view bar;
+    std::string_view status;
+    When heard;
+    std::optional<std::int64_t> free_bytes;
+    std::optional<std::int64_t> heartbeat_s;
+};
+
+/// Only these devices can have several journals.
+pg::ArrayBuilder repeated_names(const std::vector<DeviceRow>& rows) {
+    pg::ArrayBuilder names;
+    for (std::size_t i = 1; i < rows.size(); ++i) {
+        if (rows[i].name == rows[i - 1].name) {
+            names.text(rows[i].name);
+        }
+    }
+    return names;
+}
+
+std::vector<Device> devices_of(const std::vector<DeviceRow>& rows) {
+    std::vector<Device> devices;
+    devices.reserve(rows.size());
+    for (const DeviceRow& row : rows) {
+        if (devices.empty() || devices.back().name != row.name) {
+            devices.emplace_back().name = row.name;
+        }
+        Device& device = devices.back();
+        device.bar = row.bar;
+        device.status = row.status;
+        device.heartbeat_s = row.heartbeat_s.value_or(device.heartbeat_s);
+        if (row.heard.utc_s > device.heard.utc_s) {
+            device.heard = row.heard;
+        }
+        const std::int64_t free_bytes = row.free_bytes.value_or(0);
+        if (free_bytes > 0 && (device.free_bytes == 0 || free_bytes < device.free_bytes)) {
+            device.free_bytes = free_bytes;
+        }
+    }
+    return devices;
+}
+
+}  // namespace
+
+std::vector<Device> read_devices(pg::Session& session, const std::optional<std::string>& only) {
+    const bool has_page = fleet::has_page_revision(session);
+    const std::string heartbeat = fleet::heartbeat_sql(session);
+    const std::string sql = fmt::format(devices_sql, heartbeat, has_page ? "c.bar" : "''");
+    const pg::Result rows = session.query(sql, only, max_devices + 1, fleet::default_heartbeat_s);
+    if (rows.rows() > max_devices) {
+        throw Error(
+            ErrorKind::data,
+            "too_many_rows",
+            "the fleet has more than " + std::to_string(max_devices) + " journals",
+            "use `tapline-central fleet`"
+        );
+    }
+    auto sorted = pg::decode_all<DeviceRow>(rows);
+    std::ranges::sort(sorted, {}, &DeviceRow::name);
+    std::vector<Device> devices = devices_of(sorted);
+    Device not_listed;
+    const auto named = [&](std::string_view name) -> Device& {
+        const auto found = std::ranges::lower_bound(devices, name, {}, &Device::name);
+        return found != devices.end() && found->name == name ? *found : not_listed;
+    };
+    for (const pg::Row row : session.query(fmt::format(backlogs_sql, heartbeat), only)) {
+        Device& device = named(row.text(0));
+        device.waiting = row.integer(1);
+        device.stuck_since = when_of(row.text(2));
+    }
+    for (const pg::Row row : session.query(certificates_sql, only)) {
+        if (row.boolean(1)) {
+            named(row.text(0)).pending_since = when_of(row.text(2));
+        } else {
+            named(row.text(0)).certificate_ends = when_of(row.text(3));
+        }
+    }
+    if (has_page) {
+        for (const pg::Row row : session.query(findings_sql, only)) {
+            std::string_view name;
+            pg::decode_into(row, name, named(row.text(0)).findings.emplace_back());
+        }
+    }
+    if (bar::has_charge_records(session)) {
+        for (const pg::Row row : session.query(wrong_clocks_sql, only, fleet::wrong_clock_ms)) {
+            Device& device = named(row.text(0));
+            device.clock_offset_s = row.integer(1);
+            device.clock_accepted = row.boolean(2);
+        }
+    }
+    pg::ArrayBuilder suspects = repeated_names(sorted);
+    for (const pg::Row row :
+         session.query(fmt::format(shared_identities_sql, heartbeat), suspects)) {
+        named(row.text(0)).shares_identity = true;
+    }
+    for (const fleet::TrustLag& lag : fleet::lagging_devices(session)) {
+        Device& device = named(lag.controller);
+        device.lacks_root = lag.lacks_root;
+        device.has_old_issuer = lag.old_issuer;
+        device.lacks_address = lag.lacks_address;
+    }
+    for (const fleet::ListedFork& fork : fleet::list_forks(session, false)) {
+        Device& device = named(fork.controller);
+        device.fork = fork.state;
+        device.fork_since = when_of(in_zone(session, fork.since));
+    }
+    return devices;
+}
+
+}  // namespace tapline::health

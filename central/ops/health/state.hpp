@@ -1,0 +1,101 @@
+// The state of central and its fleet, as far as problems depend on it. read.hpp fills it, and
+// problems.hpp judges it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/ingest/fleet/silence.hpp"
+#include "central/ingest/rollout/overview.hpp"
+#include "central/ops/health/when.hpp"
+
+namespace tapline::health {
+
+/// What `tapline-agent report` found, in its own words.
+struct DeviceFinding {
+    std::string check;
+    std::string subject;  ///< a journal's path; empty: the machine
+    std::string text;
+    std::string advice;
+    std::string severity;  ///< empty from an older agent
+    When since;
+};
+
+/// A controller, by its last report.
+struct Device {
+    std::string name;
+    std::string bar;  ///< empty: nobody has said
+    std::string status;
+    When heard;                   ///< by a hello or by pours
+    std::int64_t waiting = 0;     ///< pours on the device
+    std::int64_t free_bytes = 0;  ///< 0: it didn't say
+    When stuck_since;             ///< it reports waiting pours, and none has arrived since then
+    When certificate_ends;        ///< only if it should have been renewed by now
+    When pending_since;           ///< of a certificate that waits for approval
+    std::string fork;             ///< a state of fleet::ListedFork; empty: none
+    When fork_since;
+    std::vector<DeviceFinding> findings;  ///< the gravest first
+    /// The device's clock minus central's. It is 0 unless the clock is wrong.
+    std::int64_t clock_offset_s = 0;
+    /// Somebody has marked the wrong clock as seen, or the device is known to lack a time server.
+    bool clock_accepted = false;
+    std::int64_t heartbeat_s = fleet::default_heartbeat_s;  ///< longer on a metered link
+    When idle_since;               ///< its last pour, if it has stopped beside its neighbours
+    bool shares_identity = false;  ///< several machines report under its name
+    bool lacks_root = false;       ///< it doesn't trust the newest CA yet
+    bool has_old_issuer = false;   ///< its certificate is from an older CA
+    bool lacks_address = false;    ///< it doesn't use the address that central announces
+
+    [[nodiscard]] bool is_in_service() const { return status != "revoked" && status != "retired"; }
+};
+
+struct RolloutStatus {
+    rollout::Overview overview;
+    When paused_since;
+};
+
+struct QuarantineKind {
+    std::string code;
+    std::int64_t pours = 0;
+    When since;
+    std::int64_t newest_id = 0;
+};
+
+struct UnseenFlag {
+    std::string name;
+    std::int64_t pours = 0;
+    When since;
+};
+
+/// Times are shown without seconds, so the end of a period must be rounded up.
+[[nodiscard]] inline When next_minute(When when) {
+    return {when.utc_s + 60, when.offset_s};
+}
+
+struct UnseenGap {
+    std::int64_t id = 0;
+    When from;
+    When until;
+};
+
+struct State {
+    When now;
+    /// The error of each part that couldn't be read. Such a part must not look healthy.
+    std::map<std::string, std::string> unread;
+    std::string no_rules;         ///< why no settling rules fit
+    std::vector<Device> devices;  ///< sorted by name
+    std::vector<QuarantineKind> quarantine;
+    std::vector<UnseenFlag> flags;
+    std::vector<UnseenGap> gaps;
+    When backup;  ///< when the newest verified one was begun
+    When hold_since;
+    When hold_until;
+    std::string hold_reason;
+    std::optional<RolloutStatus> rollout;  ///< absent in a fleet without user revisions
+    When server_certificate_ends;          ///< not in the database: the caller sets it, if it can
+};
+
+}  // namespace tapline::health

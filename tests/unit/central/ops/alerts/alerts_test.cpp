@@ -1,0 +1,194 @@
+// When alerts are sent and what they say, with the default settings and in virtual time.
+#include <catch2/catch.hpp>
+
+#include "central/ops/alerts/messages.hpp"
+#include "common/config.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::alerts {
+
+namespace {
+
+/// Bars of three devices each, whose heartbeats are spread over the minute.
+struct AlertedChain {
+    explicit AlertedChain(std::size_t bars = 2) {
+        state.now.utc_s = 1'800'000'000;
+        for (std::size_t i = 0; i < 3 * bars; ++i) {
+            health::Device device;
+            device.name = "tap" + std::to_string(i);
+            device.bar = "bar" + std::to_string(i / 3);
+            device.status = "enrolled";
+            device.heard = state.now;
+            state.devices.push_back(device);
+        }
+        run(120);
+    }
+
+    /// Returns the number of messages in that time.
+    std::size_t run(std::int64_t seconds) {
+        sent.clear();
+        for (; seconds > 0; --seconds) {
+            std::int64_t phase = ++state.now.utc_s;
+            for (health::Device& device : state.devices) {
+                phase += 23;
+                if (phase % 60 == 0 && !off.contains(device.name) && !off.contains(device.bar)) {
+                    device.heard = state.now;
+                }
+            }
+            if (state.now.utc_s % settings.check_s == 0) {
+                check();
+            }
+        }
+        return sent.size();
+    }
+
+    void check() {
+        situation.problems = health::find_problems(state, 24);
+        for (const auto& message : compose(advance(alerts, situation, settings), state)) {
+            sent.push_back(message);
+        }
+    }
+
+    Situation situation;
+    health::State& state = situation.state;
+    Settings settings;
+    Alerts alerts;
+    std::set<std::string> off;  ///< devices and bars
+    std::vector<webhook::Message> sent;
+};
+
+Settings alert_settings_of(const std::string& text) {
+    ConfigFile file = ConfigFile::parse("[alerts]\n" + text, "central.toml");
+    return read_settings(file, {{webhook::Format::json, "http://127.0.0.1/change"}});
+}
+
+}  // namespace
+
+TEST_CASE("Alerts: a dark bar is one message within five minutes, whenever it goes dark") {
+    for (int second = 0; second < 60; ++second) {
+        AlertedChain chain;
+        chain.run(second);
+        chain.off = {"bar0"};
+        REQUIRE(chain.run(280) == 1);
+        CHECK_THAT(chain.sent[0].text, Catch::Contains("Problem at bar0: All 3 devices"));
+        CHECK(chain.run(600) == 0);
+        chain.off = {"tap2"};
+        CHECK(chain.run(240) == 0);
+        chain.off = {};
+        REQUIRE(chain.run(600) == 1);
+        CHECK(chain.sent[0].text == "Resolved at bar0: tap0, tap1, tap2 are no longer silent");
+    }
+}
+
+TEST_CASE("Alerts: a dark chain is one message of bounded size") {
+    AlertedChain chain(70);
+    for (const health::Device& device : chain.state.devices) {
+        chain.off.insert(device.bar);
+    }
+    REQUIRE(chain.run(400) == 1);
+    CHECK_THAT(chain.sent[0].text, Catch::Contains("And 186 other problems"));
+    CHECK(split_at(chain.sent[0].json, '{').size() == max_json_problems + 2);
+}
+
+TEST_CASE("Alerts: a device that comes and goes doesn't keep sending") {
+    AlertedChain chain;
+    std::size_t messages = 0;
+    for (int i = 0; i < 10; ++i) {
+        chain.off = {"tap0"};
+        messages += chain.run(400);
+        chain.off = {};
+        messages += chain.run(400);
+    }
+    CHECK(messages == 3);
+    CHECK(chain.run(6'000) == 1);
+    CHECK_FALSE(chain.alerts.contains({"silent", "tap0"}));
+}
+
+TEST_CASE("Alerts: a closed bar is quiet, and only what lasts is sent when it opens") {
+    AlertedChain chain;
+    chain.situation.closed_bars = {"bar0"};
+    chain.off = {"bar0", "tap4"};
+    REQUIRE(chain.run(3'600) == 1);
+    CHECK_THAT(chain.sent[0].text, !Catch::Contains("bar0"));
+    chain.off = {"tap1", "tap4"};
+    CHECK(chain.run(300) == 0);
+    chain.situation.closed_bars = {};
+    REQUIRE(chain.run(600) == 1);
+    CHECK_THAT(chain.sent[0].text, Catch::Contains("tap1") && !Catch::Contains("tap0"));
+}
+
+TEST_CASE("Alerts: after central's downtime only the device that stays away is announced") {
+    AlertedChain chain;
+    chain.situation.resumed_s = chain.state.now.utc_s += 7'200;
+    chain.off = {"bar0", "bar1"};
+    CHECK(chain.run(240) == 0);
+    chain.off = {"tap1"};
+    REQUIRE(chain.run(600) == 1);
+    CHECK_THAT(chain.sent[0].text, Catch::Contains("tap1") && !Catch::Contains("tap0"));
+}
+
+TEST_CASE("Alerts: the report of a dead agent adds no message") {
+    AlertedChain chain;
+    chain.off = {"tap0"};
+    chain.state.devices[0].findings.emplace_back().check = "service_state";
+    CHECK(chain.run(1'800) == 1);
+    chain.off = {};
+    REQUIRE(chain.run(900) == 1);
+    CHECK_THAT(chain.sent[0].text, Catch::Contains("Resolved"));
+    // A finding that outlasts the next report is a problem of its own.
+    CHECK(chain.run(900) == 1);
+}
+
+TEST_CASE("Alerts: a problem that can't be seen isn't resolved") {
+    AlertedChain chain;
+    chain.state.devices[0].stuck_since = chain.state.now;
+    CHECK(chain.run(200) == 1);
+    SECTION("behind silence") {
+        chain.off = {"tap0"};
+    }
+    SECTION("during a hold") {
+        chain.state.hold_since = chain.state.now;
+    }
+    SECTION("while the devices can't be read") {
+        chain.state.devices.clear();
+        chain.state.unread["devices"] = "locked";
+    }
+    chain.run(900);
+    CHECK(chain.alerts.at({"stuck", "tap0"}).phase == Phase::firing);
+}
+
+TEST_CASE("Alerts: a missing first backup is announced after a day, unless it is ignored") {
+    AlertedChain chain(0);
+    const bool ignored = GENERATE(false, true);
+    chain.settings = alert_settings_of(ignored ? "ignore = ['backup']" : "");
+    CHECK(chain.run(3'600) == 0);
+    chain.state.now.utc_s += health::day_s;
+    CHECK(chain.run(60) == (ignored ? 0U : 1U));
+}
+
+TEST_CASE("Alerts: settings fall back to the webhooks of changes, and refuse what can't work") {
+    CHECK(alert_settings_of("").receivers.size() == 1);
+    CHECK(alert_settings_of("enabled = false").receivers.empty());
+    const auto own =
+        alert_settings_of("ntfy_webhooks = ['http://u:p@a/b', 'http://u:p@a/b']").receivers;
+    REQUIRE(own.size() == 1);
+    CHECK(own[0].host() == "a");
+    CHECK_THROWS_WITH(alert_settings_of("webhooks = 'secret'"), !Catch::Contains("secret"));
+    CHECK_THROWS_WITH(
+        alert_settings_of("telegram_webhooks = 'http://a/b'"), Catch::Contains("no chat")
+    );
+    CHECK_THROWS_WITH(alert_settings_of("ignore = 'bakup'"), Catch::Contains("bakup"));
+    std::vector<webhook::Receiver> many(webhook::max_receivers, own[0]);
+    CHECK_NOTHROW(webhook::check_receivers(many, "alerts"));
+    many.push_back(own[0]);
+    CHECK_THROWS_AS(webhook::check_receivers(many, "alerts"), Error);
+}
+
+TEST_CASE("Alerts: a long text is cut between characters") {
+    const std::string start(webhook::max_text_bytes - 1, 'a');
+    CHECK(
+        webhook::make_request({webhook::Format::ntfy, ""}, {start + "яя", ""}).body == start + "…"
+    );
+}
+
+}  // namespace tapline::alerts
