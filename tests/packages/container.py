@@ -378,7 +378,7 @@ class Served(ServedCase):
         def reported(*command):
             machine.run(*command)
             found = self.one("SELECT findings FROM tapline.controller WHERE name = 'bar-1'") or []
-            return sorted((one["check"], one["advice"], re.findall(r"pid \d+", one["text"])) for one in found)
+            return sorted((one["check"], one["advice"], re.findall(r"process \d+", one["text"])) for one in found)
 
         def confined():
             found = reported("systemctl", "start", REPORT)
@@ -386,6 +386,8 @@ class Served(ServedCase):
             return str(found)
 
         healthy = confined()
+        machine.run("systemctl", "stop", AGENT)
+        self.addCleanup(machine.run, "systemctl", "start", AGENT)
         machine.run("systemd-run", "--unit=locker", "--uid=tapster", "sqlite3", JOURNAL, ".timeout 5000", "BEGIN IMMEDIATE",
                     ".shell sleep 120")
         try:
@@ -394,8 +396,6 @@ class Served(ServedCase):
             self.assertIn(pid, confined())
         finally:
             machine.run("systemctl", "stop", "locker")
-        machine.run("systemctl", "stop", AGENT)
-        self.addCleanup(machine.run, "systemctl", "start", AGENT)
         for place in (directory, "/tmp", "/var/tmp"):
             machine.run("mount", "-o", "bind,ro", place, place)
             self.addCleanup(machine.run, "umount", place)
