@@ -26,22 +26,20 @@ struct CopySigns {
     bool older_image = false;
     bool owner_gone = false;
     bool newly_enrolled = false;  ///< it waits for approval, so the token wasn't another tap's
-    bool known_image = false;
 
     [[nodiscard]] bool any() const {
-        return other_hardware || owner_heard_since || older_image || owner_gone || newly_enrolled ||
-               known_image;
+        return other_hardware || owner_heard_since || older_image || owner_gone || newly_enrolled;
     }
 };
 
-// $1 journal, $2 the asker, $3 its fingerprint, $4 its epoch, $5 its last seq, $6 is_copy_id($1)
+// $1 journal, $2 the asker, $3 its fingerprint, $4 its epoch, $5 its last seq
 constexpr std::string_view copy_signs_sql = R"sql(
 SELECT (nullif(j.fingerprint, '') <> nullif($3::text, '')) IS TRUE,
     (j.reported_at > (SELECT max(s.since) FROM tapline.journal_side s
         WHERE s.journal_id = j.journal_id AND s.controller = $2::text)) IS TRUE,
     EXISTS (SELECT FROM tapline.cursor c
         WHERE c.journal_id = j.journal_id AND c.epoch = $4::bigint AND c.cursor > $5::bigint),
-    o.status IN ('retired', 'revoked'), a.status = 'pending', j.copied_through IS NOT NULL AND NOT $6::boolean
+    o.status IN ('retired', 'revoked'), a.status = 'pending'
 FROM tapline.journal j
 JOIN tapline.controller o ON o.name = j.controller
 JOIN tapline.controller a ON a.name = $2::text
@@ -174,8 +172,7 @@ std::optional<wire::NewJournal> offer_new_journal(
         controller,
         printable(hello.fingerprint, max_device_note_bytes),
         hello.epoch,
-        hello.max_seq,
-        is_copy_id(hello.journal_id)
+        hello.max_seq
     );
     if (!pg::decode<CopySigns>(signs[0]).any()) {
         return std::nullopt;

@@ -102,7 +102,14 @@ TEST_CASE_METHOD(CopiedImage, "Equal hardware gets a new id only with another si
         session.run("UPDATE tapline.controller SET status = 'pending' WHERE name = 'tap-2'");
     }
     CHECK(offer());
-    CHECK(offer("tap-3"));
+}
+
+TEST_CASE_METHOD(
+    CopiedImage, "An original with a wrong token keeps its id although it has copies"
+) {
+    REQUIRE(offer());
+    image.fingerprint = original.fingerprint;
+    CHECK(!offer("tap-3"));
 }
 
 TEST_CASE_METHOD(CopiedImage, "A hello that can't take a new id registers no journal") {
