@@ -4,6 +4,8 @@ import http.server
 import json
 import os
 import pathlib
+import subprocess
+import tempfile
 import threading
 import time
 import unittest
@@ -89,6 +91,18 @@ class Alerts(unittest.TestCase):
         self.assertEqual(done.returncode, exit_code, done.stdout + done.stderr)
         self.assertNotIn("s3cret", done.stdout + done.stderr)
         return str(done.stdout)
+
+    def test_a_message_goes_out_although_the_disk_is_full(self) -> None:
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        config, disk = directory / "central.toml", directory / "disk"
+        config.write_text(f'alerts.webhooks = ["http://127.0.0.1:{self.server.server_port}/json"]')
+        disk.mkdir()
+        fill = 'mount -t tmpfs -o size=64k none "$0" && fallocate -l 64k "$0/all" && TMPDIR="$0" exec "$@"'
+        on_full_disk = ["unshare", "--mount", "sh", "-c", fill, str(disk)]
+        if subprocess.run([*on_full_disk, "true"], check=False).returncode != 0:
+            self.skipTest("needs the right to mount")
+        done = run_command("tapline-central", ["alerts", "test", "--config", str(config)], before=on_full_disk)
+        self.assertEqual((done.returncode, self.events()), (0, ["test"]), done.stdout + done.stderr)
 
     def test_each_webhook_is_told_once_by_two_centrals(self) -> None:
         self.statuses["down"] = 503

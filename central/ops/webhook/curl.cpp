@@ -21,13 +21,17 @@ namespace {
 constexpr std::size_t most_bytes = std::size_t{8} << 20U;
 constexpr std::chrono::seconds longest{20};
 
+std::filesystem::path temporary_directory() {
+    std::error_code missing;
+    const auto directory = std::filesystem::temp_directory_path(missing);
+    return missing ? "/tmp" : directory;
+}
+
 /// Mode 0700, gone afterwards.
 class Desk {
   public:
-    Desk() {
-        std::error_code missing;
-        const auto parent = std::filesystem::temp_directory_path(missing);
-        std::string name = ((missing ? "/tmp" : parent) / "tapline-web-XXXXXX").string();
+    explicit Desk(const std::filesystem::path& parent) {
+        std::string name = (parent / "tapline-web-XXXXXX").string();
         if (::mkdtemp(name.data()) == nullptr) {
             throw_file_error("write_file", "create", name);
         }
@@ -98,12 +102,28 @@ Outcome outcome_of(const ChildEnd& end) {
     return outcome;
 }
 
+Outcome post_from(const Desk& desk, const Request& request, const std::atomic<bool>* stop) {
+    std::string config = fmt::format(
+        "{}max-time = 10\ndata-binary = {}\noutput = \"/dev/null\"\n"
+        "write-out = \"%{{http_code}}\"\nurl = {}\n",
+        common_options,
+        quoted("@" + desk.put("body", request.body)),
+        quoted(request.url)
+    );
+    for (const std::string& header : request.headers) {
+        config += fmt::format("header = {}\n", quoted(header));
+    }
+    return outcome_of(curl(desk, config, stop));
+}
+
 }  // namespace
 
 std::optional<std::string> fetch(const std::string& url) {
     try {
         ChildEnd end = curl(
-            Desk(), fmt::format("{}max-time = 5\nurl = {}\n", common_options, quoted(url)), nullptr
+            Desk(temporary_directory()),
+            fmt::format("{}max-time = 5\nurl = {}\n", common_options, quoted(url)),
+            nullptr
         );
         return end.exit_code == 0 ? std::optional(std::move(end.out)) : std::nullopt;
     } catch (const Error&) {
@@ -112,22 +132,19 @@ std::optional<std::string> fetch(const std::string& url) {
 }
 
 Outcome post(const Request& request, const std::atomic<bool>* stop) {
-    try {
-        const Desk desk;
-        std::string config = fmt::format(
-            "{}max-time = 10\ndata-binary = {}\noutput = \"/dev/null\"\n"
-            "write-out = \"%{{http_code}}\"\nurl = {}\n",
-            common_options,
-            quoted("@" + desk.put("body", request.body)),
-            quoted(request.url)
-        );
-        for (const std::string& header : request.headers) {
-            config += fmt::format("header = {}\n", quoted(header));
+    Outcome failure;
+    // The alert about a full disk must go out too, and /dev/shm is in memory.
+    for (const auto& parent : {temporary_directory(), std::filesystem::path("/dev/shm")}) {
+        try {
+            return post_from(Desk(parent), request, stop);
+        } catch (const Error& error) {
+            failure.error = printable_message(error.what(), 120);
+            if (error.code() != "write_file") {
+                break;
+            }
         }
-        return outcome_of(curl(desk, config, stop));
-    } catch (const Error& error) {
-        return {printable_message(error.what(), 120)};
     }
+    return failure;
 }
 
 }  // namespace tapline::webhook
