@@ -14,6 +14,7 @@
 
 #include "agent/cli/journal_output.hpp"
 #include "agent/doctor/tap_program.hpp"
+#include "agent/identity/address_search.hpp"
 #include "agent/identity/boot_file.hpp"
 #include "agent/identity/enroll.hpp"
 #include "agent/journal/file/mount.hpp"
@@ -125,6 +126,24 @@ identity::EnrollOptions enroll_options(const std::string& url, const service::Se
     return options;
 }
 
+/// The addresses that enrolling again at `url` replaces. agent.toml may still name one of them.
+std::vector<std::string> replaced_addresses(
+    const std::string& url, const service::Settings& settings
+) {
+    // A lost identity can't tell whether the device had moved from the configured address.
+    identity::Identity before;
+    before.central = settings.central;
+    try {
+        before = identity::load(settings.state_dir).value_or(before);
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::data) {
+            throw;
+        }
+    }
+    identity::move_to(before, url, "");
+    return before.previous;
+}
+
 /// Reads everything afresh, because a person may have corrected a file or enrolled by hand.
 nlohmann::json enroll_from_boot_file(const EnrollArguments& arguments) {
     const auto settings =
@@ -218,6 +237,9 @@ nlohmann::json run_enroll(const EnrollArguments& arguments) {
             fmt::format("this device is enrolled as {} at {}", known->name, known->central),
             "use --again to enrol it again with a new key"
         );
+    }
+    if (arguments.again) {
+        options.previous = replaced_addresses(arguments.url, settings);
     }
     options.token =
         identity::parse_token(read_secret_line("Token (it isn't shown): ", max_token_bytes));

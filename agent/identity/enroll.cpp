@@ -76,7 +76,8 @@ Enrollment enroll(const EnrollOptions& options) {
     credentials.key = key.pem();
     credentials.certificate = enrolled.certificate;
     credentials.roots = enrolled.roots;
-    const Identity identity = assemble(options.url, std::move(credentials));
+    Identity identity = assemble(options.url, std::move(credentials));
+    identity.previous = options.previous;
     save(options.directory, identity);
     test_stop_at("enroll.saved");
     forget_enrolling_key(options.directory);

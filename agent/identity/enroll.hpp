@@ -25,6 +25,7 @@ struct EnrollOptions {
     /// What the device asks for. Central ignores both unless the token is an image token.
     std::string name;
     std::vector<std::int64_t> taps;
+    std::vector<std::string> previous;  ///< as in Identity
 };
 
 struct Enrollment {
