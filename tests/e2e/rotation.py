@@ -77,6 +77,10 @@ class Rotation(unittest.TestCase):
         stage = self.open_bar()
         near, far = self.device("near"), self.device("far")
         token = stage.token("late")
+        create = ["controllers", "token", "create", "--devices", "1", "--tls", stage.tls]
+        for url, code in ((self.new_url, 0), ("https://localhost:99999", 2), ("https://127.0.0.2:1", 3)):
+            done = run_command("tapline-central", [*create, url], env={"DATABASE_URL": stage.database_url})
+            self.assertEqual(done.returncode, code, done.stderr)
         old_key = Path(stage.tls, "ca.key").read_text()
         self.step("rotate")
         self.catch_up(near, "roots are now")
@@ -91,6 +95,8 @@ class Rotation(unittest.TestCase):
         self.catch_up(far, "is renewed")
         must("tapline-agent", ["enroll", stage.central.url, "--state-dir", stage.path("late")], stdin=token + "\n")
         self.assertEqual(self.tls("rotate", "--remove-old", DATABASE_URL="").returncode, 3)
+        self.assertIn("tokens_behind", self.tls("rotate", "--remove-old").stdout)
+        stage.verb("controllers", "token", "revoke", stage.cluster.one("SELECT token_id FROM tapline.image_token"))
         self.step("rotate", "--remove-old")
 
         self.assertEqual(self.tls("announce", "https://127.0.0.2:1").returncode, 3)
@@ -104,6 +110,14 @@ class Rotation(unittest.TestCase):
         self.pour(near, far)
         self.assertEqual(self.identity(far).count("BEGIN CERTIFICATE"), 2)
         self.assertEqual(self.behind(), set())
+
+        # Their settings still name the old address.
+        far.stop()
+        Path(stage.path("far.state/identity.pem")).write_text("damaged")
+        for name in ("near", "far"):
+            must("tapline-agent", ["enroll", self.new_url, "--again", "--state-dir", stage.path(f"{name}.state")],
+                 stdin=stage.token(name) + "\n", env={"TAPLINE_CENTRAL": stage.central.url})
+        self.pour(near, far)
 
     @only_long(SHORT)
     def test_an_address_that_works_only_after_the_old_one_is_gone_is_found(self):

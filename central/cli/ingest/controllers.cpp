@@ -10,6 +10,7 @@
 #include "central/ingest/fleet/image_tokens.hpp"
 #include "central/ingest/fleet/retire.hpp"
 #include "central/ingest/fleet/shared_taps.hpp"
+#include "central/ingest/trust/address.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
@@ -86,6 +87,7 @@ std::string shared_taps_text(const std::string& name, const std::vector<fleet::S
 }
 
 /// The root that agents shall pin: the one that central sends along with its certificate.
+/// That certificate must cover the URL, if one is given.
 pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
     const TlsSettings tls = context.settings().tls;
     if (!flags.ca.empty()) {
@@ -97,7 +99,21 @@ pki::Certificate root_of(const Context& context, const ControllerFlags& flags) {
         const auto& named = flags.tls_directory.empty() ? tls.directory : flags.tls_directory;
         paths = trust::paths_in(named.empty() ? default_tls_directory : named);
     }
-    return pki::Certificate::all_from_pem(trust::load(paths).server_chain).back();
+    const auto chain = pki::Certificate::all_from_pem(trust::load(paths).server_chain);
+    const auto address = trust::parse_address(flags.url);
+    if (address && !chain.front().covers(address->host)) {
+        throw Error(
+            ErrorKind::refused,
+            "wrong_host",
+            fmt::format(
+                "the server's certificate is for {}, not for {}",
+                joined(chain.front().names()),
+                address->host
+            ),
+            "use one of these names, or add this one with `tapline-central tls renew --name HOST`"
+        );
+    }
+    return chain.back();
 }
 
 void enroll(const Context& context, const ControllerFlags& flags) {
@@ -330,13 +346,7 @@ void add_enroll_options(Command& verb, ControllerFlags& flags) {
 }
 
 std::string check_token_url(const std::string& url) {
-    std::string_view address = url;
-    const bool is_https = take_prefix(address, "https://");
-    address = trimmed(address, "/");
-    const bool is_plain =
-        lower_case(address).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-:[]") ==
-        std::string::npos;
-    return is_https && is_plain && !address.empty() ? "" : "write it as https://HOST:PORT";
+    return trust::parse_address(url) ? "" : "write it as https://HOST:PORT";
 }
 
 void add_token_commands(Command& controllers, Context& context) {

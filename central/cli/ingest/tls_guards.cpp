@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "central/ingest/fleet/device_trust.hpp"
+#include "central/ingest/fleet/image_tokens.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
@@ -21,7 +22,7 @@ using KnownDevices = std::optional<std::vector<fleet::DeviceTrust>>;
 
 /// These commands run under sudo, which drops DATABASE_URL. The packaged service's directory has
 /// its database's URL beside it.
-KnownDevices find_known_devices(const Context& context, const std::string& directory) {
+std::optional<pg::Session> connect_for_guard(const Context& context, const std::string& directory) {
     Context named = context;
     if (!context.find_database(context.settings())) {
         std::error_code missing;
@@ -37,8 +38,36 @@ KnownDevices find_known_devices(const Context& context, const std::string& direc
         named.kept_settings = context.settings();
         named.kept_settings->database_url = trimmed(*url);
     }
-    pg::Session session(named.connect_options());
-    return fleet::read_device_trust(session);
+    return pg::Session(named.connect_options());
+}
+
+KnownDevices find_known_devices(const Context& context, const std::string& directory) {
+    auto session = connect_for_guard(context, directory);
+    return session ? fleet::read_device_trust(*session) : std::nullopt;
+}
+
+/// A token's root isn't stored. But `--finish` issues a server certificate, so a token that is
+/// younger than the present certificate names the new root.
+void require_no_old_tokens(pg::Session& session, const std::string& directory) {
+    const auto server =
+        pki::Certificate::from_pem(trust::load(trust::paths_in(directory)).server_chain);
+    // A certificate's times are rounded down to seconds.
+    const auto ids = fleet::usable_tokens_before(
+        session, server.not_before() + trust::backdated + std::chrono::seconds(1)
+    );
+    if (!ids.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "tokens_behind",
+            fmt::format(
+                "{} may still need the old root: {}",
+                counted(ids.size(), "image token"),
+                first_few(ids, max_named_devices)
+            ),
+            "put a new token on the cards that haven't enrolled, then run `tapline-central "
+            "controllers token revoke ID`. --force skips the check"
+        );
+    }
 }
 
 void require_of_all_devices(
@@ -113,12 +142,14 @@ void require_new_certificates(const Context& context, const std::string& directo
     const auto has_renewed = [&](const auto& device) {
         return !device.issuer_id.empty() && !has_item(old_ids, device.issuer_id);
     };
+    auto session = connect_for_guard(context, directory);
     require_of_all_devices(
-        find_known_devices(context, directory),
+        session ? fleet::read_device_trust(*session) : std::nullopt,
         has_renewed,
         "may still have a certificate from the old CA",
         rotation_remedy
     );
+    require_no_old_tokens(session.value(), directory);
 }
 
 void require_unused_names(

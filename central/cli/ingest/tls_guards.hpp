@@ -13,7 +13,7 @@ namespace tapline::cli {
 /// this returns a warning instead of refusing. Otherwise it returns "".
 [[nodiscard]] std::string require_new_root(const Context& context, const std::string& directory);
 
-/// Before `rotate --remove-old`.
+/// Before `rotate --remove-old`. Also Error{refused, "tokens_behind"} for image tokens.
 void require_new_certificates(const Context& context, const std::string& directory);
 
 /// Before `renew --remove-name`.

@@ -70,6 +70,15 @@ std::vector<ImageToken> list_image_tokens(pg::Session& session) {
     return pg::decode_all<ImageToken>(session.run(list_image_tokens_sql));
 }
 
+std::vector<std::string> usable_tokens_before(pg::Session& session, UtcTime time) {
+    require_image_tokens(session);
+    return pg::decode_all<std::string>(session.query(
+        "SELECT token_id FROM tapline.image_token WHERE created_at < $1::timestamptz AND "
+        "revoked_at IS NULL AND expires_at > now() AND used_devices < max_devices ORDER BY 1",
+        format_utc(time)
+    ));
+}
+
 void revoke_image_token(pg::Session& session, const std::string& id, const std::string& who) {
     require_image_tokens(session);
     pg::Transaction transaction(session, "SET LOCAL synchronous_commit = on");

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::fleet {
 
@@ -34,6 +35,9 @@ struct NewImageToken {
 
 /// The oldest comes first.
 [[nodiscard]] std::vector<ImageToken> list_image_tokens(pg::Session& session);
+
+/// The ids of the valid tokens that were created before this time.
+[[nodiscard]] std::vector<std::string> usable_tokens_before(pg::Session& session, UtcTime time);
 
 /// Devices that have used the token keep their status. Throws Error{usage, "unknown_token"}.
 void revoke_image_token(pg::Session& session, const std::string& id, const std::string& who);
