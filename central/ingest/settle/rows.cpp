@@ -239,13 +239,13 @@ class RowDecider {
             return;
         }
         std::int64_t& price = facts.keg->price_cents_per_liter;
+        const std::int64_t list_price = price;
+        // Round first: a price halfway between two steps is also close to the wrong one.
+        price = rules_.price_is_rounded ? rounded_price(list_price) : list_price;
         const OpenPour* authorised =
             review.session ? open_.pricing_row(*review.session, price, pending) : nullptr;
-        const std::int64_t list_price = price;
         if (authorised != nullptr && !has_void_price(session_, rules_, *authorised, list_price)) {
             price = authorised->price_cents_per_liter;
-        } else if (rules_.price_is_rounded) {
-            price = rounded_price(price);
         }
         if (std::abs(price - list_price) <= max_rounding_cents_per_liter) {
             facts.unrounded_price = list_price;
