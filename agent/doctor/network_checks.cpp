@@ -51,12 +51,7 @@ void check_link(const Look& look, const Tell& tell) {
     }
     const bool none = up.empty();
     const auto trouble = down.empty() ? "no network device" : joined(down);
-    tell(warn_if(
-        none,
-        "network_link",
-        none ? trouble : joined(up),
-        "Plug the cable in, or check the Wi-Fi: ip link; nmcli device."
-    ));
+    tell(warn_if(none, "network_link", none ? trouble : joined(up)));
 }
 
 /// Addresses of this machine: in the kernel's routing trie each is a /32 that is LOCAL.
@@ -106,13 +101,7 @@ void check_address(const Look& look, const Tell& tell) {
         assigned = true;
         addresses.push_back(counted(count, "global IPv6 address", "global IPv6 addresses"));
     }
-    tell(warn_if(
-        !assigned,
-        "network_address",
-        addresses.empty() ? "none" : joined(addresses),
-        "No address was assigned. Check the router's DHCP and `ip address`, or set a "
-        "static address."
-    ));
+    tell(warn_if(!assigned, "network_address", addresses.empty() ? "none" : joined(addresses)));
 }
 
 /// Device, destination, gateway, flags, …: the destination 0 with the mask 0.
@@ -163,8 +152,7 @@ void check_route(const Look& look, bool is_needed, const Tell& tell) {
     tell(warn_if(
         !found,
         "default_route",
-        found ? "a default route is set" : "none: only the local network can be reached",
-        "Set the gateway, or check the router's DHCP: ip route."
+        found ? "a default route is set" : "none: only the local network can be reached"
     ));
 }
 
@@ -175,6 +163,17 @@ std::string name_of_central(const std::string& central) {
     }
     const auto host = sync::parse_central_url(central).host;
     return is_ip_address(host) ? std::string() : host;
+}
+
+std::optional<sync::Proxy> proxy_in_use(const service::Settings& settings) {
+    if (!settings.central.starts_with("https://")) {
+        return std::nullopt;
+    }
+    try {
+        return sync::choose_proxy(settings.proxy, sync::parse_central_url(settings.central).host);
+    } catch (const Error&) {
+        return std::nullopt;  // The check central_reachable reports a bad URL.
+    }
 }
 
 bool is_here(const std::string& central) {
@@ -196,10 +195,6 @@ std::string addresses_of(const addrinfo* list) {
     return joined(found);
 }
 
-constexpr const char* name_advice =
-    "Check /etc/resolv.conf and the router. You can also give central's IP address instead of its "
-    "name, if central's certificate lists that address.";
-
 void check_name(const std::string& name, const Tell& tell) {
     addrinfo wanted{};
     wanted.ai_socktype = SOCK_STREAM;
@@ -208,7 +203,7 @@ void check_name(const std::string& name, const Tell& tell) {
     const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
     const auto measured = failure == 0 ? fmt::format("{} is {}", name, addresses_of(found))
                                        : fmt::format("{}: {}", name, ::gai_strerror(failure));
-    tell(warn_if(failure != 0, "central_name", measured, name_advice));
+    tell(warn_if(failure != 0, "central_name", measured));
 }
 
 }  // namespace
@@ -230,13 +225,23 @@ Group network_group(const Look& look, const std::string& central) {
     return group;
 }
 
-Group name_group(const std::string& central) {
+Group name_group(const service::Settings& settings) {
     Group group;
     group.ids = {"central_name"};
     group.limit = name_limit;
     group.late = Verdict::warn;
-    group.late_advice = name_advice;
-    group.look = [central](const Tell& tell) {
+    group.late_advice = problem_remedy("central_name");
+    group.look = [settings](const Tell& tell) {
+        if (const auto proxy = proxy_in_use(settings)) {
+            const std::string measured = fmt::format(
+                "left to the proxy {}, from {}",
+                sync::host_and_port(proxy->host, proxy->port),
+                settings.proxy.source
+            );
+            tell({"central_name", Verdict::skip, measured, "", ""});
+            return;
+        }
+        const std::string& central = settings.central;
         const auto name = name_of_central(central);
         if (name.empty()) {
             const auto* why = central.empty() ? "central's address is not set"

@@ -1,5 +1,6 @@
 // What systemd, `tapline-agent status` and the log are told.
 #include <algorithm>
+#include <filesystem>
 
 #include <malloc.h>
 #include <unistd.h>
@@ -69,12 +70,18 @@ void Service::write_status() {
     status.pid = ::getpid();
     status.version = version;
     status.name = trust_ ? trust_->renewer.identity().name : settings_.name;
-    status.central = settings_.central;
+    status.central = trust_ ? trust_->renewer.address() : settings_.central;
+    if (trust_ && trust_->renewer.failure()) {
+        status.renewal_error = printable(trust_->renewer.failure()->what());
+        status.renewal_hint = trust_->renewer.failure()->hint();
+    }
     status.boot_id = boot_id();
     status.certificate_until =
         trust_ ? format_utc(trust_->renewer.identity().not_after) : std::string();
     status.written_at = format_utc(clock_.now_utc());
     status.refused_settings = refusal_;
+    std::error_code no_directory;
+    status.state_dir = std::filesystem::absolute(settings_.state_dir, no_directory).string();
     std::int64_t depth = 0;
     std::int64_t acked = 0;
     Seq newest = 0;
@@ -94,6 +101,9 @@ void Service::write_status() {
     }
     std::string line =
         fmt::format("{}; {}", joined(states), counted(depth, "pour waits", "pours wait"));
+    if (offline_) {
+        line += "; " + printable(offline_->what());
+    }
     if (!refusal_.empty()) {
         line += "; new settings refused: " + refusal_;
     }

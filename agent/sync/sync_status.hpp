@@ -31,31 +31,18 @@ enum class SyncState {
 
 [[nodiscard]] std::string_view name_of(SyncState state) noexcept;
 /// One sentence for the technician; empty when there is nothing to do.
-[[nodiscard]] std::string_view what_to_do(SyncState state) noexcept;
+[[nodiscard]] std::string what_to_do(SyncState state);
 /// 0 all is well, 4 central can't be reached, 5 somebody has to act.
 [[nodiscard]] int exit_code_of(SyncState state) noexcept;
 /// nullopt for a name that this version doesn't know.
 [[nodiscard]] std::optional<SyncState> state_named(std::string_view name) noexcept;
 
-inline constexpr std::string_view not_yours_advice =
-    "If this device was enrolled with another tap's token, get the right one, run `sudo "
-    "tapline-agent enroll URL --again` and restart the agent. If the journal belongs in this "
-    "device, run at "
-    "central: `tapline-central controllers move JOURNAL --to NAME --reason WHY`, with the "
-    "journal's id from the error "
-    "and this device's name.";
-
 inline constexpr std::string_view left_wal_text =
     "the journal wasn't in WAL mode: a program sets PRAGMA journal_mode, and while the agent runs "
     "each of that program's pours fails with \"database is locked\"";
-inline constexpr std::string_view left_wal_advice =
-    "take PRAGMA journal_mode out of the tap's program and restart it; ignore this if the journal "
-    "was just restored from a backup";
 
 /// For example "3 days ahead of central's".
 [[nodiscard]] std::string wrong_clock_text(std::int64_t ahead_ms);
-inline constexpr std::string_view wrong_clock_advice =
-    "Check the time and the time server with timedatectl, on this device and at central.";
 
 struct SyncStatus {
     std::string file;
@@ -77,11 +64,16 @@ struct SyncStatus {
     std::optional<UtcTime> last_ack;
     std::optional<UtcTime> last_error_at;
     std::string last_error;
+    std::string error_code;          ///< of the last error
     std::string hint;                ///< of the last error
     std::string newest_quarantined;  ///< its code; empty: the newest acked pour isn't
     std::string locked_by;           ///< who keeps everybody from writing; empty: nobody
     bool left_wal_mode = false;      ///< when it was opened; until the next pour
     std::string hold_reason;         ///< central's words
+    bool pending_approval = false;
+    /// Central's count of this journal's pours that wait in quarantine; nullopt until it gives one.
+    std::optional<std::int64_t> quarantine_waiting;
+    std::string quarantine_code;  ///< of the newest of them
     std::optional<UtcTime> next_try;
     std::optional<UtcTime> asked_at;  ///< central; until it answers
     /// Compared with central's clock; nullopt unless it is known to be more than a minute off.

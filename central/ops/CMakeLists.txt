@@ -1,5 +1,8 @@
 add_subdirectory(backup)
+add_subdirectory(webhook)
 add_subdirectory(plan)
 add_subdirectory(rollback)
 add_subdirectory(change)
 add_subdirectory(setup)
+add_subdirectory(health)
+add_subdirectory(alerts)

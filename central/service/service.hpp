@@ -10,6 +10,7 @@
 #include "central/ingest/gateway/limits.hpp"
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/trust/files.hpp"
+#include "central/ops/alerts/settings.hpp"
 #include "central/web/service.hpp"
 
 namespace tapline::cli {
@@ -50,6 +51,7 @@ struct ServeOptions {
     gateway::ServerLimits limits;
     std::optional<ListenAddress> metrics;  ///< of the loopback
     std::optional<page::Options> page;
+    alerts::Settings alerts;
 };
 
 /// Whether `serve` would begin on this database: throws what it would. Waits for no PostgreSQL.

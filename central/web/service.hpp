@@ -11,12 +11,14 @@
 
 #include "central/db/pg/session.hpp"
 #include "central/metrics/gauge.hpp"
+#include "central/ops/health/when.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/web/settings.hpp"
-#include "central/web/when.hpp"
 #include "common/row_hash.hpp"
 
 namespace tapline::page {
+
+using health::When;
 
 struct Options {
     Settings settings;  ///< its database_url is set

@@ -38,6 +38,7 @@ JOURNAL = f"{HOME}/controller/local_journal.db"
 AGENT, CENTRAL = "tapline-agent.service", "tapline-central.service"
 BACKUP, BACKUPS = "tapline-backup.service", "tapline-backup.timer"
 ENDPOINT, SOCKET = "tapline-endpoint.service", "tapline-endpoint.socket"
+REPORT = "tapline-report.service"
 ENDPOINT_URL = "http://127.0.0.1:8471"
 SETTINGS = """# by hand
 first_retry_spread_s = 0
@@ -371,6 +372,37 @@ class Served(ServedCase):
             pass
         self.assertEqual(reported(), {})
 
+    def test_the_report_sees_in_its_sandbox_what_root_sees_outside(self):
+        machine, directory = self.machine, os.path.dirname(JOURNAL)
+
+        def reported(*command):
+            machine.run(*command)
+            found = self.one("SELECT findings FROM tapline.controller WHERE name = 'bar-1'") or []
+            return sorted((one["check"], one["advice"], re.findall(r"process \d+", one["text"])) for one in found)
+
+        def confined():
+            found = reported("systemctl", "start", REPORT)
+            self.assertEqual(found, reported("tapline-agent", "report"))
+            return str(found)
+
+        healthy = confined()
+        machine.run("systemctl", "stop", AGENT)
+        self.addCleanup(machine.run, "systemctl", "start", AGENT)
+        machine.run("systemd-run", "--unit=locker", "--uid=tapster", "sqlite3", JOURNAL, ".timeout 5000", "BEGIN IMMEDIATE",
+                    ".shell sleep 120")
+        try:
+            pid = machine.show("locker", "MainPID")
+            wait_until(lambda: pid in str(reported("tapline-agent", "report")), PATIENCE_S, "the lock is reported")
+            self.assertIn(pid, confined())
+        finally:
+            machine.run("systemctl", "stop", "locker")
+        for place in (directory, "/tmp", "/var/tmp"):
+            machine.run("mount", "-o", "bind,ro", place, place)
+            self.addCleanup(machine.run, "umount", place)
+        self.assertNotIn("read_only", healthy)
+        self.assertIn("read_only", confined())
+        report(machine.run("systemd-analyze", "security", "--no-pager", "--threshold=40", REPORT).splitlines()[-1])
+
     def test_without_certificates_central_serves_the_loopback_and_nobody_else(self):
         machine, settings = self.machine, self.machine.read("/etc/tapline/central.toml")
         machine.run("mv", "/etc/tapline/tls", "/root/tls")
@@ -493,6 +525,20 @@ class Replaced(ServedCase):
         self.assertEqual(sorted(left), ["/etc/tapline/database_url", *keys])
         self.assertEqual(self.journal("PRAGMA integrity_check"), "ok")
         self.settled_once()
+        self.nothing_failed()
+
+
+class FirstBoot(ServedCase):
+    def test_the_unit_enrols_a_device_without_a_key_from_the_boot_partition(self):
+        machine, env = self.machine, {"DATABASE_URL": DATABASE_URL}
+        self.settled_once()
+        machine.run("systemctl", "stop", AGENT)
+        machine.run("find", "/var/lib/tapline", "-mindepth", "1", "-delete")
+        text = machine.run("tapline-central", "controllers", "token", "create", "https://localhost:8443", "--devices", "1", env=env)
+        machine.write("/boot/firmware/tapline.toml", text + '\nname = "copy"\n', 0o600)
+        machine.run("systemctl", "start", AGENT)
+        wait_until(lambda: self.one("SELECT count(*) FROM tapline.journal WHERE controller = 'copy'"), PATIENCE_S,
+                   lambda: machine.run("journalctl", "--unit", AGENT, "--unit", "tapline-enroll.service"))
         self.nothing_failed()
 
 

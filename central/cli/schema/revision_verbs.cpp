@@ -34,7 +34,8 @@ constexpr std::string_view outdated_roles_sql = R"sql(
 SELECT r.rolname, CASE WHEN has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT') THEN 'gateway' ELSE 'page' END
 FROM pg_roles r
 WHERE r.rolname !~ '^pg_'
-AND NOT has_table_privilege(r.oid, coalesce(to_regclass('tapline.rollout'), to_regclass('tapline.correction')), 'SELECT')
+AND NOT has_table_privilege(r.oid,
+    coalesce(to_regclass('tapline.device_trust'), to_regclass('tapline.rollout'), to_regclass('tapline.correction')), 'SELECT')
 AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
     OR has_any_column_privilege(r.oid, to_regclass('tapline.page_event'), 'INSERT'))
 ORDER BY 1
@@ -126,7 +127,8 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     print(context, report_json(report), report_text(set, report));
     update_settling_roles(context);
     const auto needs_grants = [](const revision::StepDone& step) {
-        return step.id == "t0014_periods" || step.id == "t0017_pour_values";
+        return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
+               step.id == "t0018_fleet";
     };
     if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(context);

@@ -10,6 +10,7 @@
 #include "central/db/pg/session.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/gateway/limits.hpp"
+#include "central/ops/alerts/settings.hpp"
 #include "central/ops/plan/settings.hpp"
 #include "central/web/settings.hpp"
 #include "common/command_line.hpp"
@@ -57,6 +58,7 @@ struct Settings {
     BackupSettings backup;
     change::Settings change;
     page::Settings page;
+    alerts::Settings alerts;
 };
 
 /// Throws as ConfigFile does; Error{usage, "config"} for a value that isn't one of the words.

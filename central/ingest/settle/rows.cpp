@@ -13,6 +13,7 @@
 #include "central/ingest/settle/charge.hpp"
 #include "central/ingest/settle/claims.hpp"
 #include "central/ingest/settle/closed_period.hpp"
+#include "central/ingest/settle/copied_rows.hpp"
 #include "central/ingest/settle/facts.hpp"
 #include "central/ingest/settle/journal_shapes.hpp"
 #include "central/ingest/settle/other_epochs.hpp"
@@ -238,13 +239,13 @@ class RowDecider {
             return;
         }
         std::int64_t& price = facts.keg->price_cents_per_liter;
+        const std::int64_t list_price = price;
+        // Round first: a price halfway between two steps is also close to the wrong one.
+        price = rules_.price_is_rounded ? rounded_price(list_price) : list_price;
         const OpenPour* authorised =
             review.session ? open_.pricing_row(*review.session, price, pending) : nullptr;
-        const std::int64_t list_price = price;
         if (authorised != nullptr && !has_void_price(session_, rules_, *authorised, list_price)) {
             price = authorised->price_cents_per_liter;
-        } else if (rules_.price_is_rounded) {
-            price = rounded_price(price);
         }
         if (std::abs(price - list_price) <= max_rounding_cents_per_liter) {
             facts.unrounded_price = list_price;
@@ -300,6 +301,7 @@ void settle_rows(
         rows[i].narrowed.reset();
     }
     decide_quarantined_twins(session, rows, facts);
+    const auto reclaimed = decide_copied_rows(session, rows, facts);
     assign_rows(session, rows, found, options);
     add_obstacles(session, rows, found, options);
     auto open = open_pours(session, *rules, facts);
@@ -323,6 +325,7 @@ void settle_rows(
     charge_rows(session, *rules, rows);
     settle_added_values(session, *rules, rows);
     release_visits(session, *rules, rows, review);
+    release_reclaimed_rows(session, rows, reclaimed);
 }
 
 std::int64_t keep_rows(
