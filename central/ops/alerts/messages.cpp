@@ -122,7 +122,7 @@ webhook::Message make_message(
 }
 
 webhook::Message message_about(std::vector<Item> items, bool begun, const health::State& state) {
-    std::ranges::stable_partition(items, &Item::urgent);
+    std::stable_partition(items.begin(), items.end(), [](const Item& item) { return item.urgent; });
     return make_message(
         begun ? "problem" : "resolved", text_of(items, begun, state), items, state.now.utc_s
     );
