@@ -184,6 +184,9 @@ TEST_CASE("A copy has its old or its new identity after a fault at each operatio
             REQUIRE(Plain(file).one("SELECT status FROM pours WHERE seq = 2") == "confirmed");
         }
     };
+    campaign.begin();
+    campaign.path();
+    REQUIRE(journal::Journal::open(file)->identity().journal_id == granted.journal_id);
     every_operation(disk, "change the id", campaign);
 }
 
