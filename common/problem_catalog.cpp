@@ -172,8 +172,9 @@ constexpr auto rows = std::to_array<ProblemType>({
      "tapline-central quarantine list"},
     {"tap_not_yours",
      critical,
-     "Central has other taps registered for this device. Its operator must run `tapline-central "
-     "controllers taps NAME --tap N`, then:",
+     "Central has other taps registered for this device. If these pours came with an SD image, see "
+     "docs/forks.md. Otherwise its operator must run `tapline-central controllers taps NAME --tap "
+     "N`, then:",
      "tapline-central quarantine retry --all"},
     {"oversized_pours",
      critical,
