@@ -112,6 +112,10 @@ BackupSettings read_backup(ConfigFile& file) {
     backup.keep_days = file.integer("backup.keep_days", 1, most_days).value_or(backup.keep_days);
     backup.jobs = file.integer("backup.jobs", 1, 32).value_or(backup.jobs);
     backup.scratch_url = file.text("backup.scratch_url").value_or("");
+    backup.copy_command = file.text("backup.copy_command").value_or("");
+    backup.copy_timeout_s =
+        file.integer("backup.copy_timeout_s", 1, 86'400).value_or(backup.copy_timeout_s);
+    backup.revisions = file.texts("backup.revisions");
     return backup;
 }
 

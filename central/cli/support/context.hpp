@@ -39,7 +39,10 @@ struct BackupSettings {
     std::string directory = default_backup_directory;
     std::int64_t keep_days = 30;
     std::int64_t jobs = 2;
-    std::string scratch_url;  ///< another server for copies; empty: the database's own
+    std::string scratch_url;   ///< another server for copies; empty: the database's own
+    std::string copy_command;  ///< copies {file} off the machine; empty: there is no off-site copy
+    std::int64_t copy_timeout_s = 4 * 3'600;
+    std::vector<std::string> revisions;  ///< directories, besides those that changes have used
 };
 
 /// Keys of central.toml; flags go over the environment, the environment over the file.

@@ -8,9 +8,11 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/ops/backup/archive.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
+#include "common/system/clock.hpp"
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
@@ -56,6 +58,21 @@ std::map<std::string, std::string> read_settings_file(const fs::path& file) {
     );
 }
 
+constexpr const char* copied_suffix = ".copied.json";
+constexpr int copied_format = 1;
+
+/// A mark that can't be read counts as none, so the backup is copied again.
+std::string read_copied_at(const fs::path& file, const Manifest& manifest) {
+    try {
+        const auto json = parse_json<nlohmann::ordered_json>(try_read_file(file).value_or("{}"));
+        const bool is_current = json.value("format", 0) == copied_format &&
+                                (json.at("verified").get<bool>() || manifest.verified_at.empty());
+        return is_current ? json.at("copied_at").get<std::string>() : "";
+    } catch (const nlohmann::ordered_json::exception&) {
+        return {};
+    }
+}
+
 }  // namespace
 
 std::optional<std::chrono::sys_seconds> begun_at(const std::string& id) {
@@ -94,6 +111,28 @@ fs::path Store::catalog(const std::string& id) const {
     return directory_ / (id + ".catalog.json");
 }
 
+std::vector<fs::path> Store::parts(const std::string& id) const {
+    std::vector<fs::path> found{dump(id)};
+    for (const fs::path& path : list_directory(directory_)) {
+        const std::string name = path.filename().string();
+        if (name.starts_with(id + ".") && name.ends_with(".json") && name != id + ".json" &&
+            name != id + copied_suffix) {
+            found.push_back(path);
+        }
+    }
+    return found;
+}
+
+void Store::mark_copied(const Manifest& copied) const {
+    const fs::path file = directory_ / (copied.id + copied_suffix);
+    const nlohmann::ordered_json json{
+        {"format", copied_format},
+        {"copied_at", format_utc(system_clock().now_utc())},
+        {"verified", !copied.verified_at.empty()}};
+    write_secret_file(file, exact_json_text(json, 1) + "\n");
+    give_to_directory_owner(file);
+}
+
 void Store::write(const Manifest& manifest) const {
     if (!manifest.settings.empty()) {
         const fs::path settings = directory_ / (manifest.id + settings_suffix);
@@ -123,6 +162,7 @@ Manifest Store::read(const std::string& id) const {
     }
     Manifest manifest = parse_manifest(*text, file.string());
     manifest.settings = read_settings_file(directory_ / (id + settings_suffix));
+    manifest.copied_at = read_copied_at(directory_ / (id + copied_suffix), manifest);
     return manifest;
 }
 
@@ -169,9 +209,10 @@ std::optional<Manifest> Store::newest_verified(
 
 void Store::remove(const std::string& id) const {
     fs::remove(directory_ / (id + ".json"));
-    fs::remove(dump(id));
-    fs::remove(catalog(id));
-    fs::remove(directory_ / (id + settings_suffix));
+    for (const fs::path& part : parts(id)) {
+        fs::remove(part);
+    }
+    fs::remove(directory_ / (id + copied_suffix));
 }
 
 void Store::sweep() const {
@@ -181,7 +222,9 @@ void Store::sweep() const {
         std::error_code gone;
         const auto written = fs::last_write_time(entry.path(), gone);
         const bool old = !gone && fs::file_time_type::clock::now() - written > left_alone;
-        if (old && begun_at(id) && !fs::exists(directory_ / (id + ".json"))) {
+        // An archive that somebody has fetched into this directory is a whole backup.
+        const bool is_archive = name.ends_with(archive_suffix);
+        if (old && !is_archive && begun_at(id) && !fs::exists(directory_ / (id + ".json"))) {
             fs::remove(entry.path(), gone);
         }
     }
@@ -199,7 +242,8 @@ std::vector<std::string> expired(
         const auto keep =
             each.change.empty() ? retention.keep : std::max(retention.keep, kept_for_a_change);
         const auto begun = begun_at(each.id);
-        if (!needed && begun && now - *begun > keep) {
+        const bool awaits_copy = retention.until_copied && each.copied_at.empty();
+        if (!needed && !awaits_copy && begun && now - *begun > keep) {
             ids.push_back(each.id);
         }
     }

@@ -1,5 +1,6 @@
 // The directory with backups: <id>.dump (pg_dump's custom format), <id>.catalog.json (the schema
-// when it was taken), <id>.json (manifest.hpp). Mode 0700: it holds what guests drank.
+// when it was taken), <id>.json (manifest.hpp) and others that begin with <id>. Mode 0700: it holds
+// what guests drank.
 #pragma once
 
 #include <chrono>
@@ -19,6 +20,10 @@ class Store {
 
     [[nodiscard]] std::filesystem::path dump(const std::string& id) const;
     [[nodiscard]] std::filesystem::path catalog(const std::string& id) const;
+    /// The files of a backup besides its manifest.
+    [[nodiscard]] std::vector<std::filesystem::path> parts(const std::string& id) const;
+    /// Sets Manifest::copied_at for later reads. `copied` is the manifest that the copy holds.
+    void mark_copied(const Manifest& copied) const;
 
     /// Puts the manifest in place, whole and synced: from now on it is a backup.
     void write(const Manifest& manifest) const;
@@ -49,6 +54,7 @@ struct Retention {
     std::chrono::hours keep{24 * 30};
     /// The newest verified ones of each database stay whatever their age.
     std::size_t least = 3;
+    bool until_copied = false;  ///< a backup stays until it has been copied off the machine
 };
 
 /// Ids that may go. now: ISO 8601, UTC. all: as Store::list gives them. Those that were taken
