@@ -11,10 +11,14 @@
 
 namespace tapline::backup {
 
+struct Sources;
+
 struct Work {
     pg::ConnectOptions connect;  ///< the database; it needs no more than CONNECT
     std::function<void(const std::string& line)> say;  ///< for people; may be empty
     const std::atomic<bool>* stop = nullptr;           ///< set: end soon, leaving nothing half done
+    /// Tells take() where this server's files are (collect.hpp); may be empty.
+    std::function<void(Sources& sources)> find_sources{};
 };
 
 /// Ends the program if it must (PostgreSQL's own, on work.connect) and tells how far it is, from
