@@ -35,7 +35,8 @@ SELECT r.rolname, CASE WHEN has_any_column_privilege(r.oid, to_regclass('tapline
 FROM pg_roles r
 WHERE r.rolname !~ '^pg_'
 AND NOT has_table_privilege(r.oid,
-    coalesce(to_regclass('tapline.device_trust'), to_regclass('tapline.rollout'), to_regclass('tapline.correction')), 'SELECT')
+    coalesce(to_regclass('tapline.central'), to_regclass('tapline.device_trust'), to_regclass('tapline.rollout'),
+        to_regclass('tapline.correction')), 'SELECT')
 AND (has_any_column_privilege(r.oid, to_regclass('tapline.cursor'), 'INSERT')
     OR has_any_column_privilege(r.oid, to_regclass('tapline.page_event'), 'INSERT'))
 ORDER BY 1
@@ -128,7 +129,7 @@ void migrate(Context& context, const RevisionOptions& options, Direction directi
     update_settling_roles(context);
     const auto needs_grants = [](const revision::StepDone& step) {
         return step.id == "t0014_periods" || step.id == "t0017_pour_values" ||
-               step.id == "t0018_fleet";
+               step.id == "t0018_fleet" || step.id == "t0019_server";
     };
     if (direction == Direction::upgrade && std::ranges::any_of(report.steps, needs_grants)) {
         warn_of_outdated_roles(context);

@@ -30,6 +30,7 @@ constexpr const char* since_t0014 = "tapline.period";
 constexpr const char* since_t0016 = "tapline.rollout";
 constexpr const char* since_t0017 = "tapline.pour_value";
 constexpr const char* since_t0018 = "tapline.alert";
+constexpr const char* since_t0019 = "tapline.central";
 
 constexpr Right rights[] = {
     {"tapline.alembic_version", "SELECT"},
@@ -77,6 +78,8 @@ constexpr Right rights[] = {
     {"tapline.certificate", "UPDATE (root_ids, issuer_id)", since_t0018},
     {"tapline.backup", "SELECT (verified_at)", since_t0018},
     {"tapline.controller_event", "SELECT (event_id, controller, action, detail)", since_t0018},
+    {"tapline.backup", "SELECT (copied_at)", since_t0019},
+    {"tapline.central", "SELECT, INSERT, UPDATE, DELETE", since_t0019},
 };
 
 /// What the page reads, and what the verbs behind its forms write. It can't create an account, or
@@ -104,6 +107,7 @@ constexpr Right page_rights[] = {
     {"tapline.rollout, tapline.journal_report", "SELECT", since_t0016},
     {"tapline.pour_value", "SELECT, INSERT, UPDATE (added)", since_t0017},
     {"tapline.device_trust, tapline.served_trust, tapline.image_token_use", "SELECT", since_t0018},
+    {"tapline.central", "SELECT", since_t0019},
 };
 
 constexpr std::string_view columns_read_sql = R"sql(
