@@ -130,6 +130,22 @@ void follow_rollbacks(Change& change, const Event& event) {
     }
 }
 
+void follow_transfer(Change& change, const Event& event) {
+    const auto to = read<std::map<std::string, std::string>>(event.data);
+    if (!change.plan || !to || !to->contains("cluster") || !to->contains("database")) {
+        return;
+    }
+    Plan& plan = *change.plan;
+    plan.planned_for = plan.planned_for.value_or(std::pair(plan.cluster, plan.database));
+    plan.cluster = to->at("cluster");
+    plan.database = to->at("database");
+    // Transaction ids and rehearsals say nothing about another server.
+    change.left_at.clear();
+    if (change.state < State::running) {
+        change.rehearsal.reset();
+    }
+}
+
 bool take_run(Change& change, const Event& event) {
     const EventKind kind = event.kind();
     if (kind == EventKind::started) {
@@ -202,6 +218,8 @@ Change fold(const std::string& id, const std::vector<Event>& events) {
                 change.rehearsal.reset();
             }
             change.rehearsed_at = event.at;
+        } else if (event.kind() == EventKind::transferred) {
+            follow_transfer(change, event);
         } else if (event.kind() == EventKind::approved) {
             change.people[event.data.at("as").get<std::string>()] = {event.who, event.at};
         }

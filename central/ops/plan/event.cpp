@@ -11,12 +11,12 @@ namespace {
 
 // The stored codes, in the order of the enumerators.
 constexpr auto event_codes = std::to_array<std::string_view>(
-    {"planned",      "rehearsed", "approved",    "ahead",    "soon",        "started",
-     "baseline",     "held",      "backup",      "step",     "migrated",    "checked",
-     "left",         "released",  "watched",     "closed",   "failed",      "recovering",
-     "stays",        "lowering",  "left_behind", "restored", "swapping",    "swapped",
-     "stepped_back", "recovered", "abandoned",   "notice",   "sql_notices", "paused",
-     "overridden"}
+    {"planned",      "rehearsed",  "approved",    "ahead",    "soon",        "started",
+     "baseline",     "held",       "backup",      "step",     "migrated",    "checked",
+     "left",         "released",   "watched",     "closed",   "failed",      "recovering",
+     "stays",        "lowering",   "left_behind", "restored", "swapping",    "swapped",
+     "stepped_back", "recovered",  "abandoned",   "notice",   "sql_notices", "paused",
+     "overridden",   "transferred"}
 );
 static_assert(event_codes.size() == static_cast<std::size_t>(EventKind::unknown));
 constexpr std::array<std::string_view, 3> method_codes{"nothing", "downgrade", "restore"};

@@ -49,6 +49,7 @@ enum class EventKind {
     sql_notices,  ///< what PostgreSQL reported while revisions ran
     paused,       ///< settling waits until the change is resumed or rolled back
     overridden,   ///< somebody ended that pause by hand
+    transferred,  ///< the database has a new server or name
     unknown,      ///< written by a newer release
 };
 

@@ -74,8 +74,8 @@ Json settings_json(const PlannedSettings& settings) {
 
 std::string digest_of(const Plan& plan) {
     Json what{
-        {"cluster", plan.cluster},
-        {"database", plan.database},
+        {"cluster", plan.planned_for ? plan.planned_for->first : plan.cluster},
+        {"database", plan.planned_for ? plan.planned_for->second : plan.database},
         {"stamp", plan.stamp},
         {"accept", plan.accept},
         {"begins_at", plan.begins_at},

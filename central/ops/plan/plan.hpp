@@ -54,6 +54,8 @@ struct Plan {
     bool keeps_alembic = false;  ///< the bar's own Alembic migrates the bar's tables
     std::string cluster;         ///< system identifier of the server
     std::string database;
+    /// The cluster and database that the digest covers, once a transfer has replaced them.
+    std::optional<std::pair<std::string, std::string>> planned_for;
     std::string environment;
     Window window;
     std::vector<std::string> stamp;
