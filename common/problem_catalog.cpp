@@ -299,7 +299,7 @@ constexpr auto rows = std::to_array<ProblemType>({
      "Check that tapline-backup.timer is on, and run on the server:",
      "tapline-central backup take"},
     {"server_certificate",
-     warning,
+     critical,
      "Run this on the server, then restart tapline-central:",
      "tapline-central tls renew"},
     {"rollout_failed",
@@ -330,6 +330,103 @@ constexpr auto rows = std::to_array<ProblemType>({
      "An SD image was made after the enrolment. Get a token for another name, and run on one of "
      "the devices:",
      "sudo tapline-agent enroll URL --again"},
+
+    // The servers and their replication.
+    {"backup_copy",
+     warning,
+     "Devices keep their pours until a backup is copied. Check copy_command and its destination, "
+     "and run on the server:",
+     "tapline-central backup copy"},
+    {"database_read_only",
+     critical,
+     "Name the primary in DATABASE_URL, or switch default_transaction_read_only off. If there is "
+     "no primary, follow docs/runbooks/failover.md."},
+    {"connections",
+     warning,
+     "See in pg_stat_activity which program holds them, or raise max_connections."},
+    {"wal_archive",
+     warning,
+     "WAL fills the primary's disk meanwhile, and a point-in-time recovery ends before this file. "
+     "PostgreSQL's log says why archive_command fails."},
+    {"synchronous_standby",
+     critical,
+     "The taps keep their pours. Start the standby, or switch synchronous replication off. See "
+     "docs/runbooks/failover.md."},
+    {"standby_missing",
+     warning,
+     "Start the missing server, or take it out of each central's DATABASE_URL. To see which it is, "
+     "run on the server:",
+     "tapline-central doctor"},
+    {"standby_lag",
+     warning,
+     "A failover to it would lose the newest entries. Check its disk, its network and PostgreSQL's "
+     "log there."},
+    {"unused_slot",
+     warning,
+     "It can fill the primary's disk. Start its standby. If that is gone for good, remove the slot "
+     "with pg_drop_replication_slot()."},
+    {"central_silent",
+     warning,
+     "Check that machine and its service tapline-central. If it is gone for good, run:",
+     "tapline-central doctor forget {}"},
+    {"tls_differs",
+     warning,
+     "A rotation waits until they agree. Copy the TLS directory from the machine where it was last "
+     "changed to the others, and restart tapline-central there."},
+    {"ca_certificate",
+     critical,
+     "No device can connect after that. Replace the CA as in docs/trust.md. Begin on the server "
+     "with:",
+     "tapline-central tls rotate"},
+    {"server_disk",
+     critical,
+     "Free space there, for example with a lower backup.keep_days. Never delete files in "
+     "PostgreSQL's pg_wal."},
+    {"server_clock",
+     warning,
+     "A pour's time decides its guest, keg and price. Check the time server on both machines:",
+     "timedatectl"},
+
+    // Only central's doctor finds these.
+    {"no_central",
+     critical,
+     "Start the service. If it does run, repeat `tapline-central grants --gateway-role ROLE`, and "
+     "read its log:",
+     "journalctl -u tapline-central"},
+    {"database_host",
+     warning,
+     "Central can't fail over to this host. Check that PostgreSQL runs there, and that its "
+     "pg_hba.conf admits this machine."},
+    {"two_primaries",
+     critical,
+     "Centrals may be charging in different databases. Stop the server that should not be primary, "
+     "keep its files, and follow docs/runbooks/failover.md."},
+    {"fsync_off",
+     warning,
+     "A power cut can destroy the database. Set fsync = on, and reload PostgreSQL."},
+    {"tls_not_loaded",
+     warning,
+     "To load the new files, run:",
+     "sudo systemctl restart tapline-central"},
+    {"no_recovery_key",
+     warning,
+     "Create one, keep its file away from this machine, and take a new backup:",
+     "sudo tapline-central backup key FILE"},
+    {"no_copy_command",
+     warning,
+     "The backups would be lost with the server. Set copy_command under [backup]; see "
+     "docs/backups.md."},
+    {"backup_damaged",
+     warning,
+     "Check the disk, remove the damaged backup's files, and run:",
+     "tapline-central backup take"},
+    {"backup_incomplete",
+     warning,
+     "A rebuild would lack these parts. See docs/backups.md, then run:",
+     "tapline-central backup take"},
+    {"backup_space",
+     warning,
+     "Free space there, lower backup.keep_days, or move backup.dir to a larger disk."},
 });
 
 }  // namespace problem_table

@@ -27,7 +27,9 @@ std::int64_t normal_for_s(const health::Problem& problem) {
         (kind == "backup" && !problem.since.known())) {
         return health::day_s;
     }
-    return kind == "hold" || kind == "unheard" || kind == "unread" ? health::hour_s / 2 : 0;
+    const bool passes =
+        kind == "hold" || kind == "unheard" || kind == "unread" || kind == "tls_differs";
+    return passes ? health::hour_s / 2 : 0;
 }
 
 /// The bars that have something in common, by the code of a problem.

@@ -1,14 +1,12 @@
 #include "central/ops/alerts/sender.hpp"
 
 #include <algorithm>
-#include <array>
 #include <bit>
-
-#include <unistd.h>
 
 #include <fmt/format.h>
 
 #include "central/ops/alerts/messages.hpp"
+#include "central/ops/health/reporter.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
 #include "common/spdlog.hpp"
@@ -33,21 +31,10 @@ bool is_undeliverable(const webhook::Outcome& outcome, std::int64_t attempts) {
            (outcome.status == 400 || outcome.status == 413 || outcome.status == 422);
 }
 
-std::string own_host_name() {
-    std::array<char, 256> name{};
-    return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "an unknown host";
-}
-
 }  // namespace
 
 pg::Session connect(const std::string& database_url) {
-    pg::Session session({database_url, "tapline alerts", std::chrono::seconds(3)});
-    session.run(
-        "SET statement_timeout = '5s'; SET lock_timeout = '500ms';"
-        " SET idle_in_transaction_session_timeout = '10s';"
-        " SET default_transaction_isolation = 'read committed'; SET synchronous_commit = local"
-    );
-    return session;
+    return health::connect_for_checks(database_url, "tapline alerts");
 }
 
 Sender::Sender(
@@ -127,7 +114,7 @@ void Sender::drain(std::optional<Queued> next) {
 
 void Sender::send_database_message(bool lost) {
     const auto now_s = system_clock().now_utc().time_since_epoch() / std::chrono::seconds(1);
-    const webhook::Message message = database_message(lost, own_host_name(), now_s);
+    const webhook::Message message = database_message(lost, health::host_name(), now_s);
     const auto outcome = webhook::post(webhook::make_request(receiver_, message), &stop_);
     if (!outcome.error.empty()) {
         log_failure(outcome.error, ++database_attempts_);

@@ -8,6 +8,7 @@
 
 #include "central/ingest/hold/owner.hpp"
 #include "central/ops/health/kinds.hpp"
+#include "central/ops/health/server_problems.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/one_line.hpp"
@@ -17,9 +18,10 @@ namespace tapline::health {
 
 namespace {
 
-constexpr std::int64_t certificate_warning_s = 30 * day_s;
 /// A daily backup is a day old, and a little more, just before the next one is verified.
 constexpr std::int64_t backup_grace_s = 2 * hour_s;
+/// The default of backup.copy_timeout_s.
+constexpr std::int64_t copy_grace_s = 4 * hour_s;
 constexpr std::size_t max_problem_text_bytes = 2'000;
 
 const Kind& kind_of(const Problem& problem) {
@@ -28,9 +30,7 @@ const Kind& kind_of(const Problem& problem) {
     return *kind;
 }
 
-void add_central_problems(
-    const State& state, std::int64_t backup_age_h, std::vector<Problem>& problems
-) {
+void add_central_problems(const State& state, std::vector<Problem>& problems) {
     for (const auto& [part, error] : state.unread) {
         problems.push_back({"unread", part, {}, part, error});
     }
@@ -43,13 +43,25 @@ void add_central_problems(
             problems.back().code = "change_hold";
         }
     }
-    if (state.now.utc_s - state.backup.utc_s > backup_age_h * hour_s + backup_grace_s &&
-        was_checked(state, "backup")) {
+}
+
+void add_backup_problems(
+    const State& state, std::int64_t backup_age_h, std::vector<Problem>& problems
+) {
+    if (!was_checked(state, "backup")) {
+        return;
+    }
+    const std::int64_t oldest_s = state.now.utc_s - backup_age_h * hour_s - backup_grace_s;
+    if (state.backup.utc_s < oldest_s) {
         problems.push_back({"backup", "", state.backup});
     }
-    const When& ends = state.server_certificate_ends;
-    if (ends.known() && ends.utc_s - state.now.utc_s < certificate_warning_s) {
-        problems.push_back({"server_certificate", "", {}, ends.day()});
+    const OffsiteCopy& copy = state.offsite;
+    const std::int64_t copied_s = std::max(copy.newest.utc_s, copy.required_since.utc_s);
+    const bool overdue = copy.is_recorded && copied_s < oldest_s - copy_grace_s;
+    if (copy.required_since.known() && (overdue || !copy.error.empty())) {
+        problems.push_back(
+            {"backup_copy", "", copy.newest, copy.error.empty() ? "" : " " + copy.error}
+        );
     }
 }
 
@@ -174,7 +186,9 @@ std::optional<Problem> rollout_problem(const std::optional<RolloutStatus>& statu
 
 std::vector<Problem> find_problems(const State& state, std::int64_t backup_age_h) {
     std::vector<Problem> problems;
-    add_central_problems(state, backup_age_h, problems);
+    add_central_problems(state, problems);
+    add_backup_problems(state, backup_age_h, problems);
+    add_server_problems(state, problems);
     for (const Device& device : state.devices) {
         std::ranges::move(
             problems_of(device, state.now, state.hold_since.known()), std::back_inserter(problems)

@@ -6,6 +6,7 @@
 #include "central/ingest/pours/store.hpp"
 #include "central/ingest/settle/gaps.hpp"
 #include "central/ops/health/columns.hpp"
+#include "central/ops/health/read_server.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/one_line.hpp"
@@ -21,6 +22,16 @@ SELECT (SELECT max(begun_at) FROM tapline.backup WHERE verified_at IS NOT NULL),
 FROM (SELECT) one
 LEFT JOIN tapline.hold h ON h.closed_at IS NULL AND (h.ends_at IS NULL OR h.ends_at > now())
 )sql";
+
+constexpr std::string_view offsite_sql = R"sql(
+SELECT (SELECT updated_at FROM tapline.setting WHERE key = 'backup.copy_required'),
+    (SELECT left(value, 300) FROM tapline.setting WHERE key = 'backup.copy_error'),
+    EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'tapline.backup'::regclass AND attname = 'copied_at'
+        AND has_column_privilege(attrelid, attnum, 'SELECT'))
+)sql";
+
+constexpr std::string_view newest_copy_sql =
+    "SELECT max(begun_at) FROM tapline.backup WHERE copied_at IS NOT NULL";
 
 constexpr std::string_view kinds_sql = R"sql(
 SELECT code, count(*), min(created_at), max(quarantine_id) FROM tapline.quarantine
@@ -74,6 +85,11 @@ void read_safety(pg::Session& session, State& state) {
         state.hold_until,
         state.hold_reason
     );
+    OffsiteCopy& copy = state.offsite;
+    pg::decode_into(session.run(offsite_sql)[0], copy.required_since, copy.error, copy.is_recorded);
+    if (copy.required_since.known() && copy.is_recorded) {
+        pg::decode_into(session.run(newest_copy_sql)[0], copy.newest);
+    }
 }
 
 /// Not choose_rules: settling shares what that remembers, and may have another role's rights.
@@ -122,13 +138,25 @@ void read_part(
     }
 }
 
-State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
+State read_server_state(pg::Session& session) {
     State state;
     state.now = read_now(session);
+    read_part(session, state, "safety", [&] { read_safety(session, state); });
+    read_part(session, state, "gaps", [&] { read_gaps(session, state); });
+    read_part(session, state, "rules", [&] { read_rules_fit(session, state); });
+    read_part(session, state, "database", [&] { state.database = read_database_server(session); });
+    read_part(session, state, "replication", [&] {
+        state.replication = read_replication(session);
+    });
+    read_part(session, state, "centrals", [&] { state.centrals = read_centrals(session); });
+    return state;
+}
+
+State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
+    State state = read_server_state(session);
     const auto part = [&](const char* name, const std::function<void()>& read) {
         read_part(session, state, name, read);
     };
-    part("safety", [&] { read_safety(session, state); });
     part("devices", [&] { state.devices = read_devices(session, std::nullopt); });
     part("activity", [&] {
         if (!state.devices.empty() && fleet::has_page_revision(session)) {
@@ -137,9 +165,7 @@ State read_state(pg::Session& session, IdleTapFinder& idle_taps) {
     });
     part("quarantine", [&] { state.quarantine = read_quarantine_kinds(session); });
     part("flags", [&] { read_flags(session, state); });
-    part("gaps", [&] { read_gaps(session, state); });
     part("rollout", [&] { read_rollout_status(session, state); });
-    part("rules", [&] { read_rules_fit(session, state); });
     return state;
 }
 

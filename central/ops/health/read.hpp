@@ -16,6 +16,9 @@ inline constexpr std::int64_t max_devices = 100'000;
 /// connection throws. A caller that reads repeatedly keeps `idle_taps` between its calls.
 [[nodiscard]] State read_state(pg::Session& session, IdleTapFinder& idle_taps);
 
+/// The same without devices, pours and rollouts.
+[[nodiscard]] State read_server_state(pg::Session& session);
+
 /// Runs `read`, and notes its failure in State::unread. While a migration locks some tables, the
 /// other parts are needed most.
 void read_part(

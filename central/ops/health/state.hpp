@@ -10,6 +10,7 @@
 
 #include "central/ingest/fleet/silence.hpp"
 #include "central/ingest/rollout/overview.hpp"
+#include "central/ops/health/server_state.hpp"
 #include "central/ops/health/when.hpp"
 
 namespace tapline::health {
@@ -81,6 +82,13 @@ struct UnseenGap {
     When until;
 };
 
+struct OffsiteCopy {
+    When required_since;       ///< unknown if no central has a copy command
+    std::string error;         ///< of the last attempt
+    bool is_recorded = false;  ///< `newest` needs t0019_server and its grants
+    When newest;               ///< when the newest copied backup was begun
+};
+
 struct State {
     When now;
     /// The error of each part that couldn't be read. Such a part must not look healthy.
@@ -91,11 +99,15 @@ struct State {
     std::vector<UnseenFlag> flags;
     std::vector<UnseenGap> gaps;
     When backup;  ///< when the newest verified one was begun
+    OffsiteCopy offsite;
     When hold_since;
     When hold_until;
     std::string hold_reason;
     std::optional<RolloutStatus> rollout;  ///< absent in a fleet without user revisions
-    When server_certificate_ends;          ///< not in the database: the caller sets it, if it can
+    When server_certificate_ends;          ///< of the caller, who sets it if it can
+    DatabaseServer database;
+    Replication replication;
+    std::optional<std::vector<Central>> centrals;  ///< absent before t0019_server
 };
 
 }  // namespace tapline::health

@@ -1,0 +1,67 @@
+#include "central/ops/health/read_server.hpp"
+
+#include "central/ingest/fleet/centrals.hpp"
+#include "central/ops/health/columns.hpp"
+
+namespace tapline::health {
+
+namespace {
+
+// The page reads in read-only sessions, so the session's own setting says nothing.
+constexpr std::string_view database_server_sql = R"sql(
+SELECT pg_is_in_recovery() OR (SELECT reset_val = 'on' FROM pg_settings WHERE name = 'default_transaction_read_only'),
+    (SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL AND usesysid IS NOT NULL),
+    current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
+    archives,
+    CASE WHEN archives AND last_failed_time > coalesce(last_archived_time, '-infinity') THEN last_failed_wal END
+FROM pg_stat_archiver, (SELECT current_setting('archive_mode') <> 'off' AS archives) mode
+)sql";
+
+// A role without pg_read_all_stats sees no positions here, but it does see those of the slots.
+constexpr std::string_view standbys_sql = R"sql(
+SELECT r.application_name, (pg_current_wal_lsn() - coalesce(s.confirmed_flush_lsn, s.restart_lsn, r.flush_lsn))::bigint
+FROM pg_stat_replication r LEFT JOIN pg_replication_slots s ON s.active_pid = r.pid
+WHERE r.application_name <> 'pg_basebackup' ORDER BY 1
+)sql";
+
+constexpr std::string_view unused_slots_sql = R"sql(
+SELECT slot_name, coalesce(pg_current_wal_lsn() - restart_lsn, 0)::bigint FROM pg_replication_slots
+WHERE NOT active AND wal_status IS NOT NULL ORDER BY 1
+)sql";
+
+constexpr std::string_view centrals_sql = R"sql(
+SELECT name, first_seen_at, seen_at, version, clock_offset_ms, database_hosts, disk_path, disk_free_bytes,
+    root_ids, issuer_id, coalesce(extract(epoch FROM certificate_ends_at), 0)::bigint,
+    coalesce(extract(epoch FROM ca_ends_at), 0)::bigint
+FROM tapline.central
+WHERE name IN (SELECT name FROM tapline.central WHERE NOT stopped ORDER BY seen_at DESC LIMIT 100) ORDER BY name
+)sql";
+
+}  // namespace
+
+DatabaseServer read_database_server(pg::Session& session) {
+    return pg::decode<DatabaseServer>(session.run(database_server_sql)[0]);
+}
+
+Replication read_replication(pg::Session& session) {
+    const pg::Result primary = session.run(
+        "SELECT current_setting('synchronous_standby_names') WHERE NOT pg_is_in_recovery()"
+    );
+    Replication replication;
+    if (!primary.empty()) {
+        replication.is_primary = true;
+        replication.synchronous_standby_names = primary[0].text(0);
+        replication.standbys = pg::decode_all<Standby>(session.run(standbys_sql));
+        replication.unused_slots = pg::decode_all<UnusedSlot>(session.run(unused_slots_sql));
+    }
+    return replication;
+}
+
+std::optional<std::vector<Central>> read_centrals(pg::Session& session) {
+    if (!fleet::can_read_centrals(session)) {
+        return std::nullopt;
+    }
+    return pg::decode_all<Central>(session.run(centrals_sql));
+}
+
+}  // namespace tapline::health

@@ -1,0 +1,16 @@
+// Reads the state of PostgreSQL and of the centrals. Blocking. Every role may read these views.
+#pragma once
+
+#include "central/db/pg/session.hpp"
+#include "central/ops/health/server_state.hpp"
+
+namespace tapline::health {
+
+[[nodiscard]] DatabaseServer read_database_server(pg::Session& session);
+[[nodiscard]] Replication read_replication(pg::Session& session);
+
+/// Those that haven't shut down in order, the 100 that reported last. Returns nullopt before
+/// t0019_server, or if this role may not read them.
+[[nodiscard]] std::optional<std::vector<Central>> read_centrals(pg::Session& session);
+
+}  // namespace tapline::health

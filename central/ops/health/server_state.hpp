@@ -1,0 +1,66 @@
+// The state of PostgreSQL and of the centrals that use it. All of it comes from the database, so
+// that every central finds the same problems.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/ops/health/when.hpp"
+
+namespace tapline::health {
+
+struct Disk {
+    std::string path;  ///< empty: not measured
+    std::int64_t free_bytes = 0;
+};
+
+/// All members are empty without TLS.
+struct ServerCertificates {
+    std::string root_ids;   ///< separated by commas
+    std::string issuer_id;  ///< empty without the CA's key
+    std::int64_t ends_s = 0;
+    std::int64_t ca_ends_s = 0;
+};
+
+/// A `serve` process, by its last report.
+struct Central {
+    std::string name;
+    When first_seen;
+    When seen;
+    std::string version;
+    std::int64_t clock_offset_ms = 0;  ///< its clock minus PostgreSQL's
+    std::int64_t database_hosts = 1;   ///< in its DATABASE_URL
+    Disk fullest_disk;
+    ServerCertificates certificates;
+};
+
+struct Standby {
+    std::string name;
+    /// Unknown if it has no slot and this role lacks pg_read_all_stats.
+    std::optional<std::int64_t> lag_bytes;
+};
+
+struct UnusedSlot {
+    std::string name;
+    std::int64_t kept_bytes = 0;
+};
+
+struct DatabaseServer {
+    bool read_only = false;
+    std::int64_t connections = 0;
+    std::int64_t max_connections = 0;  ///< without those reserved for superusers
+    bool archives_wal = false;
+    std::string unarchived_wal;  ///< the file that archive_command fails on
+};
+
+/// It is empty on a standby, which doesn't know its primary's other standbys.
+struct Replication {
+    bool is_primary = false;
+    std::string synchronous_standby_names;
+    std::vector<Standby> standbys;
+    std::vector<UnusedSlot> unused_slots;
+};
+
+}  // namespace tapline::health
