@@ -289,6 +289,7 @@ def main():
         description="Installs what is missing, builds, and shows the main job: taps write, agents and central carry,"
         " central, an agent and PostgreSQL are killed in mid-work, and every pour must reach PostgreSQL exactly once"
         " with the money right. Exit 0 only then.",
+        epilog="./demo --cluster runs a Patroni cluster with two centrals instead; see ./demo --cluster --help.",
     )
     parser.add_argument("--pours", type=int, default=3000, help="good pours in all, backlog included (default 3000)")
     parser.add_argument("--agents", type=int, default=3, help="controllers, 3 to 32 (default 3)")

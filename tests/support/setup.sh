@@ -57,6 +57,28 @@ install_packages() {
     return $ok
 }
 
+# Debian would start etcd, HAProxy, Patroni and pgBackRest, now and at each boot, but we only want their programs. A
+# service that was installed before is left as it is.
+install_cluster_packages() {
+    local list=$root/tests/support/cluster_packages.txt package service services=() ok=0
+    for package in $(missing_packages "$list"); do
+        case $package in
+        etcd-server | haproxy | patroni | pgbackrest) service=${package%-server}.service ;;
+        *) continue ;;
+        esac
+        if command -v systemctl >/dev/null && ! systemctl list-unit-files "$service" 2>/dev/null | grep -q "^$service"; then
+            services+=("$service")
+        fi
+    done
+    [ ${#services[@]} = 0 ] || quietly as_root systemctl mask --runtime "${services[@]}" || services=()
+    install_packages "$list" || ok=$?
+    for service in "${services[@]}"; do
+        quietly as_root systemctl unmask --runtime "$service" || ok=$?
+        quietly as_root systemctl disable "$service" || ok=$?
+    done
+    return $ok
+}
+
 # apt_steps <package...>
 apt_steps() {
     echo "@stage lists"
