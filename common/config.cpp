@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdlib>
+#include <sstream>
 #include <utility>
 
 #include <fmt/format.h>
 #include <toml++/toml.h>
 
+#include "common/config_filter.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
@@ -125,7 +127,34 @@ void leave_out(std::string& text, std::size_t line) {
     text.erase(last_begin, std::min(text.find('\n', last_begin), text.size()) - last_begin);
 }
 
+void filter_table(toml::table& level, const std::string& prefix, bool (*keep)(const std::string&)) {
+    for (auto entry = level.begin(); entry != level.end();) {
+        const std::string path = prefix + std::string(entry->first.str());
+        if (auto* inner = entry->second.as_table()) {
+            filter_table(*inner, path + ".", keep);
+        } else if (!keep(path)) {
+            entry = level.erase(entry);
+            continue;
+        }
+        ++entry;
+    }
+}
+
 }  // namespace
+
+std::string filtered_config(std::string_view text, bool (*keep)(const std::string&)) {
+    try {
+        toml::table table = toml::parse(text);
+        filter_table(table, "", keep);
+        std::ostringstream out;
+        out << table << '\n';
+        return out.str();
+    } catch (const toml::parse_error& failure) {
+        throw config_error(
+            fmt::format("line {} isn't valid TOML", failure.source().begin.line), "correct the file"
+        );
+    }
+}
 
 Environment process_environment() {
     return [](const std::string& name) -> std::optional<std::string> {

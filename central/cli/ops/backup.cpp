@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/ops/backup_offsite.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/ingest/fleet/backups.hpp"
 #include "central/schema/revision/ledger.hpp"
@@ -30,17 +31,19 @@ void begin(const Context& context, const std::string& note) {
     );
 }
 
-void mark_verified(const Context& context, const std::string& id) {
+void mark_verified(const Context& context, const std::string& id, bool is_copied) {
+    announce_copy_command(context);
     pg::Session session(context.connect_options());
-    const auto moved = fleet::mark_backup_verified(session, id, revision::who());
+    auto moved = fleet::mark_backup_verified(session, id, revision::who());
+    if (is_copied) {
+        moved += fleet::mark_backup_copied(session, id).value_or(0);
+    }
+    const std::string effect =
+        !is_copied && fleet::is_copy_required(session)
+            ? "devices keep its pours until it is off this machine: then repeat this with --copied"
+            : "devices may now prune more pours from " + counted(moved, "journal");
     print(
-        context,
-        {{"backup", id}, {"moved", moved}},
-        fmt::format(
-            "{} is verified; devices may now prune more pours from {}\n",
-            id,
-            counted(moved, "journal")
-        )
+        context, {{"backup", id}, {"moved", moved}}, fmt::format("{} is verified; {}\n", id, effect)
     );
 }
 
@@ -62,6 +65,7 @@ void add_backup_verbs(Command& app, Context& context) {
         "  tapline-central backup mark-verified 20261120T031500-9f3c2a10"
     );
     add_backup_file_verbs(*family, context);
+    add_backup_offsite_verbs(*family, context);
     const auto note = std::make_shared<std::string>();
     Command* verb = add_verb(
         *family, context, "begin", "record the journal cursors before a backup with another tool"
@@ -77,7 +81,9 @@ void add_backup_verbs(Command& app, Context& context) {
         "record that another tool's backup was restored and checked"
     );
     verb->add_option("id", *id, "the backup id that `backup begin` printed")->required();
-    verb->callback([&context, id] { mark_verified(context, *id); });
+    const auto is_copied = std::make_shared<bool>(false);
+    verb->add_flag("--copied", *is_copied, "the backup is also stored off this machine");
+    verb->callback([&context, id, is_copied] { mark_verified(context, *id, *is_copied); });
 }
 
 }  // namespace tapline::cli

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
+#include "central/cli/ops/backup_offsite.hpp"
+#include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/backup_work.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/url.hpp"
@@ -32,6 +34,7 @@ using backup::Store;
 
 struct BackupFileOptions {
     BackupOptions common;
+    SourceFlags sources;
     std::string note;
     std::string id;
     std::string into;
@@ -56,12 +59,14 @@ Json manifest_json(const Manifest& one) {
         {"took_ms", one.took_ms},
         {"verified_at", one.verified_at},
         {"verified_by", one.verified_by},
-        {"restore_ms", one.restore_ms}};
+        {"restore_ms", one.restore_ms},
+        {"restore_needs", one.restore_needs},
+        {"copied_at", one.copied_at}};
 }
 
 std::string manifest_line(const Manifest& one) {
-    return fmt::format(
-        "{}  {}  {:.1f} MiB, taken in {} s  {}{}\n",
+    std::string text = fmt::format(
+        "{}  {}  {:.1f} MiB, taken in {} s  {}{}{}\n",
         one.id,
         one.database,
         static_cast<double>(one.bytes) / (1 << 20),
@@ -69,49 +74,104 @@ std::string manifest_line(const Manifest& one) {
         one.verified_at.empty()
             ? "NOT verified"
             : fmt::format("verified {}, restored in {} s", one.verified_at, one.restore_ms / 1'000),
+        one.copied_at.empty() ? "" : "  copied off-site " + one.copied_at,
         one.change.empty() ? "" : "  change " + one.change
     );
+    for (const std::string& need : one.restore_needs) {
+        text += fmt::format("  to restore it: {}\n", need);
+    }
+    return text;
 }
 
-void take(const Context& context, const BackupFileOptions& options) {
-    const Store store = options.common.store(context);
-    const backup::Work work = backup_work(context);
-    backup::TakeOptions how{revision::who(), "", options.note};
-    // Before the dump, which may take an hour: a copy that has no place is told at once.
-    const auto trial = options.no_verify ? nullptr : options.common.trial_server(context);
-    Manifest made = backup::take(store, work, how);
-    if (trial) {
-        made = backup::verify(
-            store, made, work, trial->place(), options.common.jobs(context), how.who
-        );
+/// Throws if the bundle is damaged.
+std::vector<std::string> missing_for_rebuild(const Store& store, const std::string& id) {
+    if (const auto bundle = backup::read_bundle(store, id)) {
+        return bundle->missing;
     }
-    const auto old = backup::expired(
-        store.list(),
-        {options.common.keep(context)},
-        std::chrono::floor<std::chrono::seconds>(system_clock().now_utc())
+    return {"roles, settings, certificates and change records: it holds only the database"};
+}
+
+std::string missing_text(const std::vector<std::string>& missing) {
+    constexpr std::size_t max_line_bytes = 1'000;
+    std::string text = missing.empty() ? "" : "A server rebuilt from this backup would lack:\n";
+    for (const std::string& line : missing) {
+        text += fmt::format("- {}\n", printable(line, max_line_bytes));
+    }
+    return text;
+}
+
+std::vector<std::string> remove_expired(
+    const Context& context, const Store& store, const BackupOptions& options
+) {
+    backup::Retention retention{options.keep(context)};
+    retention.until_copied = !context.settings().backup.copy_command.empty();
+    auto old = backup::expired(
+        store.list(), retention, std::chrono::floor<std::chrono::seconds>(system_clock().now_utc())
     );
     for (const std::string& id : old) {
         store.remove(id);
     }
+    return old;
+}
+
+void take(Context& context, const BackupFileOptions& options) {
+    const Store store = options.common.store(context);
+    backup::Work work = backup_work(context);
+    work.find_sources = [&](backup::Sources& sources) {
+        sources = backup_sources(context, options.sources);
+    };
+    backup::TakeOptions how{revision::who(), "", options.note};
+    // Before the dump, which may take an hour: a copy that has no place is told at once.
+    auto trial = options.no_verify ? nullptr : options.common.trial_server(context);
+    Manifest made = backup::take(store, work, how);
+    const auto missing = missing_for_rebuild(store, made.id);
+    try {
+        if (trial) {
+            made = backup::verify(
+                store, made, work, trial->place(), options.common.jobs(context), how.who
+            );
+        }
+    } catch (const Error&) {
+        // The dump may be sound, and the server may be about to fail.
+        if (!*work.stop && !context.settings().backup.copy_command.empty()) {
+            static_cast<void>(copy_backups(context, store));
+        }
+        throw;
+    }
+    trial.reset();
+    const Json copies = copy_backups(context, store);
+    made.copied_at = store.read(made.id).copied_at;
+    const auto old = remove_expired(context, store, options.common);
     Json json = manifest_json(made);
     json["removed"] = old;
+    json["missing"] = missing;
+    json.update(copies);
+    std::cerr << (context.json ? "" : missing_text(missing));
     print(
         context, json, manifest_line(made) + (old.empty() ? "" : "removed " + joined(old) + "\n")
     );
 }
 
-void verify(const Context& context, const BackupFileOptions& options) {
+void verify(Context& context, const BackupFileOptions& options) {
     const Store store = options.common.store(context);
-    const auto trial = options.common.trial_server(context);
-    const Manifest made = backup::verify(
+    Manifest made = store.read(options.id);
+    const auto missing = missing_for_rebuild(store, options.id);
+    announce_copy_command(context);
+    made = backup::verify(
         store,
-        store.read(options.id),
+        made,
         backup_work(context),
-        trial->place(),
+        options.common.trial_server(context)->place(),
         options.common.jobs(context),
         revision::who()
     );
-    print(context, manifest_json(made), manifest_line(made));
+    const Json copies = copy_backups(context, store);
+    made.copied_at = store.read(made.id).copied_at;
+    Json json = manifest_json(made);
+    json["missing"] = missing;
+    json.update(copies);
+    std::cerr << (context.json ? "" : missing_text(missing));
+    print(context, json, manifest_line(made));
 }
 
 /// Under a name of its own: nothing here writes into a database that is there.
@@ -225,11 +285,18 @@ void add_backup_file_verbs(Command& family, Context& context) {
     );
     options->common.add_to(*verb);
     verb->add_option("--note", options->note, "a note to store with the backup");
+    verb->add_option(
+            "--tls", options->sources.tls, "the certificates, if `serve` gets them by --tls"
+    )
+        ->type_name("DIR");
+    verb->add_option("--changes", options->sources.changes, "the directory of the change records")
+        ->type_name("DIR");
     verb->add_flag(
         "--no-verify", options->no_verify, "skip verification; run `backup verify` later"
     );
     verb->footer(
         "The bar stays open. Devices may prune pours that are in a verified backup.\n"
+        "With backup.copy_command, the backup must also have been copied off this machine.\n"
         "Example:\n"
         "  tapline-central backup take --dir /srv/backups --keep-days 14"
     );

@@ -1,5 +1,6 @@
 #include "central/cli/ops/backup_work.hpp"
 
+#include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/support/interrupt.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/url.hpp"
@@ -7,12 +8,16 @@
 
 namespace tapline::cli {
 
-void BackupOptions::add_to(Command& verb) {
-    constexpr int most_jobs = 32;
-    constexpr int most_days = 3'650;
+void BackupOptions::add_directory_to(Command& verb) {
     verb.add_option("--dir", directory, "the backup directory")
         ->type_name("DIR")
         ->option_text(std::string("DIR (") + default_backup_directory + ")");
+}
+
+void BackupOptions::add_to(Command& verb) {
+    constexpr int most_jobs = 32;
+    constexpr int most_days = 3'650;
+    add_directory_to(verb);
     verb.add_option(
             "--keep-days",
             keep_days,
@@ -57,6 +62,7 @@ backup::Work backup_work(const Context& context) {
     work.connect.application_name = "tapline backup";
     work.say = run_options(context).say;
     work.stop = &stop_requested();
+    work.find_sources = [context](backup::Sources& sources) { sources = backup_sources(context); };
     return work;
 }
 

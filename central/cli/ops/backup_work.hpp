@@ -21,6 +21,7 @@ struct BackupOptions {
     int job_count = 0;
 
     void add_to(Command& verb);
+    void add_directory_to(Command& verb);
     [[nodiscard]] backup::Store store(const Context& context) const;
     [[nodiscard]] std::chrono::hours keep(const Context& context) const;
     [[nodiscard]] int jobs(const Context& context) const;

@@ -43,8 +43,42 @@ SELECT b.backup_id, to_char(b.begun_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI
     (SELECT count(*) FROM tapline.backup_cursor k WHERE k.backup_id = b.backup_id)
 FROM tapline.backup b ORDER BY b.begun_at DESC LIMIT 100
 )sql";
+constexpr std::string_view records_backups_sql =
+    "SELECT to_regclass('tapline.backup') IS NOT NULL AND NOT pg_is_in_recovery()";
+// The column exists since t0019.
+constexpr std::string_view verified_backup_sql =
+    "SELECT to_jsonb(b) ? 'copied_at' FROM tapline.backup b "
+    "WHERE b.backup_id = $1 AND b.verified_at IS NOT NULL";
+constexpr std::string_view backup_copied_sql =
+    "UPDATE tapline.backup SET copied_at = coalesce(copied_at, now()) WHERE backup_id = $1";
+// updated_at tells since when the setting exists.
+constexpr std::string_view put_copy_setting_sql =
+    "INSERT INTO tapline.setting (key, value) VALUES ($1, $2) "
+    "ON CONFLICT (key) DO UPDATE SET value = excluded.value";
+constexpr const char* copy_required_key = "backup.copy_required";
+constexpr const char* copy_error_key = "backup.copy_error";
+
+/// An empty value removes the setting.
+void put_copy_setting(pg::Session& session, const std::string& key, const std::string& value) {
+    pg::Transaction transaction(session, durable_sql);
+    if (value.empty()) {
+        session.query("DELETE FROM tapline.setting WHERE key = $1", key);
+    } else {
+        session.query(put_copy_setting_sql, key, value);
+    }
+    transaction.commit();
+}
+
+std::int64_t allow_pruning(pg::Session& session, const std::string& id) {
+    session.query(lock_sql, id);
+    return session.query(move_backup_sql, id).affected();
+}
 
 }  // namespace
+
+bool records_backups(pg::Session& session) {
+    return session.run(records_backups_sql)[0].boolean(0);
+}
 
 BegunBackup begin_backup(pg::Session& session, const std::string& note, const std::string& who) {
     pg::Transaction transaction(session, durable_sql);
@@ -69,10 +103,39 @@ std::int64_t mark_backup_verified(
             "dump"
         );
     }
-    session.query(lock_sql, id);
-    const std::int64_t moved = session.query(move_backup_sql, id).affected();
+    const std::int64_t moved = is_copy_required(session) ? 0 : allow_pruning(session, id);
     transaction.commit();
     return moved;
+}
+
+std::optional<std::int64_t> mark_backup_copied(pg::Session& session, const std::string& id) {
+    const pg::Result verified = session.query(verified_backup_sql, id);
+    if (verified.empty()) {
+        return std::nullopt;
+    }
+    pg::Transaction transaction(session, durable_sql);
+    if (verified[0].boolean(0)) {
+        session.query(backup_copied_sql, id);
+    }
+    const std::int64_t moved = allow_pruning(session, id);
+    transaction.commit();
+    return moved;
+}
+
+bool is_copy_required(pg::Session& session) {
+    return !session.query("SELECT 1 FROM tapline.setting WHERE key = $1", copy_required_key)
+                .empty();
+}
+
+void set_copy_required(pg::Session& session, bool required) {
+    if (!required) {
+        set_copy_error(session, "");
+    }
+    put_copy_setting(session, copy_required_key, required ? "true" : "");
+}
+
+void set_copy_error(pg::Session& session, const std::string& message) {
+    put_copy_setting(session, copy_error_key, printable(message, max_backup_note_bytes));
 }
 
 std::vector<ListedBackup> list_backups(pg::Session& session) {

@@ -1,8 +1,10 @@
 // A journal may be pruned up to the cursor of a verified backup. Cursors are recorded before the
-// backup is taken, so the backup contains at least those pours.
+// backup is taken, so the backup contains at least those pours. Once any central has a copy
+// command, the backup must also have been copied off its machine.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,16 +20,31 @@ struct BegunBackup {
     std::int64_t journals = 0;  ///< epochs whose cursor was written down
 };
 
+/// False for a standby, and for a database that tapline hasn't adopted.
+[[nodiscard]] bool records_backups(pg::Session& session);
+
 /// Durable when it returns. The dump must begin after that.
 [[nodiscard]] BegunBackup begin_backup(
     pg::Session& session, const std::string& note, const std::string& who
 );
 
 /// Moves prunable_through of each epoch to what the backup holds: never past its cursor, never
-/// back. Returns how many moved. Error{usage, "unknown_backup"}.
+/// back. Returns how many moved, which is 0 if a copy is required. Error{usage, "unknown_backup"}.
 [[nodiscard]] std::int64_t mark_backup_verified(
     pg::Session& session, const std::string& id, const std::string& who
 );
+
+/// Moves prunable_through likewise. nullopt: this database knows no such verified backup.
+[[nodiscard]] std::optional<std::int64_t> mark_backup_copied(
+    pg::Session& session, const std::string& id
+);
+
+/// The requirement is kept in the database, so that it binds every central.
+[[nodiscard]] bool is_copy_required(pg::Session& session);
+void set_copy_required(pg::Session& session, bool required);
+
+/// Why the last copy failed, for the list of problems. Empty: it succeeded.
+void set_copy_error(pg::Session& session, const std::string& message);
 
 struct ListedBackup {
     std::string id;

@@ -42,6 +42,10 @@ constexpr int format = 1;
 std::string manifest_text(const Manifest& manifest) {
     Json json{{"format", format}};
     to_json(json, manifest);
+    // Optional, and ignored by older programs.
+    if (!manifest.restore_needs.empty()) {
+        json["restore_needs"] = manifest.restore_needs;
+    }
     return exact_json_text(json, 1) + "\n";
 }
 
@@ -56,7 +60,9 @@ Manifest parse_manifest(const std::string& text, const std::string& source) {
                 "use the tapline-central that wrote it"
             );
         }
-        return json.get<Manifest>();
+        auto manifest = json.get<Manifest>();
+        manifest.restore_needs = json.value("restore_needs", std::vector<std::string>());
+        return manifest;
     } catch (const Json::exception& failure) {
         throw Error(
             ErrorKind::data,

@@ -40,6 +40,8 @@ struct Manifest {
     std::string verified_at;  ///< restored somewhere and found equal; empty: not yet
     std::string verified_by;
     std::int64_t restore_ms = 0;  ///< how long that took: what a way back by this backup costs
+    /// What the database's own role and server lacked for a restore when it was verified.
+    std::vector<std::string> restore_needs;
     /// When it was copied off the machine; empty: not yet, or only before it was verified.
     std::string copied_at;
 };

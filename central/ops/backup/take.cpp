@@ -11,6 +11,8 @@
 
 #include "central/db/pg/programs.hpp"
 #include "central/ingest/fleet/backups.hpp"
+#include "central/ops/backup/collect.hpp"
+#include "central/ops/backup/part_file.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/schema/catalog/compare.hpp"
@@ -30,9 +32,6 @@ namespace {
 
 using std::chrono::steady_clock;
 
-// A standby takes no row; its backups are known by their files only.
-constexpr std::string_view adopted_sql =
-    "SELECT to_regclass('tapline.backup') IS NOT NULL AND NOT pg_is_in_recovery()";
 constexpr std::string_view own_id_sql =
     "SELECT to_char(now() AT TIME ZONE 'UTC', 'YYYYMMDD\"T\"HH24MISS') || '-' || "
     "left(gen_random_uuid()::text, 8)";
@@ -46,8 +45,12 @@ constexpr std::string_view snapshot_sql =
 constexpr std::string_view identity_sql =
     "SELECT current_database(), system_identifier FROM pg_control_system()";
 
-std::string make_id(pg::Session& session, const TakeOptions& options) {
-    if (session.run(adopted_sql)[0].boolean(0)) {
+std::string make_id(pg::Session& session, const TakeOptions& options, const Sources& sources) {
+    if (fleet::records_backups(session)) {
+        // Before the dump, so that a restored database requires copies too.
+        if (!sources.copy.command.empty()) {
+            fleet::set_copy_required(session, true);
+        }
         return fleet::begin_backup(session, options.note, options.who).id;
     }
     return std::string(session.run(own_id_sql)[0].text(0));
@@ -75,25 +78,6 @@ void check_room(const Store& store, const Manifest& last) {
         );
     }
 }
-
-/// Removes the part of a dump that didn't come to its end.
-class Part {
-  public:
-    explicit Part(fs::path path) : path_(std::move(path)) {}
-
-    ~Part() {
-        std::error_code ignored;
-        fs::remove(path_, ignored);
-    }
-
-    Part(const Part&) = delete;
-    Part& operator=(const Part&) = delete;
-
-    [[nodiscard]] const fs::path& path() const noexcept { return path_; }
-
-  private:
-    fs::path path_;
-};
 
 /// Rows and schema of one moment. The schema is read by another session and not always from a
 /// snapshot (pg_get_constraintdef), so it is the moment's only when nobody changed it around it.
@@ -206,14 +190,19 @@ Manifest take(const Store& store, const Work& work, const TakeOptions& options) 
     manifest.settings = read_restore_settings(session);
     manifest.change = options.change;
     manifest.taken_by = options.who;
-    manifest.id = make_id(session, options);
+    Sources sources;
+    if (work.find_sources) {
+        work.find_sources(sources);
+    }
+    manifest.id = make_id(session, options, sources);
+    store_bundle(store, manifest.id, session, sources);
     const Snapshot snapshot(session, work.connect);
     catalog::write_snapshot(store.catalog(manifest.id), {"", {}, snapshot.schema()});
     fs::permissions(store.catalog(manifest.id), fs::perms::owner_read | fs::perms::owner_write);
     test_stop_at("backup.dump");
     const pg::Row shot = snapshot.row();
     manifest.taken_at = shot.text(1);
-    const Part part(store.directory() / (manifest.id + ".part"));
+    const PartFile part(store.directory() / (manifest.id + ".part"));
     // The name that pg_dump has everywhere: a change doesn't begin beside one.
     Work dumper = work;
     dumper.connect.application_name = "pg_dump";

@@ -1,0 +1,24 @@
+// Finds this server's files for a backup, in the places where `serve` looks for them.
+#pragma once
+
+#include <filesystem>
+
+#include "central/cli/support/context.hpp"
+#include "central/ops/backup/collect.hpp"
+
+namespace tapline::cli {
+
+/// Flags that override the settings; empty: not given.
+struct SourceFlags {
+    std::string tls;
+    std::string changes;
+};
+
+[[nodiscard]] backup::Sources backup_sources(const Context& context, const SourceFlags& flags = {});
+
+/// recovery.pub, beside the configuration file.
+[[nodiscard]] std::filesystem::path public_key_file(const Context& context);
+
+[[nodiscard]] backup::CopyOptions copy_options(const Context& context);
+
+}  // namespace tapline::cli
