@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ops/backup_offsite.hpp"
+#include "central/cli/ops/backup_sources.hpp"
 #include "central/cli/ops/change_common.hpp"
 #include "central/cli/ops/setup_questions.hpp"
 #include "central/cli/support/typed_word.hpp"
@@ -39,6 +41,7 @@ struct SetupOptions {
     std::string controller = "bar-1";
     std::vector<std::int64_t> taps;
     std::vector<std::string> accept;
+    std::string recovery_key;
     std::string root = "/";
     ChangeOptions change;
 };
@@ -85,6 +88,14 @@ void throw_unless_closed(const change::ApplyResult& result) {
     }
 }
 
+void check_recovery_key(const fs::path& file, setup::Problems& problems) {
+    if (read_file_if_exists(file)) {
+        static_cast<void>(backup::read_recovery_key(file));
+    } else {
+        setup::check_writable(fs::absolute(file).parent_path(), problems);
+    }
+}
+
 class SetupCommand {
   public:
     SetupCommand(Context& context, const SetupOptions& options)
@@ -97,7 +108,7 @@ class SetupCommand {
     void run() {
         locate_files();
         if (const setup::Problems problems = check_prerequisites(); !problems.empty()) {
-            report_problems(problems);
+            report_problems(context_, problems, "setup");
             return;
         }
         std::cerr << fmt::format(
@@ -112,6 +123,8 @@ class SetupCommand {
         }
         setup::write_files(files_, answers_, url_.url);
         context_.kept_settings = read_settings(files_.config, true);
+        context_.config_path = files_.config;  // backups look for the server's files beside it
+        offer_recovery_key();
         json_ = {
             {"database", database_.name},
             {"rules", database_.rules},
@@ -124,6 +137,7 @@ class SetupCommand {
         check_before_serving(url_.url);
         start_central();
         test_stop_at("setup.started");
+        text_ += key_advice_;
         invite_first_tap();
         test_stop_at("setup.invited");
         print(context_, json_, text_);
@@ -192,31 +206,31 @@ class SetupCommand {
         setup::check_files(files_, answers_, url_.url, problems);
         setup::check_writable(settings.backup.directory, problems);
         setup::check_writable(settings.change.directory, problems);
+        if (const fs::path key = options_.recovery_key; !key.empty()) {
+            setup::collect(problems, [&] { check_recovery_key(key, problems); });
+        }
         return problems;
     }
 
-    void report_problems(const setup::Problems& problems) {
-        const Error error(
-            ErrorKind::refused,
-            "prerequisites",
-            counted(problems.size(), "prerequisite is", "prerequisites are") + " missing",
-            "nothing was changed; fix what is listed and run setup again"
-        );
-        Json list = Json::array();
-        for (const setup::Problem& problem : problems) {
-            list.push_back(
-                {{"kind", problem.code}, {"message", problem.message}, {"hint", problem.hint}}
+    /// Before the change, so that its backups hold the secrets already.
+    void offer_recovery_key() {
+        const fs::path installed = public_key_file(context_);
+        const std::string& file = options_.recovery_key;
+        // When setup is repeated, the owner may have taken the key away, as advised.
+        if (!file.empty() && (read_file_if_exists(file) || !read_file_if_exists(installed))) {
+            const auto key = backup::install_recovery_key(file, installed, false);
+            key_advice_ = "\n" + recovery_key_advice(file, key.fingerprint());
+        } else if (!file.empty()) {
+            key_advice_ = fmt::format(
+                "\nThis server has a recovery key already, so {} wasn't written.\n", file
             );
-            std::cerr << fmt::format("- {}\n  {}\n", problem.message, problem.hint);
+        } else if (!read_file_if_exists(installed)) {
+            key_advice_ = fmt::format(
+                "\nTo rebuild this server from a backup, you need a recovery key. Create it with:\n"
+                "  tapline-central backup key recovery.key{}\n",
+                files_.is_packaged ? "" : " --config " + in_shell_quotes(files_.config)
+            );
         }
-        std::cerr << render_error(program_name, error);
-        const Json body{
-            {"kind", error.code()},
-            {"message", error.what()},
-            {"hint", error.hint()},
-            {"problems", list}};
-        print(context_, {{"error", body}}, "");
-        context_.exit_code = exit_code(error.kind());
     }
 
     [[nodiscard]] std::string central_url() const {
@@ -334,9 +348,34 @@ class SetupCommand {
     ListenAddress listen_;
     Json json_;
     std::string text_;
+    std::string key_advice_;
 };
 
 }  // namespace
+
+void report_problems(Context& context, const setup::Problems& problems, std::string_view verb) {
+    const Error error(
+        ErrorKind::refused,
+        "prerequisites",
+        counted(problems.size(), "prerequisite is", "prerequisites are") + " missing",
+        fmt::format("nothing was changed; fix what is listed and run {} again", verb)
+    );
+    Json list = Json::array();
+    for (const setup::Problem& problem : problems) {
+        list.push_back(
+            {{"kind", problem.code}, {"message", problem.message}, {"hint", problem.hint}}
+        );
+        std::cerr << fmt::format("- {}\n  {}\n", problem.message, problem.hint);
+    }
+    std::cerr << render_error(program_name, error);
+    const Json body{
+        {"kind", error.code()},
+        {"message", error.what()},
+        {"hint", error.hint()},
+        {"problems", list}};
+    print(context, {{"error", body}}, "");
+    context.exit_code = exit_code(error.kind());
+}
 
 void add_setup_command(Command& app, Context& context) {
     const auto options = std::make_shared<SetupOptions>();
@@ -376,6 +415,11 @@ void add_setup_command(Command& app, Context& context) {
     command
         ->add_option("--accept", options->accept, "a schema difference to accept, with the reason")
         ->type_name("OBJECT=REASON");
+    command
+        ->add_option(
+            "--recovery-key", options->recovery_key, "where to write the recovery key of backups"
+        )
+        ->type_name("FILE");
     command->add_flag(
         "--no-start", options->no_start, "only print the command that starts central"
     );

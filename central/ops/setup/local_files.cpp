@@ -141,7 +141,7 @@ void check_writable(const fs::path& directory, Problems& problems) {
         problems.push_back(
             {"not_writable",
              fmt::format("the directory {} can't be written", directory.string()),
-             "check the path, and run setup with sudo"}
+             "check the path, and run the command with sudo"}
         );
     }
 }

@@ -15,39 +15,53 @@ namespace {
 constexpr std::chrono::seconds systemctl_timeout{180};
 constexpr std::size_t max_systemctl_bytes = 65'536;
 
-ChildEnd systemctl(const std::filesystem::path& root, const char* command) {
+constexpr const char* central_unit = "tapline-central.service";
+
+ChildEnd systemctl(const std::filesystem::path& root, const char* command, const char* unit) {
     return run_tool(
-        {(root / "usr/bin/systemctl").string(), command, "tapline-central.service"},
+        {(root / "usr/bin/systemctl").string(), command, unit},
         systemctl_timeout,
         max_systemctl_bytes
     );
+}
+
+void enable_and_restart(const std::filesystem::path& root, const char* unit) {
+    for (const char* command : {"enable", "restart"}) {
+        const ChildEnd end = systemctl(root, command, unit);
+        if (end.exit_code != 0) {
+            throw Error(
+                ErrorKind::unreachable,
+                "service_failed",
+                fmt::format(
+                    "the database is ready, but `systemctl {} {}` failed: {}",
+                    command,
+                    unit,
+                    end.late ? "it timed out" : printable(std::string(trimmed(end.err)))
+                ),
+                fmt::format(
+                    "`journalctl -u {}` shows the cause; fix it and run the command again", unit
+                )
+            );
+        }
+    }
 }
 
 }  // namespace
 
 bool has_service(const std::filesystem::path& root) {
     return std::filesystem::is_directory(root / "run/systemd/system") &&
-           systemctl(root, "cat").exit_code == 0;
+           systemctl(root, "cat", central_unit).exit_code == 0;
 }
 
 void start_service(const std::filesystem::path& root) {
     // A running service has to read the new files. With Type=notify, `restart` waits until it
     // serves.
-    for (const char* command : {"enable", "restart"}) {
-        const ChildEnd end = systemctl(root, command);
-        if (end.exit_code != 0) {
-            throw Error(
-                ErrorKind::unreachable,
-                "service_failed",
-                fmt::format(
-                    "the database is ready, but `systemctl {} tapline-central` failed: {}",
-                    command,
-                    end.late ? "it timed out" : printable(std::string(trimmed(end.err)))
-                ),
-                "`journalctl -u tapline-central` shows the cause; fix it and run setup again"
-            );
-        }
-    }
+    enable_and_restart(root, central_unit);
+}
+
+void enable_timers(const std::filesystem::path& root) {
+    enable_and_restart(root, "tapline-backup.timer");
+    enable_and_restart(root, "tapline-remind.timer");
 }
 
 }  // namespace tapline::setup

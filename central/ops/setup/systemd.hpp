@@ -12,4 +12,7 @@ namespace tapline::setup {
 /// "service_failed"}.
 void start_service(const std::filesystem::path& root);
 
+/// Enables and starts the timers of backups and reminders. Throws as start_service().
+void enable_timers(const std::filesystem::path& root);
+
 }  // namespace tapline::setup
