@@ -5,6 +5,7 @@
 #include "central/ingest/fleet/code.hpp"
 #include "central/ingest/fleet/controllers.hpp"
 #include "central/ops/change/approve.hpp"
+#include "central/ops/plan/shared_lock.hpp"
 #include "central/web/changes.hpp"
 #include "central/web/charge_actions.hpp"
 #include "central/web/quarantine_actions.hpp"
@@ -30,6 +31,10 @@ http::Response approve_change(Action& action) {
     const change::Settings& settings = action.context.options.change;
     const std::string role = action.fields.text("as");
     const std::string id = action.fields.text("id");
+    const auto connect = [&action] {
+        return pg::ConnectOptions{action.context.options.settings.database_url, "tapline page"};
+    };
+    change::sync_records(connect, settings.directory);
     // Before the lock, which would create the directory on a central that has only copies.
     const auto [summary, details] = read_change(action.session, settings.directory, id);
     if (role == "author" || !has_item(change::roles, role) || !summary.here) {
@@ -38,7 +43,7 @@ http::Response approve_change(Action& action) {
     if (details.clipped) {
         refuse("clipped");
     }
-    const change::Lock lock(settings.directory);
+    const change::SharedLock lock({connect, settings.directory, "approve", action.who()});
     change::Record record(
         settings.directory, id, {action.who(), action.context.request.peer.address}
     );

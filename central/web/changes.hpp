@@ -1,5 +1,6 @@
-// Changes for the page. Their record is a directory on one machine. The central that has it copies
-// what the page shows into tapline.change_copy, where the other centrals read it. Blocking.
+// Changes for the page. They are read from this machine's mirror of the records. What the page
+// shows is also copied into tapline.change_copy, for centrals that can't use the shared records,
+// such as older ones. Blocking.
 #pragma once
 
 #include <utility>

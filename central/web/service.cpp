@@ -10,6 +10,7 @@
 #include <boost/asio/thread_pool.hpp>
 
 #include "central/ingest/gateway/server.hpp"
+#include "central/ops/plan/record_sync.hpp"
 #include "central/web/actions.hpp"
 #include "central/web/changes.hpp"
 #include "central/web/exports.hpp"
@@ -294,7 +295,14 @@ class Service::Impl {
     }
 
     void share_changes() {
-        actor_.later([this] { copy_changes(actor_.session(), options_.change.directory); });
+        actor_.later([this] {
+            const std::string& directory = options_.change.directory;
+            const auto connect = [this] { return connect_options(options_.settings); };
+            if (const auto failure = change::sync_records(connect, directory).failure) {
+                spdlog::debug("page: {}", printable_message(failure->what()));
+            }
+            copy_changes(actor_.session(), directory);
+        });
     }
 
     void run_maintenance() {

@@ -68,6 +68,7 @@ class Nights(ChangeCase):
         self.assertEqual(self.run_it()[0], 0)
         changes = self.stage.path("changes")
         os.rename(changes, changes + ".here")
+        self.stage.cluster.rows("DROP DATABASE bar_tapline_changes WITH (FORCE)")  # as before records were shared
         self.commit(bbbb=LATER)
         self.prepared()
         self.assertEqual(self.run_it()[0], 0)

@@ -1,5 +1,6 @@
 """No pour is charged from prices that a change has left half migrated."""
 
+import getpass
 import concurrent.futures
 import http.server
 import json
@@ -122,6 +123,11 @@ class Pause(ChangeCase):
         notices = self.listen_for_notices()
         self.assertNotIn("taps are served again", self.failed_run("fail bbbb"))
         self.good("change", "remind")
+        with open(self.config, "a", encoding="utf-8") as config:
+            config.write(f'ci_users = ["{getpass.getuser()}"]\n')
+        # The timer of another central, which has another name in the record, stays quiet.
+        errors = self.verb("change", "remind", "--changes", self.stage.path("there"), env={"TAPLINE_ACTOR": "timer"})[2]
+        self.assertIn("keeps settling paused", errors)
         self.assertEqual(notices, ["started", "failed", "paused", "paused"])
         self.refused("settling_paused", "hold", "close")
         with urllib.request.urlopen(self.stage.central.url + "/v1/status", timeout=10) as status:

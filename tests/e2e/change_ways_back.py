@@ -290,6 +290,7 @@ class WaysBack(ChangeCase):
     @begins_with(ChangeCase.is_backed_up)
     def test_a_trial_changes_nothing_beyond_its_scratch_database(self):
         self.commit(aaaa=revision("aaaa", "0001_m1_baseline", "GRANT CREATE ON DATABASE bar TO PUBLIC;", "SELECT 1;"))
+        self.good("change", "sync")
         before = self.stage.cluster.rows("SELECT datacl::text, datconnlimit FROM pg_database ORDER BY datname")
         self.good("change", "plan", "--title", "x", "--dir", self.files)
         code, said, _ = self.verb("change", "rehearse")

@@ -337,9 +337,9 @@ class People(PageCase):
         elsewhere.cookies = anna.cookies
         wait_until(lambda: "anna@page" in elsewhere.get(change).text(), 60, "the copy has the approval")
         self.assertEqual(elsewhere.get(change).text("review"), anna.get(change).text("review"))
-        self.assertIsNone(elsewhere.get(change).form(APPROVE))
+        wait_until(lambda: elsewhere.get(change).form(APPROVE), 60, "the other central has the record")
         self.assertIn("**approved** anna@page from 127.0.0.1", elsewhere.get("/change.md?id=c0001").body)
-        self.assertEqual([anna.submit(change, APPROVE).status for _ in range(2)], [303, 303])
+        self.assertEqual([elsewhere.submit(change, APPROVE).status for _ in range(2)], [303, 303])
         self.sql(f"REVOKE ALL ON kegs FROM {PAGE_ROLE}")
         self.assertEqual(self.run_it()[0], 0)
         self.good("audit", "verify")
@@ -378,9 +378,10 @@ class People(PageCase):
         self.commit_with_snapshot(aaaa=MORE)
         self.good("change", "plan", "--title", "there", "--dir", self.files)
         os.rename(self.stage.path("changes"), self.stage.path("other"))
-        self.serve(changes="other")
+        self.sql("DROP DATABASE bar_tapline_changes WITH (FORCE)")  # as before records were shared
         time.sleep(1)  # they are told apart by the time of their plan
         self.good("change", "plan", "--title", "here", "--dir", self.files)
+        self.serve(changes="other")
         site = self.serve()
         wait_until(lambda: len(self.sql("SELECT 1 FROM tapline.change_copy")) == 2, 60, "both are copied")
         page = site.get("/changes")

@@ -85,6 +85,18 @@ class Pooled(unittest.TestCase):
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertTrue(json.loads(done.stdout)["verified_at"])
 
+    def test_a_change_is_recorded_whether_or_not_the_pooler_offers_the_shared_records(self):
+        def change(databases, directory, *words):
+            return run_command("tapline-central", ["change", *words, "--changes", self.stage.path(directory)],
+                               env={"DATABASE_URL": self.pooler("session", databases)})
+
+        self.stage.cluster.rows("CREATE TABLE extra ()")
+        done = change("bar", "here", "plan", "--title", "x", "--accept", "table public.extra=ours")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("only this machine's change records", done.stderr)
+        change("*", "here", "abandon", "--reason", "rain")
+        self.assertIn("abandoned", change("*", "there", "list").stdout)
+
     def test_a_pool_of_transactions_that_takes_turns_is_refused(self):
         url = self.pooler("transaction", round_robin=1)
         clients = [psycopg2.connect(url) for _ in range(3)]

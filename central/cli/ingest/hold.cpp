@@ -154,8 +154,8 @@ void run_status(Context& context) {
 
 void run_close(Context& context, change::CloseRequest request) {
     request.reason = printable(request.reason);
-    pg::Session session(context.connect_options());
-    const hold::Hold closed = change::close_hold(session, context.settings().change, request);
+    const hold::Hold closed =
+        change::close_hold(context.connect_options(), context.settings().change, request);
     print(
         context,
         {{"closed", hold_json(closed)}},

@@ -13,6 +13,7 @@
 #include "central/ingest/reconcile/accept.hpp"
 #include "central/ingest/reconcile/correct.hpp"
 #include "central/ops/plan/plan_validation.hpp"
+#include "central/ops/plan/record_sync.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/counted.hpp"
@@ -134,6 +135,8 @@ void correct_change(Context& context, const ReconcileOptions& options) {
     const std::string directory = options.changes_directory.empty()
                                       ? context.settings().change.directory
                                       : options.changes_directory;
+    const auto connect = [&context] { return context.connect_options(); };
+    std::cerr << change::sync_warnings(change::sync_records(connect, directory));
     const change::Record record(directory, options.change_id, {});
     pg::Session session(context.connect_options());
     change::require_planned_database(session, change::fold(record).planned());

@@ -1,5 +1,6 @@
 #include "central/cli/ops/change_common.hpp"
 
+#include <cstdlib>
 #include <iostream>
 
 #include <fmt/format.h>
@@ -27,6 +28,27 @@ void ChangeOptions::add_to(Command& verb, bool with_id) {
 
 std::string ChangeOptions::changes(const Context& context) const {
     return directory.empty() ? context.settings().change.directory : directory;
+}
+
+void exit_without_lock(const Context& context, const Error& error) {
+    const Json body{{"kind", error.code()}, {"message", error.what()}, {"hint", error.hint()}};
+    print(context, {{"error", body}}, "");
+    std::cout.flush();
+    std::cerr << render_error(program_name, error);
+    std::_Exit(exit_code(error.kind()));
+}
+
+change::SharedLock ChangeOptions::lock(
+    const Context& context, const std::string& verb, change::Keep keep
+) const {
+    return change::SharedLock(
+        {[&context] { return context.connect_options(); },
+         changes(context),
+         verb,
+         change::change_author(context.settings().change).who,
+         [&context](const Error& error) { exit_without_lock(context, error); },
+         keep}
+    );
 }
 
 change::Record ChangeOptions::record(const Context& context, change::Record::Trust trust) const {
@@ -111,6 +133,7 @@ void add_change_verbs(Command& app, Context& context) {
     add_change_looks(*family, context);
     add_change_run(*family, context);
     add_change_recover(*family, context);
+    add_change_sync(*family, context);
 }
 
 }  // namespace tapline::cli

@@ -12,6 +12,7 @@
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/change_context.hpp"
 #include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/shared_lock.hpp"
 #include "common/command_line.hpp"
 
 namespace tapline::cli {
@@ -28,6 +29,10 @@ struct ChangeOptions {
 
     void add_to(Command& verb, bool with_id = true);
     [[nodiscard]] std::string changes(const Context& context) const;
+    /// For verbs that write a record. The process exits if it loses this lock.
+    [[nodiscard]] change::SharedLock lock(
+        const Context& context, const std::string& verb, change::Keep keep = change::Keep::both
+    ) const;
     [[nodiscard]] change::Record record(
         const Context& context, change::Record::Trust trust = change::Record::Trust::whole
     ) const;
@@ -35,6 +40,10 @@ struct ChangeOptions {
     /// The result refers to these options and to the context.
     [[nodiscard]] change::OpenScratchServer scratch_server(const Context& context) const;
 };
+
+/// Prints the error and ends the process without unwinding, because cleaning up would disturb the
+/// command that has taken over. A change survives this as it survives a kill.
+[[noreturn]] void exit_without_lock(const Context& context, const Error& error);
 
 /// --hold and --spread
 void add_hold_options(Command& verb, change::HoldTimes& times);
@@ -45,6 +54,7 @@ void add_change_plan(Command& family, Context& context);
 void add_change_rehearse(Command& family, Context& context);
 void add_change_run(Command& family, Context& context);
 void add_change_recover(Command& family, Context& context);
+void add_change_sync(Command& family, Context& context);
 /// approve, abandon, status, list, report.
 void add_change_looks(Command& family, Context& context);
 

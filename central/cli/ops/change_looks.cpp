@@ -30,6 +30,14 @@ struct LookOptions {
     bool html = false;
 };
 
+change::SyncResult sync_for_reading(const Context& context, const LookOptions& options) {
+    change::SyncResult result = change::sync_records(
+        [&context] { return context.connect_options(); }, options.common.changes(context)
+    );
+    std::cerr << change::sync_warnings(result);
+    return result;
+}
+
 /// The gate would say so only at night.
 std::string too_few_people(const Context& context, const change::Change& found) {
     const auto wanted = static_cast<std::size_t>(context.settings().change.people);
@@ -45,11 +53,7 @@ std::string too_few_people(const Context& context, const change::Change& found) 
 }
 
 void approve_change(const Context& context, const LookOptions& options) {
-    const change::Lock lock(
-        options.common.changes(context),
-        "approve",
-        change::change_author(context.settings().change).who
-    );
+    const auto lock = options.common.lock(context, "approve");
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record);
     const change::Author me = change::change_author(context.settings().change);
@@ -72,11 +76,7 @@ void approve_change(const Context& context, const LookOptions& options) {
 }
 
 void abandon(const Context& context, const LookOptions& options) {
-    const change::Lock lock(
-        options.common.changes(context),
-        "abandon",
-        change::change_author(context.settings().change).who
-    );
+    const auto lock = options.common.lock(context, "abandon");
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record);
     change::require_waiting(found);
@@ -90,15 +90,15 @@ void abandon(const Context& context, const LookOptions& options) {
 }
 
 void remind(const Context& context, const LookOptions& options) {
-    const change::Lock lock(
-        options.common.changes(context),
-        "remind",
-        change::change_author(context.settings().change).who
-    );
-    if (options.common.id.empty() &&
-        change::list_changes(options.common.changes(context)).empty()) {
+    const std::string directory = options.common.changes(context);
+    change::sync_records([&context] { return context.connect_options(); }, directory);
+    // Every central has this timer, and it must not fail because another one is at work.
+    const bool busy_elsewhere =
+        !change::Lock::is_held(directory) && change::Lock::holder(directory);
+    if (busy_elsewhere || (options.common.id.empty() && change::list_changes(directory).empty())) {
         return;
     }
+    const auto lock = options.common.lock(context, "remind");
     change::Record record = options.common.record(context);
     change::send_due_reminder(context.settings().change, record);
     change::remind_of_pause(
@@ -107,6 +107,7 @@ void remind(const Context& context, const LookOptions& options) {
 }
 
 void status(Context& context, const LookOptions& options) {
+    sync_for_reading(context, options);
     const std::string directory = options.common.changes(context);
     const change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::ChangeStatus standing = change::describe_status(
@@ -125,6 +126,7 @@ void status(Context& context, const LookOptions& options) {
 }
 
 void print_changes(const Context& context, const LookOptions& options) {
+    sync_for_reading(context, options);
     const std::string directory = options.common.changes(context);
     Json json = Json::array();
     const TextTable table({{.gap = 2}, {.width = 10}, {.gap = 2}, {}});
@@ -169,6 +171,7 @@ void print_changes(const Context& context, const LookOptions& options) {
 }
 
 void report_change(const Context& context, const LookOptions& options) {
+    sync_for_reading(context, options);
     const change::Record record = options.common.record(context);
     const change::Change found = change::fold(record);
     const bool busy = change::Lock::is_at_work(options.common.changes(context), record.id());
@@ -186,11 +189,17 @@ void report_change(const Context& context, const LookOptions& options) {
 }
 
 void audit(Context& context, const LookOptions& options) {
+    const change::SyncResult synced = sync_for_reading(context, options);
+    if (synced.fetched_lines > 0) {
+        std::cerr << fmt::format(
+            "fetched {} that this machine lacked\n", counted(synced.fetched_lines, "event")
+        );
+    }
     const std::string directory = options.common.changes(context);
     Json json = Json::array();
     std::string text;
     const auto all = change::list_changes(directory);
-    if (all.empty()) {
+    if (all.empty() && synced.diverged.empty()) {
         throw Error(
             ErrorKind::usage,
             "no_record",
@@ -199,7 +208,11 @@ void audit(Context& context, const LookOptions& options) {
             "directory with --changes DIR"
         );
     }
-    for (const change::Broken& one : change::verify(directory)) {
+    std::vector<change::Broken> findings = change::verify(directory);
+    for (const std::string& id : synced.diverged) {
+        findings.push_back({id, "events", 0, "differs from the shared record"});
+    }
+    for (const change::Broken& one : findings) {
         json.push_back(
             {{"change", one.change}, {"file", one.file}, {"line", one.line}, {"what", one.what}}
         );

@@ -55,9 +55,7 @@ std::string plan_text(
 
 void run_plan(const Context& context, const PlanOptions& options) {
     const std::string directory = options.common.changes(context);
-    const change::Lock lock(
-        directory, "plan", change::change_author(context.settings().change).who
-    );
+    const auto lock = options.common.lock(context, "plan");
     const pg::ConnectOptions connect = context.connect_options();
     const change::Settings& settings = context.settings().change;
     const change::Planned planned = change::make_plan(connect, settings, directory, options);

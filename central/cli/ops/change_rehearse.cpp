@@ -57,9 +57,7 @@ std::string rehearsal_text(const std::string& id, const change::Rehearsal& resul
 }
 
 void run_rehearsal(Context& context, const ChangeOptions& options) {
-    const change::Lock lock(
-        options.changes(context), "rehearse", change::change_author(context.settings().change).who
-    );
+    const auto lock = options.lock(context, "rehearse");
     change::Record record = options.record(context);
     const change::Change found = change::fold(record);
     change::refuse_finished_change(found, "rehearsed");

@@ -49,9 +49,7 @@ std::string hold_text(
 }
 
 void run_change(Context& context, const RunOptions& options) {
-    change::Lock lock(
-        options.common.changes(context), "run", change::change_author(context.settings().change).who
-    );
+    auto lock = options.common.lock(context, "run");
     change::Record record = options.common.record(context);
     change::Change found = change::fold(record);
     change::refuse_finished_change(found, "run");

@@ -10,6 +10,7 @@
 #include "central/ops/change/review.hpp"
 #include "central/ops/change/status_text.hpp"
 #include "central/ops/plan/author.hpp"
+#include "central/ops/plan/shared_lock.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -38,7 +39,13 @@ class ApplySequence {
         : context_(context),
           request_(request),
           who_(change_author(context.settings).who),
-          lock_(context.settings.directory, request.command, who_),
+          lock_(
+              {[&context] { return context.connect; },
+               context.settings.directory,
+               request.command,
+               who_,
+               request.on_lock_lost}
+          ),
           record_(plan_or_resume(context, request.plan)),
           set_(files_to_run(fold(record_).planned())) {}
 
@@ -181,7 +188,7 @@ class ApplySequence {
     const ChangeContext& context_;
     const ApplyRequest& request_;
     std::string who_;
-    Lock lock_;
+    SharedLock lock_;
     Record record_;
     revision::LineageSet set_;
     std::vector<Gate> failed_;

@@ -16,6 +16,7 @@ struct ApplyRequest {
     std::function<void(const std::string& line)> on_stage;
     /// Shows the summary and asks for the confirmation word. Throws to refuse.
     std::function<void(const Change& change, const std::string& summary)> confirm;
+    std::function<void(const Error& error)> on_lock_lost{};  ///< see LockRequest::on_lost
 };
 
 enum class ApplyOutcome { closed, gate_failed, rehearsal_failed, needs_approval, run_failed };

@@ -7,8 +7,10 @@
 #include "central/ops/change/notice.hpp"
 #include "central/ops/plan/author.hpp"
 #include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/shared_lock.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
+#include "common/system/clock.hpp"
 
 namespace tapline::change {
 
@@ -37,17 +39,23 @@ std::string frozen_role_text(const hold::Hold& open) {
     );
 }
 
-/// The record may be on another machine, and that must not keep a bar from charging.
+/// The record may be out of reach, and that must not keep a bar from charging.
 void record_override(
-    pg::Session& session, const Settings& settings, const std::string& id, const std::string& reason
+    const pg::ConnectOptions& connect,
+    const Settings& settings,
+    const std::string& id,
+    const std::string& reason
 ) {
     constexpr std::string_view note = "the override is recorded only in tapline.hold";
+    const auto options = [&connect] { return connect; };
+    sync_records(options, settings.directory);
     if (std::error_code ignored; !std::filesystem::exists(settings.directory, ignored)) {
         std::cerr << fmt::format("{}: there is no record in {}\n", note, settings.directory);
         return;
     }
     try {
-        const Lock lock(settings.directory);
+        const SharedLock lock({options, settings.directory, "", change_author(settings).who});
+        pg::Session session(connect);
         Record record(settings.directory, id, change_author(settings), Record::Trust::any);
         require_planned_database(session, fold(record).planned());
         record.add(EventKind::overridden, {{"reason", reason}});
@@ -55,6 +63,15 @@ void record_override(
     } catch (const Error& error) {
         std::cerr << fmt::format("{}: {}\n", note, strip_error_detail(error.what()));
     }
+}
+
+/// Each central's timer fires every 15 minutes. The one that sent the last reminder sends the next,
+/// and another takes over once it has missed its turn.
+bool is_reminded_elsewhere(const Record& record, const std::string& me) {
+    const Event& last = record.events().back();
+    return last.kind() == EventKind::notice && last.data.value("about", "") == "paused" &&
+           last.who != me &&
+           last.at > format_utc(system_clock().now_utc() - std::chrono::minutes(20));
 }
 
 }  // namespace
@@ -109,11 +126,16 @@ void remind_of_pause(const Connect& connect, const Settings& settings, Record& r
     const auto open = active_hold(session);
     if (open && open->paused && open->owner.change_id == change.id) {
         std::cerr << fmt::format("{} keeps settling paused: {}\n", change.id, pause_advice);
-        notify(settings, record, "paused", warning);
+        if (!is_reminded_elsewhere(record, change_author(settings).who)) {
+            notify(settings, record, "paused", warning);
+        }
     }
 }
 
-hold::Hold close_hold(pg::Session& session, const Settings& settings, const CloseRequest& request) {
+hold::Hold close_hold(
+    const pg::ConnectOptions& connect, const Settings& settings, const CloseRequest& request
+) {
+    pg::Session session(connect);
     const auto open = active_hold(session);
     if (open && !request.despite_change) {
         refuse_hold_of_running_change(session);
@@ -133,7 +155,7 @@ hold::Hold close_hold(pg::Session& session, const Settings& settings, const Clos
                 )
             );
         }
-        record_override(session, settings, *open->owner.change_id, request.reason);
+        record_override(connect, settings, *open->owner.change_id, request.reason);
     }
     return hold::close(session, revision::who() + (has_reason ? ": " + request.reason : ""));
 }

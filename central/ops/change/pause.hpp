@@ -29,7 +29,7 @@ struct CloseRequest {
 /// Closes the open hold for an operator. Throws Error{refused, "change_at_work"} or
 /// Error{refused, "settling_paused"} if a change needs the hold and the request is no override.
 [[nodiscard]] hold::Hold close_hold(
-    pg::Session& session, const Settings& settings, const CloseRequest& request
+    const pg::ConnectOptions& connect, const Settings& settings, const CloseRequest& request
 );
 
 }  // namespace tapline::change

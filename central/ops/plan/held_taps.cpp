@@ -8,6 +8,7 @@
 
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/take.hpp"
+#include "central/ops/plan/shared_lock.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/error.hpp"
 
@@ -76,6 +77,7 @@ ChangeHold::ChangeHold(
     const HoldTimes& times
 )
     : connect_(connect), record_(record), owner_{record.id()} {
+    require_lock(record_);
     pg::Session session(connect_);
     if (!has_holds(session)) {
         record_.add(EventKind::held, {{"note", no_holds_yet}});
@@ -200,6 +202,8 @@ void ChangeHold::release() {
         return;
     }
     held_ = false;
+    // Whoever has taken the lock may have taken over this hold too.
+    require_lock(record_);
     // Its time may have been over before; and a rollback may have taken tapline's tables away.
     end_hold(connect_, owner_.change_id);
     record_.add(

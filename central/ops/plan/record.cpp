@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/plan/record_replica.hpp"
 #include "common/error.hpp"
 #include "common/json_text.hpp"
 #include "common/log.hpp"
@@ -217,6 +218,9 @@ Lock::~Lock() {
 }
 
 void Lock::work_on(const std::string& id) {
+    if (RecordReplica* replica = replica_of(*this)) {
+        replica->work_on(id);
+    }
     me_.change = id;
     describe_holder();
 }
@@ -233,7 +237,7 @@ void Lock::describe_holder() const {
 
 std::optional<Holder> Lock::holder(const fs::path& directory) {
     if (!is_held(directory)) {
-        return std::nullopt;
+        return shared_state(directory).holder;
     }
     std::ifstream in(directory / "lock");
     Holder found;
@@ -337,8 +341,6 @@ const Event& Record::add(
     event.event = to_string(kind);
     event.data = std::move(data);
     for (const auto& [name, text] : files) {
-        write_secret_file(directory() / name, text);
-        give_to_directory_owner(directory() / name);
         event.files[name] = digest_of(text);
     }
     Json json{{"prev", last_hash_}};
@@ -349,6 +351,13 @@ const Event& Record::add(
     const std::string body = json_text(json).substr(1);
     const std::string hash = digest_of(body);
     const std::string line = fmt::format("{}{}\",{}\n", line_start, hash, body);
+    if (RecordReplica* replica = shared_state(root_).replica) {
+        replica->append(id_, event, line, files);
+    }
+    for (const auto& [name, text] : files) {
+        write_secret_file(directory() / name, text);
+        give_to_directory_owner(directory() / name);
+    }
     append_synced(directory() / events_name, whole_bytes_, line);
     whole_bytes_ += line.size();
     last_hash_ = hash;
