@@ -1,16 +1,14 @@
 #include "central/service/service.hpp"
 
 #include <charconv>
-#include <condition_variable>
-#include <functional>
 #include <memory>
-#include <mutex>
 #include <thread>
 
 #include <fmt/format.h>
 
 #include "central/db/access/environment.hpp"
 #include "central/db/access/grants.hpp"
+#include "central/db/pg/deadlines.hpp"
 #include "central/db/pg/embedded.hpp"
 #include "central/db/pg/pool.hpp"
 #include "central/db/settling_rules/choose.hpp"
@@ -24,6 +22,7 @@
 #include "central/service/start_checks.hpp"
 #include "common/error.hpp"
 #include "common/spdlog.hpp"
+#include "common/system/periodic_task.hpp"
 #include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
@@ -33,42 +32,6 @@ namespace {
 constexpr std::chrono::seconds supervise_pause{1};
 constexpr std::chrono::seconds start_patience{30};
 constexpr std::chrono::milliseconds start_pause{500};
-
-/// Repeats a task on a thread of its own.
-class PeriodicTask {
-  public:
-    PeriodicTask(std::chrono::seconds period, std::function<void()> task)
-        : period_(period), task_(std::move(task)), thread_([this] { watch(); }) {}
-
-    ~PeriodicTask() {
-        {
-            const std::lock_guard lock(mutex_);
-            stop_ = true;
-        }
-        wake_.notify_one();
-        thread_.join();
-    }
-
-    PeriodicTask(const PeriodicTask&) = delete;
-    PeriodicTask& operator=(const PeriodicTask&) = delete;
-
-  private:
-    void watch() {
-        std::unique_lock lock(mutex_);
-        while (!wake_.wait_for(lock, period_, [this] { return stop_; })) {
-            lock.unlock();
-            task_();
-            lock.lock();
-        }
-    }
-
-    std::chrono::seconds period_;
-    std::function<void()> task_;
-    std::mutex mutex_;
-    std::condition_variable wake_;
-    bool stop_ = false;
-    std::thread thread_;
-};
 
 void upgrade_new(const revision::LineageSet& set, const std::string& url) {
     revision::RunOptions options;
@@ -200,6 +163,7 @@ void serve(const ServeOptions& options) {
         }
     }
     try {
+        const pg::ServiceDeadlines deadlines;
         alerts::Monitor monitor(options.alerts, url);
         if (!wait_for_database(url)) {
             monitor.report_failed_start();

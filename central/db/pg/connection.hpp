@@ -2,6 +2,9 @@
 #pragma once
 
 #include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -10,6 +13,7 @@
 
 #include "central/db/pg/connect_options.hpp"
 #include "central/db/pg/libpq.hpp"
+#include "central/db/pg/watchdog.hpp"
 
 namespace tapline::pg {
 
@@ -18,27 +22,30 @@ class Connection {
     /// Throws Error{unreachable, "connect_failed"}.
     explicit Connection(const ConnectOptions& options);
 
-    /// Applies the settings that Session promises, and reads backend_pid().
+    /// Applies the settings that Session promises, reads backend_pid() and starts the heartbeat.
     void apply_session_defaults();
 
     [[nodiscard]] const std::string& defaults_sql() const noexcept { return defaults_sql_; }
 
-    [[nodiscard]] const ConnectOptions& options() const noexcept { return options_; }
+    [[nodiscard]] const ConnectOptions& options() const noexcept { return backend_.options; }
 
-    void on_notice(NoticeHandler handler) noexcept { handle_.on_notice(std::move(handler)); }
+    void on_notice(NoticeHandler handler) noexcept { handle_->on_notice(std::move(handler)); }
 
-    /// Runs a call into libpqxx and turns its failure into an Error.
+    /// Runs a call into libpqxx under the watchdog, and turns its failure into an Error.
     template <typename Call>
     void checked(const Call& call) {
-        handle_.clear_outcome();
+        const std::lock_guard lock(handle_->mutex());
+        const Watchdog::Call watched(watchdog_);
+        activity_ = Activity::used;
+        handle_->clear_outcome();
         try {
             call();
         } catch (const pqxx::failure&) {
-            throw statement_error(handle_.last_error(), client_.is_open());
+            throw failure();
         } catch (const std::logic_error& misuse) {
             throw Error(ErrorKind::bug, "client_misuse", misuse.what());
         }
-        reject_copy();
+        reject_unfinished();
     }
 
     pqxx::result run(std::string_view sql);
@@ -47,7 +54,6 @@ class Connection {
     pqxx::result exec_prepared(
         std::string_view name, std::string_view sql, const pqxx::params& params
     );
-    /// Runs COMMIT, with a limit on its wait for a standby.
     void commit();
 
     /// Statements run in the transaction or savepoint that was entered last and not yet left.
@@ -60,9 +66,17 @@ class Connection {
 
     [[nodiscard]] pqxx::connection& client() noexcept { return client_; }
 
-    [[nodiscard]] const libpq::Handle& handle() const noexcept { return handle_; }
+    [[nodiscard]] const libpq::Handle& handle() const noexcept { return *handle_; }
 
-    [[nodiscard]] int backend_pid() const noexcept { return backend_pid_; }
+    [[nodiscard]] int backend_pid() const noexcept { return backend_.pid; }
+
+    [[nodiscard]] bool is_pooled() const noexcept { return pooled_; }
+
+    [[nodiscard]] int server_version() const noexcept { return server_version_; }
+
+    /// Whether this process has since found the primary elsewhere. A former primary that wakes up
+    /// goes on serving its sessions until somebody stops it.
+    [[nodiscard]] bool is_replaced() const;
 
   private:
     /// Like pqxx::nontransaction, but it allows a savepoint after a script's own BEGIN.
@@ -74,19 +88,29 @@ class Connection {
         void do_commit() override {}
     };
 
-    void close();
-    void reject_copy();
-    [[nodiscard]] bool waits_for_standby() const;
+    /// Since the last heartbeat. A transaction with an idle limit of its own isn't kept alive.
+    enum class Activity { used, idle, own_limit };
 
-    ConnectOptions options_;
-    libpq::Handle handle_;
+    void close();
+    void reject_unfinished();
+    void renew_lease();
+    [[nodiscard]] Error failure() const;
+
+    const Deadlines limits_ = current_deadlines();
+    std::unique_ptr<libpq::Handle> handle_;
+    ProbeTarget backend_;
+    Watchdog watchdog_;
     pqxx::connection client_;
     Autocommit autocommit_{client_};
     std::vector<pqxx::dbtransaction*> scopes_{&autocommit_};
     /// The SQL of each prepared statement, by name.
     std::map<std::string, std::string_view, std::less<>> prepared_;
     std::string defaults_sql_;
-    int backend_pid_ = 0;
+    int server_version_;
+    bool pooled_ = false;
+    std::string lease_text_;                 ///< as SHOW prints it
+    Activity activity_ = Activity::used;     ///< guarded by the handle's mutex
+    std::optional<PeriodicTask> heartbeat_;  // last: it uses everything above
 };
 
 }  // namespace tapline::pg

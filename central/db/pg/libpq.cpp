@@ -2,11 +2,16 @@
 
 #include <array>
 #include <cstdlib>
+#include <future>
+#include <thread>
 
-#include <poll.h>
+#include <fcntl.h>
+#include <sys/socket.h>
 
 #include <libpq-events.h>
 #include <libpq-fe.h>
+
+#include "common/system/periodic_task.hpp"
 
 namespace tapline::pg::libpq {
 
@@ -52,7 +57,7 @@ void record_result(Outcome& outcome, PGresult* result) {
 /// libpq shows each result to this function before libpqxx gets it. Other events may come after
 /// `outcome` is gone, because a result can outlive its connection.
 int on_event(PGEventId event, void* details, void* outcome) noexcept {
-    if (event == PGEVT_RESULTCREATE) {
+    if (event == PGEVT_RESULTCREATE && !static_cast<Outcome*>(outcome)->paused) {
         PGresult* result = static_cast<PGEventResultCreate*>(details)->result;
         record_result(*static_cast<Outcome*>(outcome), result);
     }
@@ -84,6 +89,10 @@ bool ping(const Settings& settings) {
     return call_with(settings, PQpingParams) == PQPING_OK;
 }
 
+bool responds(const Settings& settings) {
+    return call_with(settings, PQpingParams) != PQPING_NO_RESPONSE;
+}
+
 std::string unescape_bytea(const std::string& text) {
     std::size_t size = 0;
     const std::unique_ptr<unsigned char, decltype(&PQfreemem)> bytes(
@@ -95,23 +104,29 @@ std::string unescape_bytea(const std::string& text) {
     return {bytes.get(), bytes.get() + size};
 }
 
-Handle::Handle(const Settings& settings) : cancel_(nullptr, PQfreeCancel) {
-    std::unique_ptr<PGconn, decltype(&PQfinish)> opened(
-        call_with(settings, PQconnectdbParams), PQfinish
-    );
-    if (!opened || PQregisterEventProc(opened.get(), on_event, "tapline", &outcome_) == 0) {
+Handle::Handle(Settings settings)
+    : settings_(std::move(settings)),
+      owned_(call_with(settings_, PQconnectdbParams), PQfinish),
+      connection_(owned_.get()) {
+    if (!owned_ || PQregisterEventProc(connection_, on_event, "tapline", &outcome_) == 0) {
         throw std::bad_alloc();
     }
-    if (PQstatus(opened.get()) != CONNECTION_OK) {
-        throw connect_error(PQerrorMessage(opened.get()));
+    if (!is_open()) {
+        return;
     }
-    PQsetNoticeReceiver(opened.get(), receive_notice, this);
-    cancel_.reset(PQgetCancel(opened.get()));
-    connection_ = opened.release();
+    PQsetNoticeReceiver(connection_, receive_notice, this);
+    cancel_.reset(PQgetCancel(connection_), PQfreeCancel);
+    socket_.reset(::fcntl(PQsocket(connection_), F_DUPFD_CLOEXEC, 0));
+    if (!socket_) {
+        throw connect_error("this process has too many open files");
+    }
 }
 
 void Handle::receive_notice(void* handle, const PGresult* notice) noexcept {
     Handle& self = *static_cast<Handle*>(handle);
+    if (self.outcome_.paused) {
+        return;
+    }
     // See PostgreSQL's syncrep.c. The SQLSTATE, 01000, is that of every warning.
     if (error_field(notice, PG_DIAG_SOURCE_FUNCTION) == "SyncRepWaitForLSN") {
         self.outcome_.standby_wait_canceled = true;
@@ -135,30 +150,26 @@ Diagnostics Handle::last_error() const {
     return outcome_.error ? *outcome_.error : Diagnostics{.message = PQerrorMessage(connection_)};
 }
 
+bool Handle::is_open() const noexcept {
+    const std::lock_guard lock(mutex_);
+    return PQstatus(connection_) == CONNECTION_OK;
+}
+
 bool Handle::in_transaction() const noexcept {
+    const std::lock_guard lock(mutex_);
     const PGTransactionStatusType status = PQtransactionStatus(connection_);
     return status == PQTRANS_INTRANS || status == PQTRANS_INERROR || status == PQTRANS_ACTIVE;
 }
 
 bool Handle::in_failed_transaction() const noexcept {
+    const std::lock_guard lock(mutex_);
     return PQtransactionStatus(connection_) == PQTRANS_INERROR;
 }
 
-void Handle::commit(const std::function<void()>& while_waiting) {
-    constexpr int poll_interval_ms = 1'000;
-    clear_outcome();
+void Handle::commit() {
     if (PQsendQuery(connection_, "COMMIT") == 0) {
         outcome_.error = last_error();
         return;
-    }
-    while (PQisBusy(connection_) != 0) {
-        pollfd readable{PQsocket(connection_), POLLIN, 0};
-        if (::poll(&readable, 1, poll_interval_ms) > 0 && PQconsumeInput(connection_) == 0) {
-            break;
-        }
-        if (PQisBusy(connection_) != 0) {
-            while_waiting();
-        }
     }
     // The first result decides: a connection that breaks after it doesn't undo the commit.
     PGresult* result = PQgetResult(connection_);
@@ -172,12 +183,44 @@ void Handle::commit(const std::function<void()>& while_waiting) {
     outcome_.error = std::move(error);
 }
 
-void Handle::cancel() const noexcept {
-    std::array<char, 256> message{};
-    if (cancel_) {
-        // A failure means that the server is gone, which the session's own thread finds out.
-        (void)PQcancel(cancel_.get(), message.data(), static_cast<int>(message.size()));
+std::vector<std::string> Handle::query_row(
+    const std::string& sql, std::optional<std::chrono::milliseconds> limit
+) {
+    std::optional<PeriodicTask> timer;
+    if (limit) {
+        timer.emplace(*limit, [this] { shut_down(); });
     }
+    outcome_.paused = true;
+    const std::unique_ptr<PGresult, decltype(&PQclear)> result(
+        PQexec(connection_, sql.c_str()), PQclear
+    );
+    outcome_.paused = false;
+    std::vector<std::string> row;
+    for (int i = 0; PQntuples(result.get()) == 1 && i < PQnfields(result.get()); ++i) {
+        row.emplace_back(PQgetvalue(result.get(), 0, i));
+    }
+    return row;
+}
+
+// PQcancel waits for the server without a limit, so it gets a thread that can be left behind.
+void Handle::cancel() const noexcept {
+    constexpr std::chrono::seconds limit{3};
+    try {
+        std::packaged_task<void()> request([cancel = cancel_] {
+            std::array<char, 256> message{};
+            // A failure means that the server is gone, which the session's own thread finds out.
+            (void)PQcancel(cancel.get(), message.data(), static_cast<int>(message.size()));
+        });
+        const auto sent = request.get_future();
+        std::thread(std::move(request)).detach();
+        sent.wait_for(limit);
+    } catch (const std::exception&) {
+        shut_down();  // Without a thread, this still ends the call.
+    }
+}
+
+void Handle::shut_down() const noexcept {
+    ::shutdown(socket_.get(), SHUT_RDWR);
 }
 
 }  // namespace tapline::pg::libpq

@@ -4,16 +4,18 @@
 // - Read the fields of an error or a notice. Its exceptions lack the source function and the
 //   context, and some lack the SQLSTATE. Our error codes depend on all three.
 // - Tell whether the server is in a transaction or a COPY, which a user's script may have begun.
-// - Watch a COMMIT while it runs, so that its wait for a standby can be limited.
+// - Take the answer to a COMMIT although the connection breaks right after it.
+// - Run a probe with a time limit, or a heartbeat beside an open transaction.
 // - Read a bytea in the escape format, or a setting without a query.
 // - Cancel from another thread. Its cancel_query() reads the connection, which may be closing.
 //
 // Private to central/db/pg.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,6 +24,7 @@
 
 #include "central/db/pg/errors.hpp"
 #include "central/db/pg/notice.hpp"
+#include "common/system/file_descriptor.hpp"
 
 struct pg_conn;
 struct pg_cancel;
@@ -37,6 +40,8 @@ using Settings = std::vector<std::pair<std::string, std::string>>;
 [[nodiscard]] std::optional<Settings> parse_url(const std::string& url);
 [[nodiscard]] bool is_keyword(std::string_view name);
 [[nodiscard]] bool ping(const Settings& settings);
+/// Unlike ping(), it is also true of a server that is starting up or shutting down.
+[[nodiscard]] bool responds(const Settings& settings);
 [[nodiscard]] std::string unescape_bytea(const std::string& text);
 
 /// What the server has answered to the latest statement.
@@ -47,18 +52,27 @@ struct Outcome {
     bool copy_started = false;
     /// PostgreSQL reports such a COMMIT as a success, with only a warning.
     bool standby_wait_canceled = false;
+    /// While set, results and notices are those of Handle::query_row() and are not recorded.
+    bool paused = false;
 };
 
 /// Opens a connection for a pqxx::connection to own, and keeps access to it.
 class Handle {
   public:
-    /// Throws Error{unreachable, "connect_failed"}.
-    explicit Handle(const Settings& settings);
+    /// If it can't connect, is_open() is false and last_error() says why.
+    explicit Handle(Settings settings);
     ~Handle() = default;
     Handle(const Handle&) = delete;
     Handle& operator=(const Handle&) = delete;
 
-    [[nodiscard]] pg_conn* get() const noexcept { return connection_; }
+    /// The caller becomes the connection's owner.
+    [[nodiscard]] pg_conn* release() noexcept { return owned_.release(); }
+
+    [[nodiscard]] const Settings& settings() const noexcept { return settings_; }
+
+    /// Hold it while using a connection that has a heartbeat. is_open() and the two questions about
+    /// transactions take it themselves.
+    [[nodiscard]] std::recursive_mutex& mutex() const noexcept { return mutex_; }
 
     /// Call it when the owner has closed the connection.
     void detach() noexcept { connection_ = nullptr; }
@@ -74,21 +88,34 @@ class Handle {
 
     /// The server's error, or libpq's if the server sent none.
     [[nodiscard]] Diagnostics last_error() const;
+    [[nodiscard]] bool is_open() const noexcept;
     [[nodiscard]] bool in_transaction() const noexcept;
     [[nodiscard]] bool in_failed_transaction() const noexcept;
 
-    /// Runs COMMIT and calls `while_waiting` about once a second. outcome() has the answer.
-    void commit(const std::function<void()>& while_waiting);
-    /// Safe from another thread while this object lives.
+    /// Runs COMMIT. outcome() has the answer.
+    void commit();
+    /// Returns the one row of the answer, with "" for NULL, or nothing after a failure. It leaves
+    /// outcome() alone. At the time limit it shuts the connection down.
+    [[nodiscard]] std::vector<std::string> query_row(
+        const std::string& sql, std::optional<std::chrono::milliseconds> limit = std::nullopt
+    );
+    /// Blocks for 3 s at most. Safe from another thread while this object lives.
     void cancel() const noexcept;
+    /// Makes the call in progress and all later ones fail. Safe from another thread.
+    void shut_down() const noexcept;
 
   private:
     static void receive_notice(void* handle, const pg_result* notice) noexcept;
 
-    pg_conn* connection_ = nullptr;
-    std::unique_ptr<pg_cancel, void (*)(pg_cancel*)> cancel_;
+    Settings settings_;
+    mutable std::recursive_mutex mutex_;
     Outcome outcome_;
     NoticeHandler notice_handler_;
+    std::unique_ptr<pg_conn, void (*)(pg_conn*)> owned_;
+    pg_conn* connection_;
+    std::shared_ptr<pg_cancel> cancel_;
+    /// A duplicate, because libpq may close its own at any time, and the number may be reused.
+    FileDescriptor socket_;
 };
 
 }  // namespace tapline::pg::libpq

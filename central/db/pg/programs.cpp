@@ -10,9 +10,12 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/hosts.hpp"
+#include "central/db/pg/probe.hpp"
 #include "central/db/pg/url.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
+#include "common/system/periodic_task.hpp"
 
 namespace tapline::pg {
 
@@ -114,6 +117,36 @@ Child client_child(const fs::path& program, const ConnectOptions& connect) {
     // Its messages are matched and shown.
     child.environment["LC_ALL"] = "C.UTF-8";
     return child;
+}
+
+ChildEnd run_client(const Child& child, ChildLimits limits, const ConnectOptions& connect) {
+    std::atomic<bool> stop = false;
+    std::atomic<Verdict> verdict = Verdict::keep_waiting;
+    const std::atomic<bool>* interrupted = std::exchange(limits.stop, &stop);
+    Probe probe({connect, settings_of(connect)}, current_deadlines());
+    const PeriodicTask watchdog(std::chrono::milliseconds(200), [&] {
+        if (interrupted != nullptr && *interrupted) {
+            stop = true;
+        } else if (!stop) {
+            verdict = probe.check();
+            stop = verdict != Verdict::keep_waiting;
+        }
+    });
+    try {
+        ChildEnd end = run_child(child, limits);
+        // Ctrl-C may reach the program itself before the watchdog has passed it on.
+        if (interrupted != nullptr && *interrupted) {
+            throw Error(
+                ErrorKind::refused, "stopped", "stopped", "run it again when you are ready"
+            );
+        }
+        return end;
+    } catch (const Error&) {
+        if (verdict == Verdict::keep_waiting) {
+            throw;
+        }
+        throw statement_error({describe(verdict)}, false);
+    }
 }
 
 }  // namespace tapline::pg

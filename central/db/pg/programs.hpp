@@ -29,4 +29,10 @@ namespace tapline::pg {
     const std::filesystem::path& program, const ConnectOptions& connect
 );
 
+/// As run_child(), for a program that works on `connect`, which names one host. Kills it and throws
+/// Error{unreachable, "connection_lost"} if that server falls silent or is replaced.
+[[nodiscard]] ChildEnd run_client(
+    const Child& child, ChildLimits limits, const ConnectOptions& connect
+);
+
 }  // namespace tapline::pg

@@ -19,9 +19,8 @@ namespace tapline::pg {
 /// So many rows are in memory at a time.
 inline constexpr int page_rows = 1'000;
 
-/// For a transaction that idles while another program or another server works.
-inline constexpr std::string_view without_time_outs =
-    "SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL statement_timeout = 0;";
+/// For a transaction with long statements. The session's heartbeat covers its idle times.
+inline constexpr std::string_view without_time_outs = "SET LOCAL statement_timeout = 0;";
 
 /// A table as SQL has its name ("public.kegs"), and what both databases have of it.
 struct SharedTable {

@@ -86,7 +86,7 @@ void Session::cancel() noexcept {
 }
 
 bool Session::is_open() const noexcept {
-    return connection_ && connection_->client().is_open();
+    return connection_ && connection_->handle().is_open();
 }
 
 bool Session::is_alive() noexcept {
@@ -95,7 +95,7 @@ bool Session::is_alive() noexcept {
     }
     try {
         run("SELECT 1");
-        return true;
+        return !connection_->is_replaced();
     } catch (const Error&) {
         return false;
     }
@@ -110,12 +110,11 @@ int Session::backend_pid() const noexcept {
 }
 
 bool Session::is_pooled() const noexcept {
-    // A pooler reports a made-up process id when a client connects.
-    return connection_->client().backendpid() != backend_pid();
+    return connection_->is_pooled();
 }
 
 int Session::server_version() const noexcept {
-    return connection_->client().server_version();
+    return connection_->server_version();
 }
 
 }  // namespace tapline::pg

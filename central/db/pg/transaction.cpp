@@ -8,11 +8,11 @@ namespace tapline::pg {
 
 namespace scopes {
 
-/// Unlike pqxx::work it limits its COMMIT, and leaves BEGIN to the caller, who can then send more
+/// Unlike pqxx::work it checks its COMMIT, and leaves BEGIN to the caller, who can then send more
 /// in the same round trip.
-class TimedTransaction final : public pqxx::dbtransaction {
+class CheckedTransaction final : public pqxx::dbtransaction {
   public:
-    explicit TimedTransaction(Connection& connection)
+    explicit CheckedTransaction(Connection& connection)
         : dbtransaction(connection.client(), "", nullptr), connection_(connection) {}
 
     [[nodiscard]] static std::string rollback_sql() { return "ROLLBACK"; }
@@ -85,7 +85,7 @@ class Scope {
 
 }  // namespace scopes
 
-class Transaction::Impl : public scopes::Scope<scopes::TimedTransaction> {
+class Transaction::Impl : public scopes::Scope<scopes::CheckedTransaction> {
     using Scope::Scope;
 };
 
@@ -115,7 +115,7 @@ void Transaction::commit() {
     } catch (const Error& error) {
         // The server's refusal counts only from a session that lives on and is idle: a shutdown can
         // end a session after its commit record was written, with an error of class 57P.
-        if (connection.client().is_open() && !connection.handle().in_transaction()) {
+        if (connection.handle().is_open() && !connection.handle().in_transaction()) {
             throw;
         }
         throw Error(

@@ -29,7 +29,6 @@ inline constexpr pg::Statement begin{
     " set_config('tapline.settling', 'on', true),"
     " set_config('lock_timeout', $1::text, true),"
     " set_config('statement_timeout', '30s', true),"
-    " set_config('idle_in_transaction_session_timeout', '30s', true),"
     " set_config('plan_cache_mode', 'force_generic_plan', true),"
     " set_config('enable_seqscan', 'off', true),"
     " set_config('enable_hashjoin', 'off', true),"
