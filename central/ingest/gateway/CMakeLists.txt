@@ -5,5 +5,5 @@ tapline_library(tapline_gateway
 
 # Apart, so that the gateway itself needs no PostgreSQL: its tests run it over a backend of their own.
 tapline_library(tapline_gateway_pg
-    SOURCES pg_backend.cpp
+    SOURCES pg_backend.cpp readiness.cpp
     LINK tapline_gateway tapline_settle tapline_fleet tapline_rollout tapline_pg)

@@ -22,13 +22,6 @@ namespace tapline::gateway {
 
 namespace {
 
-// Why no pour can be committed although the server answers; NULL: it can.
-constexpr std::string_view no_commit_sql = R"sql(
-SELECT CASE WHEN current_setting('transaction_read_only') = 'on' THEN 'the database is read-only'
-    WHEN current_setting('synchronous_standby_names') <> '' AND NOT EXISTS (
-        SELECT FROM pg_stat_replication WHERE sync_state IS DISTINCT FROM 'async')
-    THEN 'every COMMIT waits for a synchronous standby, and none is connected' END
-)sql";
 // planned_window is written by `change plan` and taken away when the change is over.
 // A hold that ends in 9999 is a pause, whose end nobody knows.
 constexpr pg::Statement find_status{
@@ -77,7 +70,10 @@ EnrollOutcome with_roots_recorded(pg::Session& session, EnrollOutcome outcome) {
 }  // namespace
 
 PgBackend::PgBackend(settle::Settler& settler, PgBackendOptions options)
-    : settler_(settler), options_(std::move(options)), threads_(options_.hello_sessions) {}
+    : settler_(settler),
+      options_(std::move(options)),
+      readiness_(options_.database_url, options_.schema_check),
+      threads_(options_.hello_sessions) {}
 
 PgBackend::~PgBackend() {
     threads_.join();
@@ -93,7 +89,12 @@ asio::awaitable<Outcome> PgBackend::ask(std::string what, Work work) {
         co_return not_ready();
     }
     const Waiting waiting(waiting_);
-    auto job = [this, what = std::move(what), work = std::move(work)]() mutable {
+    const unsigned failures = failed_connects_;
+    auto job = [this, failures, what = std::move(what), work = std::move(work)]() mutable {
+        // Otherwise each request in the queue would wait for a silent server in its turn.
+        if (failed_connects_ != failures) {
+            return Outcome(not_ready());
+        }
         return with_session<Outcome>(what, work);
     };
     co_return co_await run_on(threads_.get_executor(), std::move(job));
@@ -109,6 +110,9 @@ Outcome PgBackend::with_session(const std::string& what, Work& work) {
     } catch (const Error& failure) {
         if (failure.kind() != ErrorKind::unreachable && failure.kind() != ErrorKind::pg) {
             throw;
+        }
+        if (failure.code() == "connect_failed") {
+            ++failed_connects_;
         }
         // A server that went away took the idle sessions with it; the next request gets a new one.
         const std::lock_guard lock(mutex_);
@@ -266,37 +270,10 @@ asio::awaitable<StatusOutcome> PgBackend::status() {
 }
 
 asio::awaitable<std::optional<wire::Problem>> PgBackend::obstacle() {
-    if (!settler_.ready() || waiting_ >= max_waiting_hellos) {
+    if (!settler_.ready()) {
         co_return not_ready();
     }
-    const Waiting waiting(waiting_);
-    auto job = [this] { return look_at_schema(); };
-    co_return co_await run_on(threads_.get_executor(), std::move(job));
-}
-
-std::optional<wire::Problem> PgBackend::look_at_schema() {
-    if (!options_.schema_check) {
-        return std::nullopt;
-    }
-    try {
-        auto session = take_session();
-        const auto why = options_.schema_check(*session);
-        if (const auto stuck = session->run(no_commit_sql)[0].optional_text(0)) {
-            // The session is dropped: a setting of the database reaches only new ones.
-            wire::Problem problem = not_ready();
-            problem.detail = *stuck;
-            return problem;
-        }
-        give_back(std::move(session));
-        return why ? std::optional(wrong_schema(*why)) : std::nullopt;
-    } catch (const Error& failure) {
-        if (failure.kind() != ErrorKind::unreachable && failure.kind() != ErrorKind::pg) {
-            throw;
-        }
-        const std::lock_guard lock(mutex_);
-        sessions_.clear();
-        return not_ready();
-    }
+    co_return co_await readiness_.obstacle();
 }
 
 std::unique_ptr<pg::Session> PgBackend::take_session() {

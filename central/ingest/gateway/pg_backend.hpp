@@ -2,7 +2,6 @@
 #pragma once
 
 #include <atomic>
-#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -16,12 +15,9 @@
 #include "central/ingest/fleet/device_trust.hpp"
 #include "central/ingest/fleet/enrollment.hpp"
 #include "central/ingest/gateway/backend.hpp"
+#include "central/ingest/gateway/readiness.hpp"
 
 namespace tapline::gateway {
-
-/// nullopt while the schema is one that this program settles into, else why it isn't. Throws as
-/// pg::Session does.
-using SchemaCheck = std::function<std::optional<std::string>(pg::Session&)>;
 
 struct PgBackendOptions {
     std::string database_url;
@@ -89,7 +85,6 @@ class PgBackend final : public Backend {
     [[nodiscard]] fleet::ServedTrust served_trust();
     [[nodiscard]] std::optional<fleet::Standing> remembered(const fleet::Caller& caller);
     void remember(const fleet::Caller& caller, fleet::Standing standing);
-    [[nodiscard]] std::optional<wire::Problem> look_at_schema();
     [[nodiscard]] std::unique_ptr<pg::Session> take_session();
     void give_back(std::unique_ptr<pg::Session> session);
 
@@ -101,6 +96,8 @@ class PgBackend final : public Backend {
     std::map<RowHash, Remembered> standings_;
     std::vector<std::unique_ptr<pg::Session>> sessions_;
     std::atomic<int> waiting_{0};
+    std::atomic<unsigned> failed_connects_{0};
+    Readiness readiness_;
     boost::asio::thread_pool threads_;  // last: its jobs use everything above
 };
 
