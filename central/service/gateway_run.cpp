@@ -107,6 +107,7 @@ void GatewayRun::use(const trust::Material& material) {
         const auto root = pki::Certificate::all_from_pem(material.server_chain).back();
         page_->use_fleet(root.fingerprint(), page::When{certificate_end_s_.load()});
     }
+    parts_.reporter.use(material);
     material_ = material;
     renewal_due_ = end - trust::server_renewal_margin;
 }

@@ -16,6 +16,7 @@
 #include "central/ingest/gateway/routes.hpp"
 #include "central/ingest/gateway/server.hpp"
 #include "central/metrics/listener.hpp"
+#include "central/ops/health/reporter.hpp"
 #include "central/service/heartbeat.hpp"
 #include "central/service/service.hpp"
 
@@ -25,6 +26,7 @@ namespace tapline::cli {
 struct GatewayParts {
     settle::Settler& settler;
     gateway::PgBackend& backend;
+    health::Reporter& reporter;
     std::string database_url;
 };
 

@@ -193,7 +193,11 @@ void serve(const ServeOptions& options) {
                 return obstacle_in_schema(set, session);
             };
             gateway::PgBackend backend(settler, std::move(backend_options));
-            GatewayRun gateway(options, material, GatewayParts{settler, backend, url});
+            const std::string name = health::central_name(options.listen.host, options.listen.port);
+            health::Reporter reporter(url, name, options.watched_directories);
+            GatewayRun gateway(options, material, GatewayParts{settler, backend, reporter, url});
+            reporter.report_if_due();
+            const PeriodicTask reports(health::Reporter::period, [&] { reporter.report_if_due(); });
             const PeriodicTask alert_checks(std::chrono::seconds(options.alerts.check_s), [&] {
                 monitor.check(gateway.certificate_end_s());
             });

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "central/ingest/gateway/limits.hpp"
 #include "central/ingest/gateway/routes.hpp"
@@ -52,6 +53,7 @@ struct ServeOptions {
     std::optional<ListenAddress> metrics;  ///< of the loopback
     std::optional<page::Options> page;
     alerts::Settings alerts;
+    std::vector<std::string> watched_directories;  ///< for their free space
 };
 
 /// Whether `serve` would begin on this database: throws what it would. Waits for no PostgreSQL.
