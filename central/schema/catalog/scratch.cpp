@@ -67,8 +67,8 @@ std::string read_locale(pg::Session& session) {
 ScratchDatabase::ScratchDatabase(
     const pg::ConnectOptions& server, const ScratchKind& kind, const std::string& locale
 )
-    : server_(server), connect_(server) {
-    pg::Session session(server_);
+    : server_(server), connect_(pg::at_one_host(server)) {
+    pg::Session session(connect_);
     sweep_left_databases(session, kind);
     const std::string name(session.query(name_sql, kind.prefix)[0].text(0));
     std::string wanted = locale.empty() ? read_locale(session) : locale;
@@ -92,7 +92,7 @@ ScratchDatabase::ScratchDatabase(
         );
     }
     name_ = name;
-    connect_.url = pg::with_database(server_.url, name_);
+    connect_.url = pg::with_database(connect_.url, name_);
     if (kind.prefix != scratch_schema.prefix) {
         return;
     }
