@@ -9,6 +9,7 @@
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/plan/held_taps.hpp"
+#include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/rollback/swap.hpp"
 #include "central/schema/catalog/expectation.hpp"
 #include "central/schema/preflight/dry_run.hpp"
@@ -634,6 +635,9 @@ class GateEvaluator {
 Gate files_gate(const std::string& directory) {
     if (directory.empty()) {
         return {"files", true, "the built-in revisions", ""};
+    }
+    if (is_unpacked_copy(directory)) {
+        return {"files", true, "the record's copy of the committed files", ""};
     }
     const preflight::Uncommitted found = preflight::uncommitted_files(directory);
     if (!found.unreadable.empty()) {

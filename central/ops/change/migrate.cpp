@@ -18,6 +18,7 @@
 #include "central/ops/change/phase_watch.hpp"
 #include "central/ops/change/sql_notices.hpp"
 #include "central/ops/change/watch.hpp"
+#include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry.hpp"
 #include "central/ops/rollback/charges.hpp"
@@ -418,7 +419,9 @@ class Migration final : private revision::Company {
              {"rows", rows},
              {"prices", read_prices(run_.connect)},
              {"settling", watch_.baseline()},
-             {"directory", store.directory().string()}}
+             {"directory", store.directory().string()}},
+            // The files may have been committed only after the plan.
+            has_recorded_revisions(record_) ? TextsByName() : with_revisions(change_.planned())
         );
     }
 

@@ -1,0 +1,161 @@
+#include "central/ops/plan/revision_copy.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "central/schema/preflight/uncommitted.hpp"
+#include "common/json_text.hpp"
+#include "common/row_hash.hpp"
+#include "common/strings.hpp"
+#include "common/system/secret_file.hpp"
+
+namespace tapline::change {
+
+namespace fs = std::filesystem;
+
+namespace {
+
+constexpr const char* revisions_file = "revisions.json";
+constexpr const char* unpacked_folder = "revisions";
+constexpr int revisions_format = 1;
+constexpr std::array revision_folders{
+    "", "snapshots", "app", "app/snapshots", "tapline", "tapline/snapshots"};
+
+/// Also keeps a path from a record inside the unpacked directory.
+bool is_revision_path(const fs::path& relative) {
+    const fs::path folder = relative.parent_path();
+    return std::count(revision_folders.begin(), revision_folders.end(), folder.string()) > 0 &&
+           !relative.filename().string().starts_with('.') &&
+           relative.extension() == (folder.filename() == "snapshots" ? ".json" : ".sql");
+}
+
+TextsByName read_revision_tree(const fs::path& directory) {
+    TextsByName files;
+    std::error_code missing;
+    for (const char* folder : revision_folders) {
+        if (!fs::is_directory(directory / folder, missing)) {
+            continue;
+        }
+        for (const fs::path& path : list_directory(directory / folder)) {
+            const fs::path relative = folder / path.filename();
+            if (is_revision_path(relative) && fs::is_regular_file(path, missing)) {
+                files[relative.string()] = read_record_file(path);
+            }
+        }
+    }
+    return files;
+}
+
+/// Snapshots are large, and a change reads only those of the states that it passes through.
+bool is_unused_snapshot(const Plan& plan, const fs::path& file) {
+    const auto is_passed = [&plan](const std::string& id) {
+        return std::ranges::count(plan.steps, id, &PlannedStep::id) > 0 ||
+               std::ranges::any_of(plan.begins_at, [&id](const auto& heads) {
+                   return has_item(heads, id);
+               });
+    };
+    return file.extension() == ".json" &&
+           std::ranges::none_of(split_at(file.stem().string(), '+'), is_passed);
+}
+
+std::optional<TextsByName> parse_recorded_revisions(const std::string& text) {
+    try {
+        const Json json = parse_json<Json>(text);
+        auto files = json.at("files").get<TextsByName>();
+        const bool usable = json.at("format") == revisions_format &&
+                            std::ranges::all_of(files, [](const auto& file) {
+                                return is_revision_path(file.first);
+                            });
+        return usable ? std::optional(std::move(files)) : std::nullopt;
+    } catch (const Json::exception&) {
+        return std::nullopt;
+    }
+}
+
+std::string recorded_revisions_digest(const Record& record) {
+    for (const Event& event : record.events()) {
+        if (event.files.contains(revisions_file)) {
+            return event.files.at(revisions_file);
+        }
+    }
+    return {};
+}
+
+/// The service's user must be able to read what root has unpacked.
+void write_for_directory_owner(
+    fs::path directory, const fs::path& relative, const std::string& text
+) {
+    for (const fs::path& part : relative.parent_path()) {
+        directory /= part;
+        make_secret_directory(directory);
+        give_to_directory_owner(directory);
+    }
+    write_secret_file(directory / relative.filename(), text);
+    give_to_directory_owner(directory / relative.filename());
+}
+
+}  // namespace
+
+TextsByName with_revisions(const Plan& plan, TextsByName event_files) {
+    if (plan.files.empty()) {
+        return event_files;
+    }
+    if (!is_unpacked_copy(plan.files)) {
+        const preflight::Uncommitted found = preflight::uncommitted_files(plan.files);
+        if (!found.files.empty() || !found.unreadable.empty()) {
+            return event_files;
+        }
+    }
+    TextsByName files = read_revision_tree(plan.files);
+    std::erase_if(files, [&plan](const auto& file) {
+        return is_unused_snapshot(plan, file.first);
+    });
+    event_files[revisions_file] =
+        json_text(Json{{"format", revisions_format}, {"files", files}}, 1) + "\n";
+    return event_files;
+}
+
+bool has_recorded_revisions(const Record& record) {
+    return !recorded_revisions_digest(record).empty();
+}
+
+std::optional<fs::path> unpack_revisions(const Record& record) {
+    const std::string text = read_record_file(record.directory() / revisions_file);
+    const auto files = parse_recorded_revisions(text);
+    if (!files || to_hex(sha256(text)) != recorded_revisions_digest(record)) {
+        return std::nullopt;
+    }
+    const fs::path root = record.directory().parent_path();
+    const fs::path target = root / unpacked_folder / record.id();
+    if (is_unpacked_copy(target)) {
+        return target;
+    }
+    const fs::path draft =
+        fs::path(unpacked_folder) / fmt::format(".{}.{}", record.id(), ::getpid());
+    std::error_code ignored;  // the result is checked at the end
+    fs::remove_all(target, ignored);
+    for (const auto& [name, contents] : *files) {
+        write_for_directory_owner(root, draft / name, contents);
+    }
+    // This fails if another process was faster, whose copy serves as well.
+    fs::rename(root / draft, target, ignored);
+    fs::remove_all(root / draft, ignored);
+    return is_unpacked_copy(target) ? std::optional(target) : std::nullopt;
+}
+
+bool is_unpacked_copy(const fs::path& directory) {
+    if (directory.parent_path().filename() != unpacked_folder) {
+        return false;
+    }
+    const fs::path recorded =
+        directory.parent_path().parent_path() / directory.filename() / revisions_file;
+    std::error_code missing;
+    return fs::is_regular_file(recorded, missing) &&
+           parse_recorded_revisions(read_record_file(recorded)) == read_revision_tree(directory);
+}
+
+}  // namespace tapline::change
