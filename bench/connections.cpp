@@ -1,10 +1,8 @@
 #include "bench/connections.hpp"
 
 #include <array>
-#include <fstream>
 #include <list>
 
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -17,6 +15,7 @@
 
 #include "bench/lab/proc_stat.hpp"
 #include "bench/lab/statistics.hpp"
+#include "bench/lab/tls_central.hpp"
 #include "central/ingest/trust/files.hpp"
 #include "common/error.hpp"
 #include "common/system/file_descriptor.hpp"
@@ -28,66 +27,12 @@ namespace {
 namespace fs = std::filesystem;
 using Json = nlohmann::ordered_json;
 
-constexpr std::chrono::seconds connections_start_limit{60};
 constexpr std::chrono::seconds quiet{2};
 constexpr int spare_files = 500;
 
 [[noreturn]] void failed(const std::string& what) {
     throw Error(ErrorKind::unreachable, "connections", what, "see central's log with --keep");
 }
-
-/// central with TLS and limits that don't get in the way.
-class TlsCentral {
-  public:
-    TlsCentral(const Lab& lab, const std::string& database_url, int connections)
-        : port_(free_port()), directory_(lab.directory() / "tls") {
-        fs::create_directories(directory_);
-        const SystemClock clock;
-        material_ = trust::init(directory_, {"127.0.0.1"}, clock.now_utc());
-        const fs::path config = lab.directory() / "connections.toml";
-        std::ofstream(config) << fmt::format(
-            "[gateway]\nmax_connections = {0}\nmax_connections_per_address = {0}\n"
-            "max_connections_per_device = {0}\nidle_ms = 600000\nread_ms = 600000\n",
-            connections + spare_files
-        );
-        const int metrics = free_port();
-        Command command;
-        command.arguments = {
-            lab.programs().directory / "tapline-central",
-            "serve",
-            "--listen",
-            fmt::format("127.0.0.1:{}", port_),
-            "--metrics",
-            fmt::format("127.0.0.1:{}", metrics),
-            "--tls",
-            directory_,
-            "--config",
-            config};
-        command.environment = lab.programs().environment;
-        command.environment["DATABASE_URL"] = database_url;
-        command.log = lab.log("connections-central");
-        child_ = std::make_unique<Child>(command);
-        const auto ready = [this, metrics] {
-            if (!child_->running()) {
-                child_->require_success(std::chrono::seconds(0));
-            }
-            return http_status(metrics, "/metrics") == 200;
-        };
-        wait_until(ready, connections_start_limit, "tapline-central is ready");
-    }
-
-    [[nodiscard]] int port() const noexcept { return port_; }
-
-    [[nodiscard]] pid_t pid() const noexcept { return child_->pid(); }
-
-    [[nodiscard]] const trust::Material& material() const noexcept { return material_; }
-
-  private:
-    int port_;
-    fs::path directory_;
-    trust::Material material_;
-    std::unique_ptr<Child> child_;
-};
 
 /// One device's side, blocking.
 class Device {
@@ -172,13 +117,17 @@ Json per_connection(const Memory& before, const Memory& after, int connections) 
 }  // namespace
 
 Json measure_connections(const Lab& lab, const ConnectionOptions& options) {
-    rlimit files{};
-    ::getrlimit(RLIMIT_NOFILE, &files);
-    files.rlim_cur = files.rlim_max;
-    ::setrlimit(RLIMIT_NOFILE, &files);
+    raise_file_limit(options.connections + spare_files);
     const Database database = lab.fresh_database("connections");
-    const TlsCentral central(lab, database.url(), options.connections);
-    const auto context = device_context(central.material());
+    const fs::path tls = lab.directory() / "tls";
+    fs::create_directories(tls);
+    const auto context = device_context(trust::init(tls, {"127.0.0.1"}, system_clock().now_utc()));
+    const std::string settings = fmt::format(
+        "[gateway]\nmax_connections = {0}\nmax_connections_per_address = {0}\n"
+        "max_connections_per_device = {0}\nidle_ms = 600000\nread_ms = 600000\n",
+        options.connections + spare_files
+    );
+    const TlsCentral central(lab, database.url(), tls, settings);
     const std::string small = "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n";
     const std::string body(static_cast<std::size_t>(options.body_bytes), ' ');
     const std::string large = fmt::format(

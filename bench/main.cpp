@@ -15,6 +15,7 @@
 #include "bench/lab/lab.hpp"
 #include "bench/lab/machine.hpp"
 #include "bench/latency.hpp"
+#include "bench/outage/outage.hpp"
 #include "bench/revisions.hpp"
 #include "bench/writer.hpp"
 #include "common/error.hpp"
@@ -28,13 +29,14 @@ using Json = nlohmann::ordered_json;
 
 struct Options {
     LabOptions lab;
-    int limit_s = 600;
+    int limit_s = 1'800;
     DrainOptions drain;
     BareOptions bare;
     BacklogOptions backlog;
     LatencyOptions latency;
     FootprintOptions footprint;
     ConnectionOptions connections;
+    OutageOptions outage;
     RevisionOptions revisions;
     WriterOptions writer;
 };
@@ -74,6 +76,18 @@ void add_footprint(CLI::App& app, FootprintOptions& options) {
 void add_connections(CLI::App& app, ConnectionOptions& options) {
     app.add_option("--connections", options.connections)->check(CLI::Range(1, 100'000));
     app.add_option("--body-bytes", options.body_bytes)->check(CLI::Range(1, 1'000'000));
+}
+
+void add_outage(CLI::App& app, OutageOptions& options) {
+    app.add_option("--controllers", options.controllers)->check(CLI::Range(1, 50'000));
+    app.add_option("--centrals", options.centrals)->check(CLI::Range(1, 3));
+    app.add_option("--hours", options.hours, "Length of the outage")->check(CLI::Range(1, 168));
+    app.add_option("--pours-per-hour", options.pours_per_hour, "Of each tap")
+        ->check(CLI::Range(1, 240));
+    app.add_option("--steady-s", options.steady_s, "Measured after the recovery")
+        ->check(CLI::Range(0, 600));
+    app.add_flag("--at-once", options.at_once, "All agents start at the same moment");
+    app.add_flag("--standby", options.standby, "With a synchronous standby");
 }
 
 void add_revisions(CLI::App& app, RevisionOptions& options) {
@@ -135,6 +149,9 @@ Json measure(const CLI::App& app, const Options& options) {
     }
     if (all || app.got_subcommand("connections")) {
         json["connections"] = measure_connections(lab, options.connections);
+    }
+    if (app.got_subcommand("outage")) {
+        json["outage"] = measure_outage(lab, options.outage);
     }
     if (all || app.got_subcommand("revisions")) {
         json["revisions"] = measure_revisions(lab, options.revisions);
@@ -205,7 +222,8 @@ int main(int argc, char** argv) {
         *app.add_subcommand("revisions", "Upgrades and check, beside psql, pg_dump and Alembic"),
         options.revisions
     );
-    CLI::App& all = *app.add_subcommand("all", "Everything, with the defaults of each");
+    add_outage(*app.add_subcommand("outage", "A large fleet returns"), options.outage);
+    CLI::App& all = *app.add_subcommand("all", "All but outage, with the defaults of each");
     add_drain(all, options.drain);
     add_backlog(all, options.backlog, "backlog-");
     add_latency(all, options.latency);

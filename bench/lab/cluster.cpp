@@ -41,6 +41,21 @@ std::string Cluster::settings() {
 }
 
 Cluster::Cluster(const fs::path& directory) : directory_(directory) {
+    launch({"initdb", "-U", "tapline", "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8"});
+}
+
+Cluster::Cluster(const fs::path& directory, const Cluster& primary) : directory_(directory) {
+    launch({"pg_basebackup", "-R", "-c", "fast", "-d", primary.url("postgres")});
+    PgConnection admin(primary.url("postgres"));
+    admin.exec("ALTER SYSTEM SET synchronous_standby_names = '*'");
+    admin.exec("SELECT pg_reload_conf()");
+    const auto in_step = [&admin] {
+        return admin.exec("SELECT FROM pg_stat_replication WHERE sync_state = 'sync'").rows() == 1;
+    };
+    wait_until(in_step, cluster_start_limit, "the standby is synchronous");
+}
+
+void Cluster::launch(const std::vector<std::string>& create) {
     const pg::Account account = pg::postgres_account();
     const fs::path programs = pg::postgres_programs("15");
     fs::create_directories(directory_);
@@ -51,8 +66,8 @@ Cluster::Cluster(const fs::path& directory) : directory_(directory) {
     }
     const fs::path data = directory_ / "data";
     Command initdb;
-    initdb.arguments = {programs / "initdb", "-D", data, "-U", "tapline", "-A", "trust"};
-    initdb.arguments.insert(initdb.arguments.end(), {"-E", "UTF8", "--locale=C.UTF-8"});
+    initdb.arguments = {programs / create.front(), "-D", data};
+    initdb.arguments.insert(initdb.arguments.end(), create.begin() + 1, create.end());
     initdb.log = directory_.parent_path() / "initdb.log";
     initdb.user = User{account.uid, account.gid};
     Child(initdb).require_success(cluster_start_limit);
@@ -106,6 +121,7 @@ Database::Database(const Cluster& cluster, std::string name, const std::string& 
 Database::~Database() {
     try {
         PgConnection admin(cluster_.url("postgres"));
+        admin.exec("SET synchronous_commit = local");  // a standby may be gone already
         admin.exec(fmt::format("DROP DATABASE IF EXISTS \"{}\" WITH (FORCE)", name_));
     } catch (const Error& error) {
         // The whole cluster goes away at the end of the run.

@@ -14,6 +14,8 @@ class Cluster {
   public:
     /// initdb and start; runs as `postgres` when we are root.
     explicit Cluster(const std::filesystem::path& directory);
+    /// A synchronous standby. Once it is gone, no COMMIT on `primary` returns.
+    Cluster(const std::filesystem::path& directory, const Cluster& primary);
     ~Cluster();
     Cluster(const Cluster&) = delete;
     Cluster& operator=(const Cluster&) = delete;
@@ -26,6 +28,9 @@ class Cluster {
     [[nodiscard]] static std::string settings();
 
   private:
+    /// `create` is the program that fills the data directory, with its arguments.
+    void launch(const std::vector<std::string>& create);
+
     std::filesystem::path directory_;
     std::unique_ptr<Child> server_;
 };

@@ -126,6 +126,18 @@ Memory memory_of(pid_t pid) {
     };
 }
 
+std::int64_t pss_kib_with_children(pid_t pid) {
+    std::int64_t sum = 0;
+    for (const fs::directory_entry& entry : fs::directory_iterator("/proc")) {
+        const pid_t each = pid_of(entry.path());
+        Times times;
+        if (each > 0 && read_times(each, times) && (each == pid || times.parent == pid)) {
+            sum += value_of(read_text(entry.path() / "smaps_rollup"), "Pss");
+        }
+    }
+    return sum;
+}
+
 std::int64_t context_switches(pid_t pid) {
     std::int64_t sum = 0;
     std::error_code gone;

@@ -22,6 +22,8 @@ struct Memory {
 };
 
 [[nodiscard]] Memory memory_of(pid_t pid);
+/// The proportional set size of a process and its children, which counts shared memory once.
+[[nodiscard]] std::int64_t pss_kib_with_children(pid_t pid);
 
 /// Voluntary and involuntary, of all threads that live now.
 [[nodiscard]] std::int64_t context_switches(pid_t pid);
