@@ -11,7 +11,7 @@ from typing import Any
 from unittest import mock
 
 from lab import wait_until
-from lab.change_case import MORE, WORD, ChangeCase
+from lab.change_case import WORD, ChangeCase
 from lab.cluster import USER
 from lab.kept import begins_with
 from lab.long_run import only_long
@@ -40,7 +40,8 @@ class SharedRecords(ChangeCase):
     def assert_same_everywhere(self) -> bytes:
         self.good("audit", "verify")
         self.good("audit", "verify", *self.elsewhere)
-        here, there = ({file.relative_to(root): file.read_bytes() for file in root.glob("c*/*")} for root in (self.here, self.there))
+        here, there = ({file.relative_to(root): file.read_bytes() for file in root.glob("c*/*")}
+                       for root in (self.here, self.there))
         self.assertEqual(here, there)
         return here[pathlib.Path("c0001/events")]
 
@@ -53,7 +54,8 @@ class SharedRecords(ChangeCase):
         self.addCleanup(blocker.close)
         blocker.cursor().execute("BEGIN; CREATE TABLE more ()")
         run = subprocess.Popen(
-            [program("tapline-central"), "change", "run", *CONFIRMED, "--lock-wait", "600", "--json", "--config", self.config],
+            [program("tapline-central"), "change", "run", *CONFIRMED, "--lock-wait", "600",
+             "--json", "--config", self.config],
             env=clean_environment({"DATABASE_URL": self.stage.database_url, "TAPLINE_TEST_LEASE_MS": str(lease_ms)}),
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.addCleanup(run.communicate)
@@ -64,7 +66,8 @@ class SharedRecords(ChangeCase):
 
     @begins_with(ChangeCase.more_is_approved)
     def test_a_run_killed_between_its_two_writes_is_finished_on_the_other_machine(self) -> None:
-        self.assertEqual(self.verb("change", "list", *self.elsewhere, env={"TAPLINE_TEST_STOP_AT": "records.fetch"})[0], -9)
+        killed = self.start("change", "list", *self.elsewhere, env={"TAPLINE_TEST_STOP_AT": "records.fetch"})
+        self.assertEqual(killed.returncode, -9)
         self.good(*APPROVE, *self.elsewhere)
         self.assertEqual(self.run_it(env={"TAPLINE_TEST_STOP_AT": "records.committed"})[0], -9)
         self.assertNotIn('"started"', (self.here / "c0001/events").read_text())
@@ -106,7 +109,9 @@ class SharedRecords(ChangeCase):
         self.good("change", "remind", *self.elsewhere)
         freeze(run.pid)
         blocker.close()
-        wait_until(lambda: not self.cluster.one("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"), 60, "its locks end")
+        locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"
+        wait_until(lambda: not self.cluster.one(locks), 60, "its sessions end")
+        wait_until(lambda: self.shared("SELECT expires_at < now() FROM lease"), 60, "its lease expires")
         self.assertEqual(self.run_it(*self.elsewhere, env={"TAPLINE_TEST_STOP_AT": "change.held"})[0], -9)
         before = self.shared("SELECT count(*) FROM event"), (self.here / "c0001/events").read_bytes()
         run.send_signal(signal.SIGCONT)

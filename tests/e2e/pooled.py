@@ -90,8 +90,8 @@ class Pooled(unittest.TestCase):
             return run_command("tapline-central", ["change", *words, "--changes", self.stage.path(directory)],
                                env={"DATABASE_URL": self.pooler("session", databases)})
 
-        self.stage.cluster.rows("CREATE TABLE extra ()")
-        done = change("bar", "here", "plan", "--title", "x", "--accept", "table public.extra=ours")
+        self.stage.cluster.rows("CREATE EXTENSION hstore")
+        done = change("bar", "here", "plan", "--title", "x", "--accept", "extension hstore=ours")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("only this machine's change records", done.stderr)
         change("*", "here", "abandon", "--reason", "rain")
