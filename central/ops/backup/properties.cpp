@@ -82,22 +82,38 @@ std::vector<std::string> apply_properties(
     pg::Session& session, const std::vector<std::string>& kept, const std::string& to
 ) {
     const std::string mark = fmt::format("\"{}\"", any_name);
-    const std::string name = quoted(session, to);
-    std::vector<std::string> refused;
-    for (std::string statement : kept) {
+    const auto named = [&](std::string statement, const std::string& database) {
         if (const std::size_t at = statement.find(mark); at != std::string::npos) {
-            statement.replace(at, mark.size(), name);
+            statement.replace(at, mark.size(), quoted(session, database));
         }
-        try {
-            session.run(statement);
-        } catch (const Error& error) {
-            if (error.kind() == ErrorKind::unreachable) {
-                throw;
-            }
-            refused.push_back(fmt::format("{} ({})", statement, error.what()));
+        return statement;
+    };
+    const std::string own(session.run("SELECT current_database()")[0].text(0));
+    std::vector<std::string> refused;
+    for (const std::string& statement : kept) {
+        if (const auto refusal = try_statement(session, named(statement, own))) {
+            refused.push_back(fmt::format("{} ({})", named(statement, to), refusal->what()));
         }
     }
     return refused;
+}
+
+std::optional<Error> try_statement(pg::Session& session, const std::string& statement) {
+    try {
+        if (session.in_transaction()) {
+            pg::Savepoint savepoint(session);
+            session.query(statement);
+            savepoint.release();
+        } else {
+            session.query(statement);
+        }
+        return std::nullopt;
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg) {
+            throw;
+        }
+        return error;
+    }
 }
 
 RestoreSettings read_restore_settings(pg::Session& session) {

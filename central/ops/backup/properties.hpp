@@ -2,10 +2,12 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "central/db/pg/session.hpp"
+#include "common/error.hpp"
 
 namespace tapline::backup {
 
@@ -22,10 +24,15 @@ struct Property {
 
 /// As a manifest keeps them: whatever name the restored database gets.
 [[nodiscard]] std::vector<std::string> read_properties(pg::Session& session);
-/// Those of a manifest, for `to`. Returns what this server refused, one line each: another server
-/// may lack a role.
+/// Gives those of a manifest to the session's database, which will be named `to`. Returns what this
+/// server refused, one line each: another server may lack a role.
 [[nodiscard]] std::vector<std::string> apply_properties(
     pg::Session& session, const std::vector<std::string>& kept, const std::string& to
+);
+
+/// Runs one statement and returns the server's refusal, if any. An open transaction stays usable.
+[[nodiscard]] std::optional<Error> try_statement(
+    pg::Session& session, const std::string& statement
 );
 
 using RestoreSettings = std::map<std::string, std::string>;

@@ -1,20 +1,26 @@
 #include "central/ops/backup/restore.hpp"
 
+#include <sys/mman.h>
+
 #include <fmt/format.h>
 
 #include "central/db/pg/programs.hpp"
 #include "central/ingest/fleet/backups.hpp"
+#include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/sums.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/schema/catalog/compare.hpp"
+#include "central/schema/catalog/portability.hpp"
 #include "central/schema/catalog/read.hpp"
 #include "central/schema/catalog/scratch.hpp"
 #include "central/schema/catalog/snapshot_file.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
+#include "common/one_line.hpp"
 #include "common/strings.hpp"
 #include "common/system/clock.hpp"
+#include "common/system/file_descriptor.hpp"
 #include "common/system/files.hpp"
 #include "common/system/test_hook.hpp"
 
@@ -70,7 +76,135 @@ Child restore_command(const pg::ConnectOptions& connect, const Manifest& manifes
     return child;
 }
 
+/// Adds a list of contents to pg_restore's arguments if needed. The result holds that list in
+/// memory, so that a kill leaves no file.
+FileDescriptor skip_refused_extensions(
+    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Child& restore
+) {
+    std::vector<std::string> refused = omitted_extensions(store, manifest, copy);
+    std::erase_if(refused, [&copy](const std::string& name) {
+        pg::Session session(copy);
+        const pg::Transaction never_committed(session);
+        return !try_statement(session, fmt::format("CREATE EXTENSION {} SCHEMA public", name));
+    });
+    if (refused.empty()) {
+        return {};
+    }
+    const auto programs = std::filesystem::path(restore.arguments.front()).parent_path();
+    const std::string contents = read_dump(programs, store.dump(manifest.id), "--list");
+    FileDescriptor list(::memfd_create("contents", MFD_CLOEXEC));
+    if (!list || !write_all(list.get(), list_without(contents, refused))) {
+        throw_file_error("write_file", "list the contents of", store.dump(manifest.id));
+    }
+    restore.arguments.push_back(fmt::format("--use-list=/proc/{}/fd/{}", ::getpid(), list.get()));
+    return list;
+}
+
+void load_dump(
+    const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
+) {
+    Child child = restore_command(work.connect, manifest);
+    child.arguments.insert(
+        child.arguments.end(),
+        {"--exit-on-error",
+         fmt::format("--jobs={}", std::max(jobs, 1)),
+         store.dump(manifest.id).string()}
+    );
+    if (purpose != Purpose::use) {
+        // It would keep the trial's database from being dropped.
+        child.arguments.emplace_back("--no-subscriptions");
+    }
+    if (purpose == Purpose::elsewhere) {
+        child.arguments.emplace_back("--no-tablespaces");
+    }
+    const FileDescriptor list = skip_refused_extensions(store, manifest, work.connect, child);
+    std::int64_t rows = 0;
+    for (const auto& [name, sum] : manifest.tables) {
+        rows += sum.rows;
+    }
+    test_stop_at("backup.restore");
+    run_watched(work, child, rows, "pg_restore");
+    // Every new database has one, and a dump doesn't say that it was dropped.
+    if (!schema_of(store, manifest).catalog.objects.contains("schema public")) {
+        pg::Session session(work.connect);
+        session.run("DROP SCHEMA IF EXISTS public");
+    }
+}
+
+/// A trial creates no roles, and on another server it uses no tablespaces.
+std::vector<RestoreNeed> trial_needs(
+    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Purpose purpose
+) {
+    std::vector<RestoreNeed> needs;
+    for (RestoreNeed& need : find_restore_needs(store, manifest, copy)) {
+        if (need.effect == RestoreNeed::Effect::created) {
+            need.effect = RestoreNeed::Effect::blocks;
+        }
+        if (purpose != Purpose::elsewhere || need.kind != RestoreNeed::Kind::tablespace) {
+            needs.push_back(std::move(need));
+        }
+    }
+    return needs;
+}
+
+/// Returns what the database's own role and server lack, unless the trial has proved them.
+std::vector<std::string> needs_at_home(
+    const Store& store,
+    const Manifest& manifest,
+    const pg::ConnectOptions& home,
+    const pg::ConnectOptions& copy,
+    Purpose purpose
+) {
+    const bool has_subscription =
+        std::ranges::any_of(schema_of(store, manifest).catalog.objects, [](const auto& object) {
+            return object.first.starts_with("subscription ");
+        });
+    if (purpose == Purpose::trial && !has_subscription &&
+        omitted_extensions(store, manifest, copy).empty()) {
+        return {};
+    }
+    try {
+        std::vector<std::string> lines;
+        for (const RestoreNeed& need : find_restore_needs(store, manifest, home)) {
+            lines.push_back(need.text());
+        }
+        return lines;
+    } catch (const Error& error) {  // the dump is sound all the same
+        return {"this role's rights couldn't be checked: " + printable_message(error.what())};
+    }
+}
+
+/// A dump names no version of an extension, so the copy gets the server's default.
+bool is_extension_update(const catalog::Finding& finding) {
+    return finding.object.starts_with("extension ") && finding.change == catalog::Change::changed &&
+           !finding.expected.contains("schema");
+}
+
+/// A dump has no statistics, and without them settling gets slow plans.
+void analyze_copy(const Manifest& manifest, const Work& work) {
+    pg::Session session(work.connect);
+    use_restore_settings(session, manifest.settings);
+    session.run("SET statement_timeout = 0; SET synchronous_commit = off");
+    if (const auto failure = try_statement(session, "ANALYZE"); failure && work.say) {
+        work.say("ANALYZE failed, so run it by hand: " + printable_message(failure->what()));
+    }
+}
+
 }  // namespace
+
+std::vector<std::string> omitted_extensions(
+    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy
+) {
+    const catalog::Snapshot schema = schema_of(store, manifest);
+    std::vector<std::string> names;
+    for (const std::string_view name : monitoring_extensions) {
+        if (schema.catalog.objects.contains(fmt::format("extension {}", name)) &&
+            pg::Session(copy).query("SELECT FROM pg_extension WHERE extname = $1", name).empty()) {
+            names.emplace_back(name);
+        }
+    }
+    return names;
+}
 
 std::unique_ptr<catalog::ScratchDatabase> make_trial_database(
     const TrialPlace& place, const Manifest& manifest
@@ -108,40 +242,15 @@ std::chrono::milliseconds restore_into(
     const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
 ) {
     const auto begun = std::chrono::steady_clock::now();
-    if (file_digest(store.dump(manifest.id)) != manifest.sha256) {
-        throw Error(
-            ErrorKind::data,
-            "backup_damaged",
-            fmt::format(
-                "{} has changed since the backup wrote it", store.dump(manifest.id).string()
-            ),
-            "use another backup, and check the disk that stores this one"
-        );
-    }
-    Child child = restore_command(work.connect, manifest);
-    child.arguments.insert(
-        child.arguments.end(),
-        {"--exit-on-error",
-         fmt::format("--jobs={}", std::max(jobs, 1)),
-         store.dump(manifest.id).string()}
-    );
-    if (purpose != Purpose::use) {
-        // It would keep the trial's database from being dropped.
-        child.arguments.emplace_back("--no-subscriptions");
-    }
-    if (purpose == Purpose::elsewhere) {
-        child.arguments.emplace_back("--no-tablespaces");
-    }
-    std::int64_t rows = 0;
-    for (const auto& [name, sum] : manifest.tables) {
-        rows += sum.rows;
-    }
-    test_stop_at("backup.restore");
-    run_watched(work, child, rows, "pg_restore");
-    // Every new database has one, and a dump doesn't say that it was dropped.
-    if (!schema_of(store, manifest).catalog.objects.contains("schema public")) {
-        pg::Session session(work.connect);
-        session.run("DROP SCHEMA IF EXISTS public");
+    require_intact(store, manifest);
+    try {
+        load_dump(store, manifest, work, jobs, purpose);
+    } catch (const Error& error) {
+        // pg_restore names only the first thing that is missing.
+        if (error.code() == "program_failed") {
+            refuse_unmet_needs(manifest, trial_needs(store, manifest, work.connect, purpose));
+        }
+        throw;
     }
     return std::chrono::duration_cast<std::chrono::milliseconds>(
         std::chrono::steady_clock::now() - begun
@@ -163,11 +272,16 @@ void require_equal(
             object.attributes.erase("tablespace");
         }
     }
+    for (const std::string& name : omitted_extensions(store, manifest, copy)) {
+        expected.catalog.objects.erase("extension " + name);
+    }
     for (const catalog::Finding& finding :
          catalog::compare(expected.catalog, catalog::read_catalog(copy))) {
         const bool left_out =
             purpose != Purpose::use && finding.object.starts_with("subscription ");
-        if (!left_out) {
+        const bool is_from_server = is_extension_update(finding) ||
+                                    (!same_major && catalog::may_depend_on_version(finding));
+        if (!left_out && !is_from_server) {
             lines.push_back(fmt::format("{} {}", finding.object, catalog::to_string(finding.change))
             );
         }
@@ -177,13 +291,10 @@ void require_equal(
     }
 }
 
-std::string restore_as(
-    const Store& store,
-    const Manifest& manifest,
-    const Work& work,
-    int jobs,
-    const std::string& name
+std::vector<RestoreNeed> restore_database(
+    const Store& store, const Manifest& manifest, const Work& work, const RestoreTarget& target
 ) {
+    const std::string& name = target.name;
     pg::Session session(work.connect);
     if (!session.query("SELECT 1 FROM pg_database WHERE datname = $1", name).empty()) {
         throw Error(
@@ -193,17 +304,32 @@ std::string restore_as(
             "nothing was changed; choose another name"
         );
     }
+    require_intact(store, manifest);
+    std::vector<RestoreNeed> needs = find_restore_needs(store, manifest, work.connect);
+    refuse_unmet_needs(manifest, needs);
+    // The rename's commit also makes everything before it durable.
+    session.run("SET synchronous_commit = on");
+    for (const RestoreNeed& need : needs) {
+        if (need.effect == RestoreNeed::Effect::created) {
+            session.run(need.remedy);
+        }
+    }
     catalog::ScratchDatabase copy(work.connect, catalog::scratch_restored, manifest.locale);
     Work there = work;
     there.connect.url = copy.connect().url;
-    restore_into(store, manifest, there, jobs, Purpose::use);
+    load_dump(store, manifest, there, target.jobs, Purpose::use);
     require_equal(store, manifest, there.connect, Purpose::use);
+    analyze_copy(manifest, there);
+    if (target.prepare) {
+        target.prepare(there.connect);
+    }
+    test_stop_at("backup.rename");
     const pg::Result rename = session.query(
         "SELECT format('ALTER DATABASE %I RENAME TO %I', $1::text, $2::text)", copy.name(), name
     );
     session.run(rename[0].text(0));
     copy.release();
-    return name;
+    return needs;
 }
 
 void note_verified(
@@ -238,6 +364,8 @@ Manifest verify(
         work.say("comparing rows, checksums and schema");
     }
     require_equal(store, manifest, there.connect, place.purpose);
+    manifest.restore_needs =
+        needs_at_home(store, manifest, work.connect, there.connect, place.purpose);
     note_verified(store, manifest, work.connect, who);
     return manifest;
 }

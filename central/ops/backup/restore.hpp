@@ -6,6 +6,7 @@
 #include <string>
 
 #include "central/db/pg/url.hpp"
+#include "central/ops/backup/restore_needs.hpp"
 #include "central/ops/backup/store.hpp"
 #include "central/ops/backup/work.hpp"
 #include "central/schema/catalog/scratch.hpp"
@@ -31,7 +32,8 @@ struct TrialPlace {
 );
 
 /// work.connect: an empty database. Refuses a dump whose bytes have changed: Error{data,
-/// "backup_damaged"}. Throws as run_watched.
+/// "backup_damaged"}. It leaves out the monitoring extensions that the role can't create. Throws as
+/// refuse_unmet_needs if that explains a failure, else as run_watched.
 std::chrono::milliseconds restore_into(
     const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
 );
@@ -43,15 +45,36 @@ void require_equal(
     const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy, Purpose purpose
 );
 
-/// Into a new database `name` on the server of work.connect, which appears under that name only
-/// once it is equal. Returns the name. Throws Error{usage, "database_exists"}, and as both above.
-std::string restore_as(
+/// Returns the monitoring extensions (dump_script.hpp) that the backup has and the copy lacks.
+[[nodiscard]] std::vector<std::string> omitted_extensions(
+    const Store& store, const Manifest& manifest, const pg::ConnectOptions& copy
+);
+
+struct RestoreTarget {
+    std::string name;  ///< of the new database
+    int jobs = 2;
+    /// Runs on the finished copy before it gets its name; may be empty.
+    std::function<void(const pg::ConnectOptions& copy)> prepare{};
+};
+
+/// Restores into a new database on the server of work.connect, which gets its name only once it is
+/// equal and analyzed. Missing roles are created without login, if the role may. Returns the needs
+/// that didn't block. Throws Error{usage, "database_exists"}, and as refuse_unmet_needs,
+/// restore_into and require_equal.
+std::vector<RestoreNeed> restore_database(
+    const Store& store, const Manifest& manifest, const Work& work, const RestoreTarget& target
+);
+
+inline std::string restore_as(
     const Store& store,
     const Manifest& manifest,
     const Work& work,
     int jobs,
     const std::string& name
-);
+) {
+    restore_database(store, manifest, work, {name, jobs});
+    return name;
+}
 
 /// Restores it into a scratch database in `place`, compares, and writes down that it
 /// is verified. work.connect: the database that devices settle into. When it is a backup of that

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/programs.hpp"
 #include "common/error.hpp"
 #include "common/log.hpp"
 
@@ -90,7 +91,7 @@ std::string telling_line(const std::string& text) {
 std::string_view kept_by(const std::string& program) {
     return program.find("pg_restore") == std::string::npos
                ? "its partial output was discarded"
-               : "the dump was kept, but it isn't verified";
+               : "the dump is unchanged, and the partial copy was dropped";
 }
 
 std::string_view advice_for(const std::string& line) {
@@ -98,18 +99,11 @@ std::string_view advice_for(const std::string& line) {
     if (says("row-level security")) {
         return "policies hide rows from this role: connect as a superuser or a role with BYPASSRLS";
     }
-    if (says("permission denied to create extension")) {
-        return "only a superuser may create that extension: connect as one, or use --scratch-url "
-               "with a server where you are one";
-    }
-    if (says("role \"")) {
-        return "create that role on the server first";
-    }
     if (says("does not exist")) {
         return "a function may rely on search_path: add the schema to the table and function names "
                "in its body";
     }
-    return "the message above comes from that program; fix its cause, then take another backup";
+    return "the message above comes from that program; fix its cause, then try again";
 }
 
 void check_end(const ChildEnd& end, const std::string& program) {
@@ -143,7 +137,7 @@ void run_watched(
     limits.stop = work.stop;
     const std::string application = work.connect.application_name;
     auto running =
-        std::async(std::launch::async, [&child, &limits] { return run_child(child, limits); });
+        std::async(std::launch::async, [&] { return pg::run_client(child, limits, work.connect); });
     const auto begun = steady_clock::now();
     auto told = begun;
     std::optional<Copied> copied;

@@ -57,7 +57,14 @@ Rehearsal rehearse_on_backup(
     work.connect = database->connect();
     const auto restore_time =
         backup::restore_into(store, manifest, work, context.restore_jobs, server.place.purpose);
-    RehearsedCopy copy{plan, set, context.run, database->connect()};
+    // The copy can't accept a difference that it doesn't have.
+    Plan rehearsed = plan;
+    for (const std::string& name : backup::omitted_extensions(store, manifest, work.connect)) {
+        std::erase_if(rehearsed.accept, [prefix = "extension " + name + "="](const auto& entry) {
+            return entry.starts_with(prefix);
+        });
+    }
+    RehearsedCopy copy{rehearsed, set, context.run, database->connect()};
     copy.run.connect = server.connect_as_operator(*database);
     copy.maker.variables = copy.run.connect.variables;
     {

@@ -16,6 +16,7 @@
 #include "central/ingest/fleet/carry.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ingest/settle/gaps.hpp"
+#include "central/ops/backup/dump_script.hpp"
 #include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/rollback/carry.hpp"
@@ -182,8 +183,16 @@ class RestoreSequence {
                 settings_left_.push_back(of_live.at(i).sql);
             }
         }
-        // The backup may be from before the database became production.
         pg::Session copy(at_copy());
+        for (const std::string_view name : backup::monitoring_extensions) {
+            constexpr std::string_view installed_sql =
+                "SELECT FROM pg_extension WHERE extname = $1";
+            if (!live.query(installed_sql, name).empty() &&
+                copy.query(installed_sql, name).empty()) {
+                settings_left_.push_back(fmt::format("CREATE EXTENSION {}", name));
+            }
+        }
+        // The backup may be from before the database became production.
         const auto environment = access::environment_of(live).environment;
         if (environment > access::environment_of(copy).environment) {
             static_cast<void>(access::set_environment(copy, environment));
@@ -316,10 +325,26 @@ class RestoreSequence {
             }
             drop_copy(session, copy_);
         }
+        if (!std::filesystem::exists(store_.dump(change_.backup))) {
+            throw Error(
+                ErrorKind::usage,
+                "unknown_backup",
+                fmt::format(
+                    "{} needs the backup {}, which isn't in {}",
+                    change_.id,
+                    change_.backup,
+                    store_.directory().string()
+                ),
+                fmt::format(
+                    "copy the files {0}.* there from the machine that ran the change, or run "
+                    "`tapline-central backup unseal {0}.sealed --recovery-key FILE` on the "
+                    "off-site copy; --dir names another directory",
+                    change_.backup
+                )
+            );
+        }
         const backup::Manifest manifest = store_.read(change_.backup);
-        static_cast<void>(
-            backup::restore_as(store_, manifest, context_.work, context_.restore_jobs, copy_)
-        );
+        backup::restore_database(store_, manifest, context_.work, {copy_, context_.restore_jobs});
         record_.add(EventKind::restored, {{"backup", manifest.id}, {"into", copy_}});
     }
 

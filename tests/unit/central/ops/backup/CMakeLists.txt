@@ -1,1 +1,3 @@
-tapline_tests(backup_tests unit SOURCES store_test.cpp LINK tapline_backup)
+tapline_tests(backup_tests unit
+    SOURCES dump_script_test.cpp store_test.cpp
+    LINK tapline_backup)
