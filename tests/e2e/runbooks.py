@@ -20,6 +20,9 @@ from lab.kept import begins_with
 from lab.programs import ROOT, clean_environment, program
 
 PAGES = os.path.join(ROOT, "docs", "runbooks")
+# These need more than one server, so each has a script of its own.
+OWN_SCRIPTS = {"major-upgrade.md": "postgres_upgrade.py", "lost-server.md": "lost_server.py",
+               "failover.md": "cluster_runbooks.py", "point-in-time.md": "cluster_runbooks.py"}
 LIMIT_S = 120
 MORE = revision("aaaa", "0001_m1_baseline", "CREATE TABLE more (id int PRIMARY KEY, note text NOT NULL);", "DROP TABLE more;")
 TRAP = revision("bbbb", "aaaa", """DO $$ BEGIN
@@ -70,6 +73,10 @@ class Pages(unittest.TestCase):
         verbs = re.findall(r"^  ([a-z-]+)  ", run_command("tapline-central", ["--help"]).stdout, re.M)
         self.assertIn("change", verbs)
         routes = [route for case in vars(Runbooks).values() for route in getattr(case, "routes", [])]
+        for page, script in OWN_SCRIPTS.items():
+            with open(os.path.join(ROOT, "tests", "e2e", script), encoding="utf-8") as file:
+                self.assertIn(page, file.read())
+            routes.append((page, None))
         for page in map(os.path.basename, glob.glob(PAGES + "/*.md")):
             with self.subTest(page):
                 self.assertEqual(never_run(read(page), [step for name, step in routes if name == page], verbs), [])

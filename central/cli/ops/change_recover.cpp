@@ -6,6 +6,7 @@
 
 #include "central/cli/ingest/change_charges.hpp"
 #include "central/cli/ops/change_common.hpp"
+#include "central/cli/ops/change_transfer.hpp"
 #include "central/cli/support/operator_name.hpp"
 #include "central/cli/support/revision_options.hpp"
 #include "central/cli/support/typed_word.hpp"
@@ -257,7 +258,7 @@ change::ChangeContext rollback_context(
 
 void recover(const Context& context, const RecoverOptions& options) {
     const std::string directory = options.common.changes(context);
-    change::Lock lock(directory, "recover", change::change_author(context.settings().change).who);
+    auto lock = options.common.lock(context, "recover");
     change::Record record = options.common.record(context, change::Record::Trust::any);
     const change::Change found = change::fold(record);
     change::require_recoverable(directory, found, options.phases);
@@ -333,7 +334,7 @@ void confirm_undo(
 
 void undo_change(const Context& context, RecoverOptions options) {
     const std::string directory = options.common.changes(context);
-    change::Lock lock(directory, "undo", change::change_author(context.settings().change).who);
+    auto lock = options.common.lock(context, "undo");
     pg::Session session(context.connect_options());
     if (options.common.id.empty()) {
         options.common.id = change::find_change_to_undo(session, directory);
@@ -439,6 +440,7 @@ void add_change_recover(Command& family, Context& context) {
         "  tapline-central change recover c0007"
     );
     verb->callback([&context, options] { recover(context, *options); });
+    add_change_transfer(family, context);
 }
 
 }  // namespace tapline::cli

@@ -11,6 +11,7 @@
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/report.hpp"
 #include "central/ops/change/review.hpp"
+#include "central/ops/change/transfer.hpp"
 #include "central/ops/rollback/lost_files.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
 #include "central/schema/revision/half_done.hpp"
@@ -282,6 +283,72 @@ std::string correction_advice(const Record& record) {
     );
 }
 
+/// Returns what to do if the database would refuse the commands that the record suggests, else "".
+std::string advice_from_database(
+    const Connect& connect, const std::string& directory, const Change& change
+) {
+    const Plan& plan = change.planned();
+    const bool is_closed = change.state == State::closed;
+    if (is_over(change.state) && (!is_closed || newest_begun(directory, plan) != change.id)) {
+        return {};
+    }
+    try {
+        pg::Session session(connect());
+        if (plan_transfer(session, directory, change.id)) {
+            return fmt::format(
+                "this change belongs to {} on server {}. If this database replaces it, after "
+                "pg_upgrade or a move, run `change transfer {}`; otherwise set DATABASE_URL to it",
+                plan.database,
+                plan.cluster,
+                change.id
+            );
+        }
+        if (is_closed) {
+            require_own_heads(session, change);
+        }
+    } catch (const Error& error) {
+        if (error.code() == "not_the_successor") {
+            return fmt::format(
+                "set DATABASE_URL to {} on server {}, to which this change belongs",
+                plan.database,
+                plan.cluster
+            );
+        }
+        if (error.code() == "not_the_newest") {
+            return fmt::format(
+                "nothing: the change is over, and can't be rolled back: {}", error.what()
+            );
+        }
+        // The status must stay readable while the database is down.
+    }
+    return {};
+}
+
+/// Retention deletes a change's backup after a year, and a new server may never have had it.
+std::string advice_without_backup(
+    const std::filesystem::path& backups, const Record& record, const Change& change
+) {
+    if (change.state != State::closed || change.backup.empty() ||
+        (change.rehearsal && change.rehearsal->downgrade_proven) ||
+        newest_begun(record.directory().parent_path(), change.planned()) != change.id) {
+        return {};
+    }
+    try {
+        for (const std::filesystem::path& directory : {backups, backups_of(record)}) {
+            if (std::filesystem::exists(directory / (change.backup + ".dump"))) {
+                return {};
+            }
+        }
+    } catch (const std::filesystem::filesystem_error&) {  // this user may not look
+        return {};
+    }
+    return fmt::format(
+        "nothing: the change is over. A rollback needs its backup {}, which isn't in {}",
+        change.backup,
+        printable(backups.string())
+    );
+}
+
 bool awaits_rehearsal(const Change& change) {
     return change.state == State::planned && !change.is_stopped_by_rehearsal() &&
            !is_blocked_by_lint(change.planned());
@@ -496,9 +563,15 @@ ChangeStatus describe_status(
         status.text += lost_files_text(record);
     }
     const auto holder = Lock::holder(directory);
-    const std::string fixed = holder && !held          ? add_busy(*holder, status)
-                              : place.half_rolled_back ? finish_half_done_rollback(change)
-                                                       : correction_advice(record);
+    std::string fixed = holder && !held          ? add_busy(*holder, status)
+                        : place.half_rolled_back ? finish_half_done_rollback(change)
+                                                 : correction_advice(record);
+    if (fixed.empty() && !held) {
+        fixed = advice_from_database(connect, directory, change);
+    }
+    if (fixed.empty()) {
+        fixed = advice_without_backup(backups, record, change);
+    }
     const std::string first =
         awaits_rehearsal(change) && lacks_backup(backups, plan) ? "`backup take`, then " : "";
     const auto next = [&](Audience audience) {

@@ -141,7 +141,8 @@ std::string find_change_to_undo(pg::Session& session, const std::string& directo
         undone.empty() ? fmt::format("no change in {} has run on {}", directory, here.name)
                        : fmt::format("the last change, {}, is rolled back already", undone),
         applied.empty()
-            ? "`tapline-central change list` shows all changes"
+            ? "`tapline-central change list` shows all changes; after pg_upgrade or a move, run "
+              "`change transfer` first"
             : fmt::format(
                   "to roll back an earlier one too, name it: `tapline-central change undo {}`",
                   applied

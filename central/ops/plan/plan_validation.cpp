@@ -150,7 +150,9 @@ void require_planned_database(pg::Session& session, const Plan& plan) {
             plan.database,
             plan.cluster
         ),
-        "nothing was changed; set DATABASE_URL to the planned database"
+        "nothing was changed; set DATABASE_URL to the planned database. If this one replaces it, "
+        "after "
+        "pg_upgrade or a move, run `tapline-central change transfer` first"
     );
 }
 

@@ -21,7 +21,7 @@ bool is_swapped(pg::Session& session, const Record& record) {
     for (const Event& event : record.events()) {
         if (event.kind() == EventKind::swapping) {
             restored = event.data.at("restored_oid").get<std::int64_t>();
-        } else if (event.kind() == EventKind::started) {
+        } else if (event.kind() == EventKind::started || event.kind() == EventKind::transferred) {
             restored = 0;
         }
     }
