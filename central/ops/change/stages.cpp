@@ -7,6 +7,7 @@
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/sql_notices.hpp"
 #include "central/ops/plan/author.hpp"
+#include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
@@ -25,8 +26,11 @@ Record record_plan(
     record.add(
         EventKind::planned,
         planned.plan,
-        {{"plan.sql", planned.sql},
-         {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
+        with_revisions(
+            planned.plan,
+            {{"plan.sql", planned.sql},
+             {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
+        )
     );
     announce(connect, record);
     const std::string& opens = planned.plan.window.from;
