@@ -19,6 +19,7 @@
 #include "bench/revisions.hpp"
 #include "bench/writer.hpp"
 #include "common/error.hpp"
+#include "common/log.hpp"
 
 namespace {
 
@@ -233,6 +234,7 @@ int main(int argc, char** argv) {
     add_writer(all, options.writer, "writer-");
     CLI11_PARSE(app, argc, argv);
     options.lab.limit = std::chrono::seconds(options.limit_s);
+    tapline::start_logging("tapline-bench", "warn");
     install_interrupt_handler();
     try {
         check_drain(options.drain);
