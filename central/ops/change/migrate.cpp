@@ -9,6 +9,7 @@
 
 #include "central/db/access/environment.hpp"
 #include "central/db/pg/row_copy.hpp"
+#include "central/ops/backup/offsite.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/change/cancel.hpp"
 #include "central/ops/change/lock_limit.hpp"
@@ -423,6 +424,9 @@ class Migration final : private revision::Company {
             // The files may have been committed only after the plan.
             has_recorded_revisions(record_) ? TextsByName() : with_revisions(change_.planned())
         );
+        if (from_the_start) {
+            offsite_copy_.emplace(store, context_.work, made.id);
+        }
     }
 
     /// Also called inside the steps, because the first one may create the table of settings.
@@ -572,6 +576,8 @@ class Migration final : private revision::Company {
     std::string unannounced_;                 ///< see defer_announcements()
     std::vector<std::string> pausing_steps_;  ///< see steps_that_pause()
     bool needs_pause_ = false;                ///< one of those steps has begun
+    /// Outlives the hold, because its destructor waits for the upload.
+    std::optional<backup::BackgroundCopy> offsite_copy_;
     std::optional<ChangeHold> hold_;
 };
 
