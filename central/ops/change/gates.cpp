@@ -8,6 +8,7 @@
 #include "central/db/pg/pool.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/backup/store.hpp"
+#include "central/ops/change/restore_gate.hpp"
 #include "central/ops/plan/held_taps.hpp"
 #include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/rollback/swap.hpp"
@@ -163,10 +164,14 @@ class GateEvaluator {
                 found.cluster,
                 input_.context.named_by
             ),
-            !same
-                ? fmt::format("set DATABASE_URL to {} on server {}", plan_.database, plan_.cluster)
-                : "set DATABASE_URL to name the database, because the checklist relies on that "
-                  "variable"};
+            !same ? fmt::format(
+                        "set DATABASE_URL to {} on server {}; if this database replaces it, run "
+                        "`change transfer`",
+                        plan_.database,
+                        plan_.cluster
+                    )
+                  : "set DATABASE_URL to name the database, because the checklist relies on that "
+                    "variable"};
     }
 
     [[nodiscard]] const char* how_to_finish_rollback(const std::string& step) const {
@@ -389,12 +394,13 @@ class GateEvaluator {
         const auto found = backups_.newest_verified(plan_.cluster, plan_.database);
         const hours age = found ? age_of_backup(found->id) : hours::max();
         const bool young = age < hours(settings_.backup_age_h);
-        return {
+        const Gate gate{
             "backup",
             young,
             found ? fmt::format("{}, verified, {} h old", found->id, age.count())
                   : "there is no verified backup in " + printable(backups_.directory().string()),
             "run `tapline-central backup take`"};
+        return young ? with_restore_needs(gate, input_, *found) : gate;
     }
 
     /// Where the steps begin. The version rows tell that only once the plan's stamp is written.
