@@ -89,7 +89,7 @@ paths:
             text/plain:
               schema: {type: string}
         '503':
-          description: PostgreSQL can't be reached, or isn't at the revision that is needed
+          description: PostgreSQL doesn't answer, can't commit, or isn't at the revision that is needed
           x-codes: [not_ready, wrong_schema]
           content:
             application/problem+json:
