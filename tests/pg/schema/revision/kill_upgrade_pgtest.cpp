@@ -180,7 +180,6 @@ TEST_CASE("KillUpgrade.EveryStatementTakesEffectOnceHoweverOftenTheRunnerDies") 
 
     TestDatabase undisturbed(TestDatabase::Schema::empty);
     Runner(set, options_for(undisturbed)).upgrade("heads");
-    pg::Session expected = undisturbed.connect();
 
     TestDatabase database(TestDatabase::Schema::empty);
     std::array<int, 3> kills{};
@@ -189,6 +188,8 @@ TEST_CASE("KillUpgrade.EveryStatementTakesEffectOnceHoweverOftenTheRunnerDies") 
             ++kills[static_cast<std::size_t>(point.moment)];
         }
     }
+    // Not earlier: a session has threads, and the loop above forks.
+    pg::Session expected = undisturbed.connect();
     Runner(set, options_for(database)).upgrade("heads");
     WARN(fmt::format(
         "seed {}: {} kills before, {} during, {} after a statement",
