@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/alerts.hpp"
+#include "central/cli/doctor.hpp"
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
@@ -47,7 +48,8 @@ struct VerbGroup {
 };
 
 constexpr VerbGroup verb_groups[] = {
-    {"Commands to receive and check pours", " serve pours quarantine reconcile import people "},
+    {"Commands to receive and check pours",
+     " serve doctor pours quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls controllers bars fleet alerts rollout hold "},
     {"Commands to connect an existing database",
@@ -146,6 +148,7 @@ int run_program(int argc, char** argv) {
     Command& app = line.program();
     add_setup_command(app, context);
     add_serve_verb(app, context);
+    add_doctor_command(app, context);
     add_revision_verbs(app, context);
     add_catalog_verbs(app, context);
     add_pours_commands(app, context);

@@ -98,6 +98,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
     options.alerts = settings.alerts;
     options.alerts.backup_age_h = settings.change.backup_age_h;
     options.alerts.state_directory = context.environment("STATE_DIRECTORY").value_or("");
+    options.watched_directories = {settings.backup.directory, settings.change.directory};
     if (flags.embedded.empty()) {
         options.database_url = context.database().url;
     } else if (context.find_database(settings)) {
@@ -109,6 +110,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
         );
     } else {
         options.embedded = flags.embedded;
+        options.watched_directories.push_back(flags.embedded);
     }
     serve(options);
 }

@@ -1,0 +1,157 @@
+#include "central/cli/doctor.hpp"
+
+#include <memory>
+
+#include <nlohmann/json.hpp>
+
+#include "central/cli/support/credentials.hpp"
+#include "central/cli/support/revision_options.hpp"
+#include "central/ingest/fleet/centrals.hpp"
+#include "central/ops/backup/recovery_key.hpp"
+#include "central/ops/doctor/doctor.hpp"
+#include "central/schema/revision/ledger.hpp"
+#include "central/schema/revision/own_tables.hpp"
+#include "central/service/start_checks.hpp"
+#include "common/json_mapping.hpp"
+#include "common/log.hpp"
+#include "common/strings.hpp"
+#include "common/system/files.hpp"
+#include "common/text_table.hpp"
+
+namespace tapline::cli {
+
+namespace {
+
+std::filesystem::path doctor_config_file(const Context& context) {
+    return context.config_path.empty() ? default_config_path : context.config_path;
+}
+
+/// sudo drops DATABASE_URL, so the last resort is the file that the service gets from systemd.
+pg::DatabaseUrl doctor_database(const Context& context) {
+    if (!context.find_database(context.settings())) {
+        const auto file = doctor_config_file(context).replace_filename("database_url");
+        if (const auto url = read_file_if_exists(file); url && !trimmed(*url).empty()) {
+            return pg::parse_database_url(*url, file.string());
+        }
+    }
+    return context.database();
+}
+
+std::optional<trust::Paths> doctor_tls(const Context& context, const std::string& flag) {
+    const TlsSettings& tls = context.settings().tls;
+    if (!flag.empty() || !tls.directory.empty()) {
+        return trust::paths_in(flag.empty() ? tls.directory : flag);
+    }
+    if (!tls.certificate.empty()) {
+        return trust::Paths{tls.certificate, tls.key, tls.ca, tls.ca_key};
+    }
+    if (auto handed = credential_tls(context.environment)) {
+        return handed;
+    }
+    const auto beside = doctor_config_file(context).replace_filename("tls");
+    const bool in_use = std::filesystem::exists(beside) && !std::filesystem::is_empty(beside);
+    return in_use ? std::optional(trust::paths_in(beside)) : std::nullopt;
+}
+
+std::string servable_revisions(pg::Session& session) {
+    const auto set = revision::without_foreign_app(revision::load_lineages({}), session);
+    revision::Ledger ledger(session);
+    revision::AppliedHeads applied;
+    std::vector<std::string> heads;
+    for (const revision::DatabaseLineage& lineage : set) {
+        applied.push_back(ledger.heads(lineage.name));
+        heads.insert(heads.end(), applied.back().begin(), applied.back().end());
+    }
+    check_at_head(set, applied);
+    return joined(heads);
+}
+
+/// After a mistake in the settings, the other checks go on with the defaults.
+central_doctor::Report check_central_settings(Context& context) {
+    try {
+        central_doctor::Report report(context.settings().alerts.ignore);
+        report.add({"settings", central_doctor::Verdict::ok, "valid"});
+        return report;
+    } catch (const Error& error) {
+        context.kept_settings.emplace();
+        central_doctor::Report report;
+        report.add_error("settings", error);
+        return report;
+    }
+}
+
+void print_doctor_report(const Context& context, const central_doctor::Report& report) {
+    const TextTable table({{"", 7}, {"", 20}, {}}, 2);
+    auto checks = nlohmann::ordered_json::array();
+    std::string text;
+    for (const central_doctor::Check& check : report.checks()) {
+        const std::string verdict(central_doctor::name_of(check.verdict));
+        checks.push_back(
+            {{"id", check.id},
+             {"verdict", verdict},
+             {"measured", check.measured},
+             {"what_to_do", check.what_to_do},
+             {"subject", check.subject},
+             {"code", check.code}}
+        );
+        text += table.row(verdict, check.id, check.measured);
+        if (!check.what_to_do.empty()) {
+            text += "          What to do: " + check.what_to_do + "\n";
+        }
+    }
+    text += "`tapline-central fleet` lists the problems of devices and pours.\n";
+    print(context, {{"checks", checks}, {"exit_code", report.exit_code()}}, text);
+}
+
+void run_doctor(Context& context, const std::string& tls_directory) {
+    central_doctor::Report report = check_central_settings(context);
+    const Settings& settings = context.settings();
+    central_doctor::Scope scope;
+    scope.database = [&] { return doctor_database(context); };
+    scope.tls = [&] { return doctor_tls(context, tls_directory); };
+    scope.check_revisions = servable_revisions;
+    scope.backup_directory = settings.backup.directory;
+    scope.changes_directory = settings.change.directory;
+    scope.public_key_file = doctor_config_file(context).replace_filename(backup::public_key_name);
+    scope.has_copy_command = !settings.backup.copy_command.empty();
+    scope.backup_age_h = settings.change.backup_age_h;
+    central_doctor::examine(scope, report);
+    print_doctor_report(context, report);
+    context.exit_code = report.exit_code();
+}
+
+void run_doctor_forget(const Context& context, const std::string& name) {
+    pg::Session session({.url = doctor_database(context).url});
+    fleet::forget_central(session, name);
+    print(context, {{"forgotten", name}}, printable(name) + " is forgotten\n");
+}
+
+}  // namespace
+
+void add_doctor_command(Command& app, Context& context) {
+    Command* command = add_verb(app, context, "doctor", "check the server and suggest fixes");
+    const auto tls = std::make_shared<std::string>();
+    command->add_option("--tls", *tls, "the directory given to `serve --tls`, if any")
+        ->type_name("DIR");
+
+    const auto name = std::make_shared<std::string>();
+    Command* forget =
+        add_verb(*command, context, "forget", "stop reporting a central that is gone for good");
+    forget->add_option("name", *name, "as the doctor shows it")->type_name("NAME")->required();
+    forget->callback([&context, name] { run_doctor_forget(context, *name); });
+
+    command->footer(
+        "Checks database, replication, rules, certificates, backups, disks and clock.\n"
+        "It changes nothing, and also works while the database is down.\n"
+        "Example:\n"
+        "  sudo tapline-central doctor\n"
+        "Exit codes: 0 healthy, 1 a warning, 2 usage, 5 something has failed."
+    );
+    command->callback([&context, command, tls] {
+        if (!command->got_subcommand()) {
+            run_doctor(context, *tls);
+        }
+    });
+}
+
+}  // namespace tapline::cli

@@ -1,0 +1,20 @@
+// The two groups of the doctor's checks. Private to this folder.
+#pragma once
+
+#include "central/ops/doctor/doctor.hpp"
+
+namespace tapline::central_doctor {
+
+/// What the checks of this machine need from the database.
+struct DatabaseFacts {
+    health::State state;
+    std::int64_t clock_offset_ms = 0;
+    std::string data_directory;  ///< empty unless it is on this machine and this role may see it
+};
+
+/// Returns nullopt if the database can't be reached.
+[[nodiscard]] std::optional<DatabaseFacts> check_database(const Scope& scope, Report& report);
+
+void check_machine(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report);
+
+}  // namespace tapline::central_doctor

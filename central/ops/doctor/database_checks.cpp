@@ -1,0 +1,241 @@
+#include <array>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "central/ops/doctor/checks.hpp"
+#include "central/ops/health/kinds.hpp"
+#include "central/ops/health/read.hpp"
+#include "central/ops/health/reporter.hpp"
+#include "central/ops/health/server_problems.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::central_doctor {
+
+namespace {
+
+constexpr const char* doctor_application = "tapline doctor";
+
+// pg_settings leaves out what this role may not see.
+constexpr std::string_view data_directory_sql = R"sql(
+SELECT max(setting) FROM pg_settings
+WHERE name = 'data_directory' AND inet_server_addr() IS NOT DISTINCT FROM inet_client_addr()
+)sql";
+
+/// These need the database, and are skipped together without it.
+constexpr std::array state_check_ids{
+    "durability",
+    "revisions",
+    "rules",
+    "hold",
+    "gaps",
+    "replication",
+    "centrals",
+    "backup",
+    "backup_copy"};
+
+/// Each check shows the problems of one part of the state, so a new kind needs no code here.
+class StateChecks {
+  public:
+    StateChecks(const Scope& scope, const health::State& state, Report& report)
+        : scope_(scope),
+          state_(state),
+          report_(report),
+          problems_(health::find_problems(state, scope.backup_age_h)) {}
+
+    void check_part(const std::string& part, const std::string& if_healthy) {
+        report_.add_problems(part, problems_in(part), if_healthy);
+    }
+
+    void check_hold() {
+        report_.add_problems("hold", problems_in("safety", "hold"), "none is open");
+    }
+
+    void check_replication() {
+        const health::Replication& replication = state_.replication;
+        if (replication.standbys.empty() && problems_in("replication").empty()) {
+            const char* why = replication.is_primary ? "there is no standby" : "this is a standby";
+            report_.add({"replication", Verdict::skip, why});
+            return;
+        }
+        std::vector<std::string> parts{
+            replication.synchronous_standby_names.empty() ? "asynchronous" : "synchronous"};
+        for (const auto& [name, lag_bytes] : replication.standbys) {
+            parts.push_back(
+                lag_bytes ? fmt::format("{} is {} MiB behind", name, *lag_bytes >> 20)
+                          : name + " is connected (its lag needs a slot or pg_read_all_stats)"
+            );
+        }
+        check_part("replication", joined(parts, "; "));
+    }
+
+    void check_centrals() {
+        std::vector<std::string> running;
+        for (const health::Central& central : health::running_centrals(state_)) {
+            running.push_back(fmt::format("{} runs {}", central.name, central.version));
+        }
+        if (!running.empty() || state_.unread.contains("centrals")) {
+            check_part("centrals", joined(running, "; "));
+        } else if (state_.centrals) {
+            report_.add_finding("centrals", "no_central", "No central reports to this database.");
+        } else {
+            report_.add(
+                {"centrals",
+                 Verdict::unknown,
+                 "this needs the revision t0019_server and its grants",
+                 "Run `tapline-central upgrade` (`change apply` in production), and repeat "
+                 "`grants`."}
+            );
+        }
+    }
+
+    void check_backups() {
+        report_.add_problems(
+            "backup",
+            problems_in("safety", "backup"),
+            "the newest verified one is from " + state_.backup.iso_utc()
+        );
+        const auto problems = problems_in("safety", "backup_copy");
+        const health::OffsiteCopy& copy = state_.offsite;
+        if (!problems.empty() || (copy.required_since.known() && copy.newest.known())) {
+            report_.add_problems(
+                "backup_copy", problems, "the newest copied backup is from " + copy.newest.iso_utc()
+            );
+        } else if (!copy.required_since.known() && !scope_.has_copy_command) {
+            report_.add_finding(
+                "backup_copy", "no_copy_command", "No command copies the backups off the machine."
+            );
+        } else if (copy.is_recorded) {
+            report_.add_finding("backup_copy", "backup_copy", "No backup has been copied yet.");
+        } else {
+            report_.add(
+                {"backup_copy",
+                 Verdict::unknown,
+                 "this needs the revision t0019_server and its grants"}
+            );
+        }
+    }
+
+  private:
+    [[nodiscard]] std::vector<health::Problem> problems_in(
+        std::string_view part, std::string_view only_kind = {}
+    ) const {
+        std::vector<health::Problem> found;
+        for (const health::Problem& problem : problems_) {
+            const bool belongs = only_kind.empty() ? health::find_kind(problem.kind)->part == part
+                                                   : problem.kind == only_kind;
+            if (belongs || (problem.kind == "unread" && problem.key == part)) {
+                found.push_back(problem);
+            }
+        }
+        return found;
+    }
+
+    const Scope& scope_;
+    const health::State& state_;
+    Report& report_;
+    std::vector<health::Problem> problems_;
+};
+
+/// Asks each host by itself, because libpq passes over a dead one and a second primary in silence.
+void check_hosts(const pg::DatabaseUrl& url, Report& report) {
+    const std::string id = "database_hosts";
+    if (url.hosts.size() < 2) {
+        report.add({id, Verdict::skip, "the URL names one host"});
+        return;
+    }
+    std::vector<std::string> roles;
+    std::set<std::string> primaries;  // by their start, since two addresses may lead to one server
+    for (const auto& [host, port] : url.hosts) {
+        const std::string name = port.empty() ? host : fmt::format("{}:{}", host, port);
+        try {
+            pg::Session session =
+                health::connect_for_checks(pg::with_host(url.url, host, port), doctor_application);
+            const pg::Result primary =
+                session.run("SELECT pg_postmaster_start_time() WHERE NOT pg_is_in_recovery()");
+            roles.push_back(name + (primary.empty() ? " is a standby" : " is primary"));
+            if (!primary.empty()) {
+                primaries.emplace(primary[0].text(0));
+            }
+        } catch (const Error& error) {
+            report.add_finding(id, "database_host", fmt::format("{}: {}", name, error.what()));
+        }
+    }
+    if (primaries.size() == 1) {
+        report.add({id, Verdict::ok, joined(roles, "; ")});
+    } else if (!roles.empty()) {
+        const char* code = primaries.empty() ? "database_read_only" : "two_primaries";
+        report.add_finding(id, code, joined(roles, "; "));
+    }
+}
+
+void check_revisions(const Scope& scope, pg::Session& session, Report& report) {
+    try {
+        report.add({"revisions", Verdict::ok, scope.check_revisions(session)});
+    } catch (const Error& error) {
+        report.add_error("revisions", error);
+    }
+}
+
+DatabaseFacts check_state(const Scope& scope, const pg::DatabaseUrl& url, Report& report) {
+    pg::Session session = health::connect_for_checks(url.url, doctor_application);
+    DatabaseFacts facts;
+    facts.state = health::read_server_state(session);
+    facts.clock_offset_ms = health::measure_clock_offset_ms(session);
+    facts.data_directory = session.run(data_directory_sql)[0].text(0);
+    const bool syncs = session.run("SELECT current_setting('fsync')::boolean")[0].boolean(0);
+
+    const health::DatabaseServer& server = facts.state.database;
+    StateChecks checks(scope, facts.state, report);
+    checks.check_part(
+        "database",
+        fmt::format(
+            "PostgreSQL {} is writable; {} of {} connections; WAL archiving is {}",
+            session.server_version() / 10'000,
+            server.connections,
+            server.max_connections,
+            server.archives_wal ? "on" : "off"
+        )
+    );
+    if (syncs) {
+        report.add({"durability", Verdict::ok, "fsync is on"});
+    } else {
+        report.add_finding("durability", "fsync_off", "PostgreSQL runs with fsync off.");
+    }
+    check_revisions(scope, session, report);
+    checks.check_part("rules", "the settling rules fit the schema");
+    checks.check_hold();
+    checks.check_part("gaps", "no lost period waits for review");
+    checks.check_replication();
+    checks.check_centrals();
+    checks.check_backups();
+    return facts;
+}
+
+}  // namespace
+
+std::optional<DatabaseFacts> check_database(const Scope& scope, Report& report) {
+    std::optional<pg::DatabaseUrl> url;
+    std::optional<DatabaseFacts> facts;
+    try {
+        url = scope.database();
+        facts = check_state(scope, *url, report);
+    } catch (const Error& error) {
+        if (error.kind() == ErrorKind::unreachable) {
+            report.add_finding("database", "database", error.what());
+        } else {
+            report.add_error("database", error);
+        }
+        for (const char* id : state_check_ids) {
+            report.add({id, Verdict::skip, "this needs the database"});
+        }
+    }
+    if (url) {
+        check_hosts(*url, report);
+    } else {
+        report.add({"database_hosts", Verdict::skip, "there is no URL"});
+    }
+    return facts;
+}
+
+}  // namespace tapline::central_doctor

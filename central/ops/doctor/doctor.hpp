@@ -1,0 +1,31 @@
+// Examines the database, the centrals and this machine (docs/central-doctor.md). It changes
+// nothing, and the checks of this machine also run while the database is down. Blocking.
+#pragma once
+
+#include <filesystem>
+#include <functional>
+#include <optional>
+
+#include "central/db/pg/session.hpp"
+#include "central/db/pg/url.hpp"
+#include "central/ingest/trust/files.hpp"
+#include "central/ops/doctor/report.hpp"
+
+namespace tapline::central_doctor {
+
+/// An Error that one of these functions throws becomes a failed check.
+struct Scope {
+    std::function<pg::DatabaseUrl()> database;
+    std::function<std::optional<trust::Paths>()> tls;
+    /// Throws if `serve` would refuse the database's revisions, and otherwise returns them.
+    std::function<std::string(pg::Session&)> check_revisions;
+    std::string backup_directory;
+    std::string changes_directory;
+    std::filesystem::path public_key_file;
+    bool has_copy_command = false;
+    std::int64_t backup_age_h = 24;
+};
+
+void examine(const Scope& scope, Report& report);
+
+}  // namespace tapline::central_doctor

@@ -1,0 +1,209 @@
+#include <algorithm>
+#include <cerrno>
+
+#include <unistd.h>
+
+#include <fmt/format.h>
+
+#include "central/ops/backup/bundle.hpp"
+#include "central/ops/doctor/checks.hpp"
+#include "central/ops/health/machine.hpp"
+#include "central/ops/health/server_problems.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::central_doctor {
+
+namespace {
+
+class MachineChecks {
+  public:
+    MachineChecks(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report)
+        : scope_(scope), facts_(facts), report_(report) {}
+
+    void run(const std::string& id, void (MachineChecks::*check)()) {
+        id_ = id;
+        try {
+            (this->*check)();
+        } catch (const Error& error) {
+            report_.add_error(id, error);
+        } catch (const std::filesystem::filesystem_error& error) {
+            report_.add({id, Verdict::unknown, error.what(), "Run the doctor with sudo."});
+        }
+    }
+
+    void check_certificates() {
+        const auto paths = scope_.tls();
+        if (!paths) {
+            report_.add({id_, Verdict::skip, "TLS isn't set up on this machine"});
+            return;
+        }
+        require_permission(paths->key);
+        const UtcTime now = system_clock().now_utc();
+        const trust::Material stored = trust::load(*paths);
+        // The packaged service renews only in memory, so an old date in the file is no problem.
+        const auto served =
+            health::describe_certificates(trust::extend_if_due(stored, now).value_or(stored));
+        std::vector<health::Problem> problems;
+        health::add_expiry_problems(
+            served, {now.time_since_epoch() / std::chrono::seconds(1)}, problems
+        );
+        if (problems.empty() && awaits_reload(served)) {
+            report_.add_finding(
+                id_,
+                "tls_not_loaded",
+                "The running central has other CAs than " + paths->ca.string()
+            );
+            return;
+        }
+        report_.add_problems(
+            id_,
+            problems,
+            fmt::format(
+                "the server's lasts until {}, and the CA's until {}",
+                health::When{served.ends_s}.day(),
+                health::When{served.ca_ends_s}.day()
+            )
+        );
+    }
+
+    void check_recovery_key() {
+        require_permission(scope_.public_key_file);
+        if (const auto key = backup::read_public_key(scope_.public_key_file)) {
+            report_.add({id_, Verdict::ok, "secrets are encrypted to " + key->fingerprint()});
+        } else {
+            report_.add_finding(
+                id_,
+                "no_recovery_key",
+                "There is no recovery key, so backups hold no keys or passwords."
+            );
+        }
+    }
+
+    void check_backup_files() {
+        require_permission(scope_.backup_directory);
+        std::vector<std::string> unreadable;
+        // A Store would create the directory.
+        const auto all = std::filesystem::is_directory(scope_.backup_directory)
+                             ? backup::Store(scope_.backup_directory).list(&unreadable)
+                             : std::vector<backup::Manifest>();
+        // A backup of a change may be newer, but a rebuild normally starts from a nightly one.
+        const auto newest = std::ranges::find_if(all, [](const backup::Manifest& one) {
+            return !one.verified_at.empty() && one.change.empty();
+        });
+        if (!unreadable.empty()) {
+            report_.add_finding(id_, "backup_damaged", first_few(unreadable, 3, "; "));
+        } else if (newest == all.end()) {
+            report_.add(
+                {id_,
+                 Verdict::skip,
+                 "no verified backup of `backup take` is in " + scope_.backup_directory}
+            );
+        } else {
+            check_files_of(*newest);
+        }
+    }
+
+    void check_disks() {
+        std::vector<std::string> directories{scope_.backup_directory, scope_.changes_directory};
+        if (facts_ && !facts_->data_directory.empty()) {
+            directories.push_back(facts_->data_directory);
+        }
+        std::vector<health::Problem> problems;
+        std::vector<std::string> measured;
+        for (const health::Disk& disk : health::measure_disks(directories)) {
+            health::add_disk_problem(health::host_name(), disk, problems);
+            measured.push_back(
+                fmt::format("{} GiB are free for {}", disk.free_bytes >> 30, disk.path)
+            );
+        }
+        report_.add_problems(id_, problems, joined(measured, "; "));
+    }
+
+    void check_clock_offset() {
+        if (!facts_) {
+            report_.add({id_, Verdict::skip, "this needs the database"});
+            return;
+        }
+        std::vector<health::Problem> problems;
+        health::add_clock_problem(health::host_name(), facts_->clock_offset_ms, problems);
+        report_.add_problems(
+            id_, problems, fmt::format("{} ms from PostgreSQL's clock", facts_->clock_offset_ms)
+        );
+    }
+
+    void check_time_server() {
+        if (clock_synchronized()) {
+            report_.add({id_, Verdict::ok, "synchronized"});
+        } else {
+            report_.add_finding(id_, "clock_synchronized", "not synchronized");
+        }
+    }
+
+  private:
+    /// A file that this user may not read is no fault of the server.
+    static void require_permission(const std::filesystem::path& path) {
+        if (::access(path.c_str(), R_OK) != 0 && errno == EACCES) {
+            throw std::filesystem::filesystem_error(
+                "can't read", path, std::make_error_code(std::errc::permission_denied)
+            );
+        }
+    }
+
+    [[nodiscard]] bool awaits_reload(const health::ServerCertificates& files) const {
+        if (!facts_) {
+            return false;
+        }
+        auto local = health::running_centrals(facts_->state);
+        std::erase_if(local, std::not_fn(health::is_on_this_host));
+        return !local.empty() && std::ranges::none_of(local, [&files](const health::Central& one) {
+            return one.certificates.root_ids == files.root_ids &&
+                   one.certificates.issuer_id == files.issuer_id;
+        });
+    }
+
+    void check_files_of(const backup::Manifest& manifest) {
+        const backup::Store store(scope_.backup_directory);
+        const auto dump = store.dump(manifest.id);
+        const auto bytes = static_cast<std::uintmax_t>(manifest.bytes);
+        if (std::error_code missing; std::filesystem::file_size(dump, missing) != bytes) {
+            report_.add_finding(
+                id_, "backup_damaged", dump.string() + " is missing or has the wrong size."
+            );
+            return;
+        }
+        const auto bundle = backup::read_bundle(store, manifest.id);
+        // Only a superuser can read the roles' passwords, so it is normal that they are missing.
+        if (!bundle || bundle->sealed_to.empty() ||
+            bundle->missing.size() > (bundle->has_passwords ? 0U : 1U)) {
+            const std::string lacks =
+                bundle ? first_few(bundle->missing, 5, "; ") : "all but the database";
+            report_.add_finding(id_, "backup_incomplete", manifest.id + " lacks: " + lacks);
+        } else if (std::filesystem::space(dump).available < 2 * bytes) {
+            report_.add_finding(
+                id_, "backup_space", "The next backup and its encrypted copy may not fit."
+            );
+        } else {
+            const char* but = bundle->has_passwords ? "" : ", except for the roles' passwords";
+            report_.add({id_, Verdict::ok, manifest.id + " is complete" + but});
+        }
+    }
+
+    const Scope& scope_;
+    const std::optional<DatabaseFacts>& facts_;
+    Report& report_;
+    std::string id_;  ///< of the check that runs
+};
+
+}  // namespace
+
+void check_machine(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report) {
+    MachineChecks checks(scope, facts, report);
+    checks.run("certificates", &MachineChecks::check_certificates);
+    checks.run("recovery_key", &MachineChecks::check_recovery_key);
+    checks.run("backup_files", &MachineChecks::check_backup_files);
+    checks.run("disk_space", &MachineChecks::check_disks);
+    checks.run("clock_offset", &MachineChecks::check_clock_offset);
+    checks.run("clock_synchronized", &MachineChecks::check_time_server);
+}
+
+}  // namespace tapline::central_doctor

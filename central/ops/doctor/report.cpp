@@ -1,0 +1,71 @@
+#include "central/ops/doctor/report.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "common/one_line.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::central_doctor {
+
+namespace {
+
+constexpr std::size_t max_check_text_bytes = 2'000;
+
+Verdict verdict_of(ProblemSeverity severity) {
+    return severity == ProblemSeverity::critical ? Verdict::fail : Verdict::warn;
+}
+
+}  // namespace
+
+std::string_view name_of(Verdict verdict) {
+    constexpr std::array<std::string_view, 5> names{"ok", "skip", "unknown", "warn", "fail"};
+    return names.at(static_cast<std::size_t>(verdict));
+}
+
+void Report::add(Check check) {
+    check.measured = printable_message(check.measured, max_check_text_bytes);
+    check.what_to_do = printable_message(check.what_to_do, max_check_text_bytes);
+    if (check.verdict == Verdict::warn && has_item(ignored_, check.code)) {
+        check.verdict = Verdict::skip;
+        check.measured += " (in alerts.ignore)";
+        check.what_to_do.clear();
+    }
+    checks_.push_back(std::move(check));
+}
+
+void Report::add_problems(
+    const std::string& id, const std::vector<health::Problem>& problems, const std::string& if_none
+) {
+    if (problems.empty()) {
+        add({id, Verdict::ok, if_none});
+    }
+    for (const health::Problem& problem : problems) {
+        Check check{id, verdict_of(health::severity_of(problem)), health::summary_of(problem)};
+        check.what_to_do = health::remedy_of(problem);
+        check.subject = problem.key;
+        check.code = health::code_of(problem);
+        add(std::move(check));
+    }
+}
+
+void Report::add_finding(
+    const std::string& id, const std::string& code, const std::string& measured
+) {
+    TAPLINE_CHECK(find_problem_type(code) != nullptr);
+    add({id, verdict_of(problem_severity(code)), measured, problem_remedy(code), "", code});
+}
+
+void Report::add_error(const std::string& id, const Error& error) {
+    add({id, Verdict::fail, error.what(), error.hint(), "", error.code()});
+}
+
+int Report::exit_code() const noexcept {
+    Verdict worst = Verdict::ok;
+    for (const Check& check : checks_) {
+        worst = std::max(worst, check.verdict);
+    }
+    return worst == Verdict::fail ? 5 : worst == Verdict::warn ? 1 : 0;
+}
+
+}  // namespace tapline::central_doctor
