@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "central/db/pg/decode.hpp"
+#include "central/ingest/fleet/centrals.hpp"
 #include "central/ingest/settle/stored_hash.hpp"
 #include "central/ingest/trust/address.hpp"
 #include "common/error.hpp"
@@ -129,6 +130,9 @@ std::optional<wire::TrustUpdate> exchange_trust(
 ) {
     const wire::TrustReport stored = report.value_or(wire::TrustReport{{}, "", "https://" + host});
     const std::string address = trust::parse_address(stored.address).value_or(trust::Address{}).url;
+    wire::TrustUpdate update;
+    update.roots = stored.roots == served.root_ids ? "" : served.roots;
+    update.issuer = stored.issuer == served.issuer_id ? "" : served.issuer_id;
     std::string announced;
     in_trust_transaction(session, [&](bool can_record) {
         announced = announced_address(session);
@@ -146,10 +150,12 @@ std::optional<wire::TrustUpdate> exchange_trust(
             printable(stored.issuer),
             address
         );
+        // Otherwise a device would renew each time that it reaches the other central.
+        const bool has_news = !update.roots.empty() || !update.issuer.empty();
+        if (report && has_news && centrals_differ_in_trust(session)) {
+            update = {};
+        }
     });
-    wire::TrustUpdate update;
-    update.roots = stored.roots == served.root_ids ? "" : served.roots;
-    update.issuer = stored.issuer == served.issuer_id ? "" : served.issuer_id;
     update.address = address == announced ? "" : announced;
     if (!report || (update.roots.empty() && update.issuer.empty() && update.address.empty())) {
         return std::nullopt;
