@@ -23,6 +23,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
+constexpr const char* outgoing_name = "outgoing";
 constexpr std::string_view file_placeholder = "{file}";
 constexpr const char* copy_retry_hint =
     "run `tapline-central backup copy` when that is fixed; until then devices keep their pours";
@@ -110,6 +111,7 @@ void run_copy_command(const Work& work, const CopyOptions& options, const fs::pa
     }
 }
 
+/// Also removes the archive that a killed run has left.
 FileDescriptor lock_copies(const Store& store) {
     FileDescriptor lock(::open(store.directory().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
@@ -120,6 +122,8 @@ FileDescriptor lock_copies(const Store& store) {
             "run `tapline-central backup copy` when it has ended"
         );
     }
+    std::error_code ignored;
+    fs::remove_all(store.directory() / outgoing_name, ignored);
     return lock;
 }
 
@@ -132,10 +136,7 @@ void copy_backup(
     const PublicKey& key
 ) {
     static_cast<void>(read_bundle(store, id));  // throws if it is damaged
-    // Removes what a killed run has left. remove_all() follows no link, which matters to root.
-    const PartFile outgoing(store.directory() / "outgoing");
-    std::error_code ignored;
-    fs::remove_all(outgoing.path(), ignored);
+    const PartFile outgoing(store.directory() / outgoing_name);
     make_secret_directory(outgoing.path());
     give_to_directory_owner(outgoing.path());
     const PartFile archive(outgoing.path() / (id + archive_suffix));
