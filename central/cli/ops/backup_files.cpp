@@ -118,7 +118,7 @@ void take(Context& context, const BackupFileOptions& options) {
     const Store store = options.common.store(context);
     backup::Work work = backup_work(context);
     work.find_sources = [&](backup::Sources& sources) {
-        sources = backup_sources(context, options.sources);
+        sources = backup_sources(context, {options.sources.tls, options.sources.changes, true});
     };
     backup::TakeOptions how{revision::who(), "", options.note};
     // Before the dump, which may take an hour: a copy that has no place is told at once.

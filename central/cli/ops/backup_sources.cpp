@@ -4,6 +4,7 @@
 
 #include "central/ops/plan/change.hpp"
 #include "central/ops/plan/record.hpp"
+#include "central/ops/plan/record_sync.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
 
@@ -133,6 +134,15 @@ backup::Sources backup_sources(const Context& context, const SourceFlags& flags)
     add_tls_sources(context, flags.tls, sources);
     add_page_sources(context, sources);
     sources.changes = flags.changes.empty() ? settings.change.directory : flags.changes;
+    if (flags.sync_records) {
+        const auto connect = [&context] { return context.connect_options(); };
+        const auto failure = change::sync_records(connect, sources.changes).failure;
+        if (failure && failure->code() != "records_not_shared") {
+            sources.missing.push_back(fmt::format(
+                "what other centrals have added to the change records: {}", failure->what()
+            ));
+        }
+    }
     sources.revisions.assign(settings.backup.revisions.begin(), settings.backup.revisions.end());
     try {
         add_planned_revisions(sources);

@@ -12,6 +12,7 @@ namespace tapline::cli {
 struct SourceFlags {
     std::string tls;
     std::string changes;
+    bool sync_records = false;  ///< a running change has done that already
 };
 
 [[nodiscard]] backup::Sources backup_sources(const Context& context, const SourceFlags& flags = {});

@@ -36,7 +36,7 @@ enum class FileKind {
     config,     ///< central.toml and its neighbours, such as database_url and recovery.pub
     tls,        ///< ca.pem, ca.key, server.pem and next.key; server.crt is server.pem without key
     named,      ///< a file that a setting names; its name is that setting, such as "page.cert"
-    changes,    ///< "c0001/events"
+    changes,    ///< "c0001/events", "origins/ORIGIN/c0001/events"
     revisions,  ///< "1/app/0002_x.sql"; the number tells several directories apart
 };
 

@@ -84,6 +84,17 @@ bool is_public_setting(const std::string& key) {
            key != "change.smoke";
 }
 
+/// In descending order, and without links.
+std::vector<fs::path> subdirectories(const fs::path& directory) {
+    std::vector<fs::path> found = list_directory(directory);
+    std::erase_if(found, [](const fs::path& path) {
+        std::error_code ignored;
+        return !fs::is_directory(fs::symlink_status(path, ignored));
+    });
+    std::sort(found.rbegin(), found.rend());
+    return found;
+}
+
 class FileCollector {
   public:
     FileCollector(Bundle& bundle, std::size_t max_bytes) : bundle_(bundle), max_bytes_(max_bytes) {}
@@ -135,15 +146,14 @@ class FileCollector {
         }
     }
 
+    /// plan/record_sync.hpp describes the folders.
     void add_changes(const fs::path& root) {
-        std::vector<fs::path> changes = list_directory(root);
-        // The newest comes first, because its first line refers to lines of the earlier ones.
-        std::sort(changes.rbegin(), changes.rend());
-        for (const fs::path& change : changes) {
-            std::error_code ignored;
-            if (change.filename().string().starts_with('c') &&
-                fs::is_directory(fs::symlink_status(change, ignored))) {
-                attempt(change, [&] { add_change(change); });
+        add_chain(root, root);
+        for (const fs::path& folder : subdirectories(root)) {
+            if (folder.filename() == "origins" || folder.filename() == "replaced") {
+                for (const fs::path& chain : subdirectories(folder)) {
+                    add_chain(root, chain);
+                }
             }
         }
     }
@@ -177,8 +187,17 @@ class FileCollector {
         bundle_.missing.push_back(subject.string() + ": " + reason);
     }
 
+    /// The newest comes first, because its first line refers to lines of the earlier ones.
+    void add_chain(const fs::path& root, const fs::path& chain) {
+        for (const fs::path& change : subdirectories(chain)) {
+            if (change.filename().string().starts_with('c')) {
+                attempt(change, [&] { add_change(change, change.lexically_relative(root)); });
+            }
+        }
+    }
+
     /// A change may be running. Its files are read again if it has added an event meanwhile.
-    void add_change(const fs::path& change) {
+    void add_change(const fs::path& change, const fs::path& name) {
         constexpr int max_reads = 5;
         const std::size_t files_before = bundle_.files.size();
         const std::size_t bytes_before = used_bytes_;
@@ -194,7 +213,7 @@ class FileCollector {
                 // Links are skipped: root may take the backup, and the service writes here.
                 if (fs::is_regular_file(fs::symlink_status(file, error)) &&
                     file.extension() != ".new") {
-                    add_file({FileKind::changes, change.filename() / file.filename(), file, false});
+                    add_file({FileKind::changes, name / file.filename(), file, false});
                 }
             }
             if (event_bytes == fs::file_size(change / "events", error)) {
