@@ -69,7 +69,9 @@ class Setup(ExistingBar):
         must("tapline-agent", ["enroll", result["url"]], stdin=result["token"] + "\n",
              env={"TAPLINE_CONFIG": f"{self.home}/agent.toml"})
 
-        again = self.central("setup", DATABASE_URL="")
+        again = self.central("setup", "--recovery-key", f"{self.home}/recovery.key", DATABASE_URL="")
+        self.assertEqual((self.home / "recovery.key").stat().st_mode & 0o777, 0o600)
+        self.assertTrue((self.config.parent / "recovery.pub").exists())
         self.assertEqual((again["change"], again["token"], again["url"]), (None, None, result["url"]))
         self.assertEqual(self.problems("setup", "--team", "--name", "other.example"), ["setting_differs", "tls_name"])
         self.assertEqual(self.problems("setup", DATABASE_URL=self.cluster.url("postgres")),
