@@ -11,11 +11,10 @@
 #include "central/cli/support/revision_options.hpp"
 #include "central/db/pg/url.hpp"
 #include "central/ingest/fleet/backups.hpp"
-#include "central/ingest/settle/gaps.hpp"
-#include "central/ops/backup/properties.hpp"
 #include "central/ops/backup/restore.hpp"
 #include "central/ops/backup/take.hpp"
 #include "central/ops/plan/held_taps.hpp"
+#include "central/ops/rollback/restore_backup.hpp"
 #include "central/schema/revision/ledger.hpp"
 #include "common/command_line.hpp"
 #include "common/error.hpp"
@@ -182,24 +181,15 @@ void restore(const Context& context, const BackupFileOptions& options) {
                                   : store.read(options.id);
     backup::Work work = backup_work(context);
     work.connect = backup::reachable_database(work.connect);
-    const std::string name =
-        backup::restore_as(store, manifest, work, options.common.jobs(context), options.into);
-    {
-        pg::Session session(work.connect);
-        for (const std::string& line :
-             backup::apply_properties(session, manifest.properties, name)) {
-            std::cerr << fmt::format("this server rejected {}\n", printable(line));
-        }
+    const std::string& name = options.into;
+    const auto [has_gap, notes] =
+        change::restore_backup(store, manifest, work, {name, options.common.jobs(context)});
+    for (const std::string& note : notes) {
+        std::cerr << note << '\n';
     }
-    // Of the change that the backup was taken in: it would keep taps and tills out.
-    pg::ConnectOptions made = work.connect;
-    made.url = pg::with_database(work.connect.url, name);
-    change::end_hold(made, std::nullopt);
-    pg::Session restored(made);
-    const bool has_gap = settle::record_restore(restored, manifest.taken_at);
     print(
         context,
-        {{"backup", manifest.id}, {"database", name}, {"gap_recorded", has_gap}},
+        {{"backup", manifest.id}, {"database", name}, {"gap_recorded", has_gap}, {"notes", notes}},
         fmt::format(
             "{} was restored into the database {} and matches the original; nobody uses that "
             "database yet\n{}",
