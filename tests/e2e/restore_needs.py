@@ -58,7 +58,7 @@ class RestoreNeeds(ChangeCase):
             CREATE TABLE mugs TABLESPACE fast AS SELECT 1 AS id; GRANT SELECT ON mugs TO "The Till" """)
         self.assertRegex(str(self.good("backup", "take")["restore_needs"]), "superuser.*pg_stat_statements")
         new = self.new_server()
-        remedies = re.findall(r": ([A-Z].*;)$", self.missing(new), re.M)
+        remedies = re.findall(r": (CREATE .*?;)(?= - |$)", self.missing(new))
         self.assertEqual(len(remedies), 3, remedies)
         directory = tablespace_directory(new)
         for remedy in remedies:
