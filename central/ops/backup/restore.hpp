@@ -65,17 +65,6 @@ std::vector<RestoreNeed> restore_database(
     const Store& store, const Manifest& manifest, const Work& work, const RestoreTarget& target
 );
 
-inline std::string restore_as(
-    const Store& store,
-    const Manifest& manifest,
-    const Work& work,
-    int jobs,
-    const std::string& name
-) {
-    restore_database(store, manifest, work, {name, jobs});
-    return name;
-}
-
 /// Restores it into a scratch database in `place`, compares, and writes down that it
 /// is verified. work.connect: the database that devices settle into. When it is a backup of that
 /// very database, devices may then prune by it. Returns the manifest as it is then, and drops the
