@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "central/cli/ops/backup_sources.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/plan/checkout.hpp"
 #include "central/ops/plan/plan_validation.hpp"
@@ -84,6 +85,9 @@ change::ChangeContext ChangeOptions::site(const Context& context) const {
     site.restore_jobs = backups.jobs(context);
     site.run = run_options(context);
     site.work = backup_work(context);
+    site.work.find_sources = [context, where = changes(context)](backup::Sources& sources) {
+        sources = backup_sources(context, {"", where});
+    };
     site.run.stop = site.work.stop;
     site.report_error = [](const Error& error) { std::cerr << render_error(program_name, error); };
     return site;
