@@ -18,7 +18,8 @@ endif()
 
 # The long run repeats the scripts on schemas, backups and changes on PostgreSQL 18.
 set(repeated_on_18 alembic ^backup$ ^central_setup$ ^change ^draft ^environment$ ^gateway_role$ ^like_psql$
-    ^lint ^maintainers$ ^onboarding$ ^own_tables$ ^postgres_ ^rehearsal$ ^rekey ^revision_ settings ^verify_migrations$)
+    ^lint ^maintainers$ ^onboarding$ ^own_tables$ ^postgres_ ^rehearsal$ ^rekey ^revision_ settings ^verify_migrations$
+    ^backup_offsite$ ^rebuild$ ^restore_needs$)
 list(JOIN repeated_on_18 "|" repeated_on_18)
 
 function(tapline_e2e name)
@@ -92,9 +93,9 @@ tapline_e2e(slow_requests)
 tapline_e2e(images)
 tapline_e2e(rotation)
 tapline_e2e(copied_journals)
-tapline_e2e(cluster_example)
-tapline_e2e(cluster_runbooks)
-tapline_e2e(cluster_campaign)
+tapline_e2e(cluster_example ${busy_if_long})
+tapline_e2e(cluster_runbooks ${busy_if_long})
+tapline_e2e(cluster_campaign ${serial_if_long})
 tapline_e2e(change_shared)
 tapline_e2e(restore_needs)
 tapline_e2e(change_transfer)
