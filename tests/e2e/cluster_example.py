@@ -50,7 +50,7 @@ class Files(unittest.TestCase):
         subprocess.run(install, check=True, capture_output=True)
         settings = self.directory / "app1/etc/tapline/central.toml"
         settings.write_text('log_level = "debug"\n')
-        after = self.configured(TRIAL_DIR=f' "{self.directory}"  # as typed on Windows\r')
+        after = self.configured(SYNCHRONOUS="True", TRIAL_DIR=f' "{self.directory}"  # as typed on Windows\r')
         self.assertEqual({os.path.basename(name) for name in before if before[name] != after[name]}, {"machine.pem"})
         subprocess.run(install, check=True, capture_output=True)
         self.assertEqual(settings.read_text(), 'log_level = "debug"\n')
