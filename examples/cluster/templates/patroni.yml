@@ -2,7 +2,9 @@
 scope: tapline
 name: @MACHINE@
 
-etcd3:
+# This is etcd's v2 API. With `etcd3`, Patroni 3.0.2 acts on a stale cache when a machine hangs: a standby keeps following
+# the hung primary, and that primary takes the leader lock back when it wakes.
+etcd:
   hosts: @DB1@:@ETCD_PORT@,@DB2@:@ETCD_PORT@,@DB3@:@ETCD_PORT@
   protocol: https
   cacert: @ROOT@/etc/tapline-cluster/ca.pem

@@ -79,9 +79,11 @@ class Faults:
         primary = self.cluster.wait_primary()
         cause(primary)
         started = time.monotonic()
-        self.cluster.wait_primary(besides=primary)
+        successor = self.cluster.wait_primary(besides=primary)
         outage = Outage(name, round(time.monotonic() - started, 1), self.load.wait_acks())
         self.repair(primary, undo)
+        if self.cluster.wait_primary() is not successor:
+            raise RuntimeError(f"{name}: {successor.name} lost its role when {primary.name} came back")
         return outage
 
     def of_central(self, name, cause, undo=None):
