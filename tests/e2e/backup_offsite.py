@@ -162,14 +162,25 @@ class Offsite(ChangeCase):
         self.configure("false {file}")
         self.commit_with_snapshot(aaaa=MORE)
         self.good("environment", "production")
-        self.good("change", "apply", "--title", "more", "--dir", self.files, "--confirm", WORD, "--spread", "0")
-        self.assertEqual((self.heads(), self.prunable()), (["aaaa"], 0))
+        code, _, errors = self.verb(
+            "change", "apply", "--title", "more", "--dir", self.files, "--confirm", WORD, "--spread", "0")
+        self.assertEqual((code, self.heads(), self.prunable()), (0, ["aaaa"], 0), errors)
+        self.assertIn("isn't off-site yet (the copy command failed", errors)
         self.configure(self.rsync, f'revisions = ["{self.files}"]')
         made = self.good("backup", "take")
         self.assertEqual((len(made["copied"]), self.prunable()), (3, 5))
         files = self.bundle(made["backup"])["files"]
         self.assertEqual(files["c0001/events"], (self.home / "changes/c0001/events").read_text())
         self.assertEqual(files["1/app/aaaa.sql"], MORE)
+
+    @only_long(SHORT)
+    def test_a_change_gives_up_a_hung_copy(self):
+        self.good("backup", "key", self.key)
+        self.more_is_approved()
+        self.configure("sleep 600 < {file}")
+        code, _, errors = self.run_it()
+        self.assertEqual((code, self.heads()), (0, ["aaaa"]), errors)
+        self.assertIn("isn't off-site yet (stopped)", errors)
 
     @only_long(SHORT)
     def test_another_tools_backup_must_be_declared_as_copied_also_before_t0019(self):
