@@ -401,6 +401,16 @@ constexpr auto rows = std::to_array<ProblemType>({
      critical,
      "Centrals may be charging in different databases. Stop the server that should not be primary, "
      "keep its files, and follow docs/runbooks/failover.md."},
+    {"records_not_shared",
+     warning,
+     "A change can't be continued on another central. See docs/shared-records.md, and run as the "
+     "database's owner:",
+     "tapline-central change sync"},
+    {"record_diverged",
+     warning,
+     "Compare `change report` on each central. This says whether you must choose a version with "
+     "--keep:",
+     "tapline-central change sync"},
     {"fsync_off",
      warning,
      "A power cut can destroy the database. Set fsync = on, and reload PostgreSQL."},

@@ -14,9 +14,10 @@ from typing import Any
 
 from failover import Standby
 from full_card import Card
+from lab.change_case import ChangeCase
 from lab.long_run import only_long
 from lab.page_case import Visitor
-from lab.programs import ROOT, must, run_command
+from lab.programs import ROOT, Central, must, run_command
 from lab.stage import Stage
 from lab.waiting import free_port, freeze, wait_until, work_directory
 
@@ -220,6 +221,33 @@ class CentralDoctor(unittest.TestCase):
         self.restart_central()
         self.expect(5, "server_disk", "backup_space")
         self.expect_in_fleet("server_disk")
+
+
+class ChangeRecords(ChangeCase):
+    def finding(self, **env: str) -> str:
+        [check] = [one for one in self.verb("doctor", env=env)[1]["checks"] if one["id"] == "change_records"]
+        return str(check["code"] or check["verdict"])
+
+    @only_long(SHORT)
+    def test_records_that_are_unshared_diverged_or_damaged(self) -> None:
+        stage = self.stage
+        self.more_is_approved()
+        stage.cluster.rows("DROP DATABASE bar_tapline_changes WITH (FORCE)")
+        self.assertEqual(self.finding(), "ok")
+        second = Central(stage.directory, stage.database_url, name="second")
+        self.addCleanup(second.stop)
+        second.start().wait_ready()
+        self.assertEqual(self.finding(), "records_not_shared")
+        self.good("change", "sync")
+        approve = "change", "approve", "--as", "operator"
+        self.good(*approve, "--changes", stage.path("elsewhere"))
+        self.assertEqual(self.finding(), "ok")
+        stage.cluster.rows("CREATE ROLE reader LOGIN")
+        self.assertEqual(self.finding(DATABASE_URL=stage.database_url.replace(stage.cluster.USER, "reader")), "unknown")
+        self.good(*approve, env={"DATABASE_URL": ""})
+        self.assertEqual(self.finding(), "record_diverged")
+        Path(stage.path("changes/c0001/plan.json")).write_text("{}")
+        self.assertEqual(self.finding(), "change_broken")
 
 
 if __name__ == "__main__":

@@ -1,3 +1,3 @@
 tapline_library(tapline_central_doctor SMALL
-    SOURCES database_checks.cpp doctor.cpp machine_checks.cpp report.cpp
-    LINK tapline_backup tapline_health)
+    SOURCES database_checks.cpp doctor.cpp machine_checks.cpp record_checks.cpp report.cpp
+    LINK tapline_backup tapline_change_plan tapline_health)

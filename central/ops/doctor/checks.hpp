@@ -1,9 +1,11 @@
-// The two groups of the doctor's checks. Private to this folder.
+// The groups of the doctor's checks. Private to this folder.
 #pragma once
 
 #include "central/ops/doctor/doctor.hpp"
 
 namespace tapline::central_doctor {
+
+inline constexpr const char* doctor_application = "tapline doctor";
 
 /// What the checks of this machine need from the database.
 struct DatabaseFacts {
@@ -15,6 +17,7 @@ struct DatabaseFacts {
 /// Returns nullopt if the database can't be reached.
 [[nodiscard]] std::optional<DatabaseFacts> check_database(const Scope& scope, Report& report);
 
+void check_records(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report);
 void check_machine(const Scope& scope, const std::optional<DatabaseFacts>& facts, Report& report);
 
 }  // namespace tapline::central_doctor

@@ -14,8 +14,6 @@ namespace tapline::central_doctor {
 
 namespace {
 
-constexpr const char* doctor_application = "tapline doctor";
-
 // pg_settings leaves out what this role may not see.
 constexpr std::string_view data_directory_sql = R"sql(
 SELECT max(setting) FROM pg_settings

@@ -5,7 +5,9 @@
 namespace tapline::central_doctor {
 
 void examine(const Scope& scope, Report& report) {
-    check_machine(scope, check_database(scope, report), report);
+    const auto facts = check_database(scope, report);
+    check_records(scope, facts, report);
+    check_machine(scope, facts, report);
 }
 
 }  // namespace tapline::central_doctor
