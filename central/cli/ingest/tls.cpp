@@ -97,8 +97,11 @@ void show_certificates(Context& context, const std::string& directory, const Tls
     print(context, json, text + result.next_step);
 }
 
-TlsResult init_tls(const Context& /*context*/, const TlsFlags& flags) {
-    return {trust::init(flags.directory, flags.names.add, SystemClock().now_utc())};
+TlsResult init_tls(const Context& context, const TlsFlags& flags) {
+    const UtcTime now = SystemClock().now_utc();
+    trust::check_server_names(flags.names.add, now);
+    const std::string recovery = restore_lost_root(context, flags.directory);
+    return {trust::init(flags.directory, flags.names.add, now), recovery};
 }
 
 TlsResult renew_tls(const Context& context, const TlsFlags& flags) {
@@ -135,7 +138,12 @@ TlsResult rotate_tls(const Context& context, const TlsFlags& flags) {
     }
     return {
         trust::begin_rotation(flags.directory, now),
-        fmt::format("{}{} --finish`.\n", reload_step, then)};
+        fmt::format(
+            "{}Then take a backup: a server that is rebuilt from an earlier one lacks the new "
+            "CA.\n{} --finish`.\n",
+            reload_step,
+            then
+        )};
 }
 
 TlsResult load_tls(const Context& /*context*/, const TlsFlags& flags) {
@@ -233,10 +241,11 @@ void add_tls_verbs(Command& app, Context& context) {
         });
         return verb;
     };
-    add("init", "create a CA and a server certificate", init_tls)
-        ->add_option(
+    Command* init = add("init", "create a CA and a server certificate", init_tls);
+    add_database_options(*init, context);
+    init->add_option(
             "--name", flags->names.add, "name or address that agents connect to; repeatable"
-        )
+    )
         ->type_name("HOST")
         ->required();
     Command* renew = add("renew", "issue a new server certificate", renew_tls);

@@ -6,11 +6,14 @@
 
 #include "central/ingest/fleet/device_trust.hpp"
 #include "central/ingest/fleet/image_tokens.hpp"
+#include "central/ingest/fleet/issued_certificates.hpp"
 #include "central/ingest/trust/address.hpp"
+#include "central/ingest/trust/lost_root.hpp"
 #include "common/counted.hpp"
 #include "common/error.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
+#include "common/system/secret_file.hpp"
 
 namespace tapline::cli {
 
@@ -178,6 +181,22 @@ void require_unused_names(
         "connected. "
         "An older agent needs `central` in its agent.toml, or an upgrade."
     );
+}
+
+std::string restore_lost_root(const Context& context, const std::string& directory) {
+    const trust::Paths paths = trust::paths_in(directory);
+    const auto key = read_file_if_exists(paths.ca_key);
+    if (!key || read_file_if_exists(paths.ca)) {
+        return {};
+    }
+    auto session = connect_for_guard(context, directory);
+    const trust::RecoveredRoot recovered = trust::recover_root(
+        pki::Key::from_pem(*key),
+        session ? fleet::issued_certificates(*session) : std::vector<pki::Certificate>(),
+        SystemClock().now_utc()
+    );
+    return create_secret_file(paths.ca, recovered.root.pem()) ? trust::recovery_text(recovered)
+                                                              : "";
 }
 
 }  // namespace tapline::cli

@@ -21,4 +21,8 @@ void require_unused_names(
     const Context& context, const std::string& directory, const trust::NameChanges& changes
 );
 
+/// Before `init`. If the directory has ca.key but no ca.pem, writes the root that the database's
+/// devices trust, and returns what to tell the operator. Otherwise it returns "".
+[[nodiscard]] std::string restore_lost_root(const Context& context, const std::string& directory);
+
 }  // namespace tapline::cli

@@ -147,7 +147,18 @@ pki::Certificate sign_server(
 }  // namespace
 
 Authority make_authority(pki::Key key, UtcTime now) {
-    return self_signed(std::move(key), root_name_prefix + pki::random_code(8), now);
+    const std::string name = fmt::format("{}{:.8}", root_name_prefix, to_hex(key.public_hash()));
+    return self_signed(std::move(key), name, now);
+}
+
+Authority make_issuer_of(pki::Key key, const pki::Certificate& issued, UtcTime now) {
+    X509* root =
+        begin_authority(key.handle(), root_name_prefix, {now - backdated, now + root_lifetime});
+    // An operator's own CA may have more than a common name.
+    const X509_NAME* name = X509_get_issuer_name(issued.handle());
+    TAPLINE_CHECK(X509_set_subject_name(root, name) == 1 && X509_set_issuer_name(root, name) == 1);
+    TAPLINE_CHECK(X509_sign(root, key.handle(), EVP_sha256()) > 0);
+    return {std::move(key), pki::Certificate(root)};
 }
 
 Authority make_successor(pki::Key key, const pki::Certificate& previous, UtcTime now) {

@@ -22,8 +22,12 @@ inline constexpr std::chrono::hours server_lifetime{825 * 24};
 /// Central renews its own certificate when less than this is left.
 inline constexpr std::chrono::hours server_renewal_margin = server_lifetime / 3;
 
-/// A root certificate for `key`, which signs no further authorities.
+/// A root certificate for `key`, which signs no further authorities. Its name follows from the
+/// key; older releases chose a random one.
 [[nodiscard]] Authority make_authority(pki::Key key, UtcTime now);
+
+/// The same, under the name that `issued` gives as its issuer.
+[[nodiscard]] Authority make_issuer_of(pki::Key key, const pki::Certificate& issued, UtcTime now);
 
 /// The authority that replaces `previous`. It has the same name, because our roots allow no
 /// intermediate CA except one of their own name (RFC 5280, section 4.2.1.9).

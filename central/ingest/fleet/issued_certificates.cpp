@@ -1,0 +1,20 @@
+#include "central/ingest/fleet/issued_certificates.hpp"
+
+namespace tapline::fleet {
+
+std::vector<pki::Certificate> issued_certificates(pg::Session& session) {
+    std::vector<pki::Certificate> certificates;
+    if (session.run("SELECT to_regclass('tapline.certificate') IS NULL")[0].boolean(0)) {
+        return certificates;
+    }
+    const pg::Result newest = session.run(
+        "SELECT DISTINCT ON (controller) pem FROM tapline.certificate"
+        " WHERE pem IS NOT NULL AND state <> 'revoked' ORDER BY controller, created_at DESC"
+    );
+    for (const pg::Row row : newest) {
+        certificates.push_back(pki::Certificate::from_pem(std::string(row.text(0))));
+    }
+    return certificates;
+}
+
+}  // namespace tapline::fleet
