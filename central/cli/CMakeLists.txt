@@ -6,14 +6,14 @@ tapline_library(tapline_central_cli SMALL
         ingest/retention.cpp ingest/rollout.cpp ingest/rollout_output.cpp ingest/tls.cpp ingest/tls_guards.cpp
         ops/backup.cpp ops/backup_files.cpp ops/backup_offsite.cpp ops/backup_sources.cpp ops/backup_work.cpp
         ops/change_apply.cpp ops/change_common.cpp ops/change_looks.cpp ops/change_plan.cpp ops/change_recover.cpp
-        ops/change_rehearse.cpp ops/change_run.cpp ops/change_sync.cpp ops/change_transfer.cpp ops/setup.cpp
-        ops/setup_questions.cpp program.cpp schema/accepted.cpp schema/draft_report.cpp schema/catalog_verbs.cpp
-        schema/import_alembic.cpp schema/import_report.cpp schema/lint.cpp schema/recognise.cpp
+        ops/change_rehearse.cpp ops/change_run.cpp ops/change_sync.cpp ops/change_transfer.cpp ops/rebuild.cpp
+        ops/setup.cpp ops/setup_questions.cpp program.cpp schema/accepted.cpp schema/draft_report.cpp
+        schema/catalog_verbs.cpp schema/import_alembic.cpp schema/import_report.cpp schema/lint.cpp schema/recognise.cpp
         schema/rekey_in_place.cpp schema/rekey_output.cpp schema/rekey_commands.cpp schema/revision_entries.cpp
         schema/revision_export.cpp schema/revision_init.cpp schema/revision_list.cpp schema/revision_new.cpp
         schema/revision_text.cpp schema/revision_verbs.cpp schema/verify_verb.cpp serve.cpp support/confirm.cpp
         support/context.cpp support/credentials.cpp support/duration.cpp support/fleet_text.cpp support/interrupt.cpp
         support/journal_check.cpp support/operator_name.cpp support/production_hints.cpp support/revision_options.cpp
         support/typed_word.cpp web/page_options.cpp web/page_verbs.cpp ops/sql_settings.cpp support/settings_advice.cpp
-    LINK tapline_central_doctor tapline_central_service tapline_change tapline_import tapline_draft tapline_reconcile tapline_setup
+    LINK tapline_rebuild tapline_central_doctor tapline_central_service tapline_change tapline_import tapline_draft tapline_reconcile tapline_setup
         tapline_migration tapline_pours tapline_retention tapline_rollout tapline_command_line)

@@ -1,0 +1,102 @@
+#include "central/ops/rebuild/report.hpp"
+
+#include <fmt/format.h>
+
+#include "central/ingest/settle/gaps.hpp"
+#include "central/ops/plan/plan_validation.hpp"
+#include "common/counted.hpp"
+#include "common/strings.hpp"
+
+namespace tapline::rebuild {
+
+namespace {
+
+constexpr std::size_t max_reported_devices = 50;
+
+// A controller that was only invited isn't waited for. One with a backlog may send no hello.
+constexpr std::string_view devices_sql = R"sql(
+WITH pending AS (SELECT controller FROM tapline.certificate WHERE state = 'pending'),
+settling AS (
+    SELECT j.controller FROM tapline.journal j JOIN tapline.cursor k USING (journal_id)
+    WHERE k.updated_at > $1::timestamptz)
+SELECT name, name IN (TABLE pending), (last_seen > $1::timestamptz OR name IN (TABLE settling)) IS TRUE
+FROM tapline.controller
+WHERE status = 'enrolled' OR (status = 'pending' AND name IN (TABLE pending))
+ORDER BY name
+)sql";
+
+std::string loss_text(const Report& report, const Progress& progress) {
+    std::string text = fmt::format(
+        "\nLost: what was written between {} and {}.\n"
+        "Taps resend that period's pours. Enter its top-ups, guests, cards, kegs, prices and "
+        "corrections again,\nand repeat its revocations (docs/runbooks/restore.md, from "
+        "\"Look\").\n",
+        progress.taken_at,
+        progress.restored_at
+    );
+    if (!report.gap) {
+        return text +
+               "No gap is recorded, because the backup is older than the revision t0012_gaps.\n";
+    }
+    return text + fmt::format(
+                      "This is gap {}. So far, taps have resent {} and announced {} more.\n",
+                      *report.gap,
+                      counted(report.resent_pours, "pour"),
+                      report.outstanding_pours
+                  );
+}
+
+}  // namespace
+
+Report read_report(pg::Session& session, const Progress& progress) {
+    Report report;
+    const pg::Result devices = session.query(devices_sql, progress.restored_at);
+    for (const pg::Row row : devices) {
+        auto& admitted = row.boolean(2) ? report.returned : report.absent;
+        (row.boolean(1) ? report.pending : admitted).emplace_back(row.text(0));
+    }
+    if (progress.kept_database || !change::has_table(session, "tapline.gap")) {
+        return report;
+    }
+    const pg::Result covering = session.query(
+        "SELECT max(gap_id) FROM tapline.gap WHERE $1::timestamptz BETWEEN lost_from AND "
+        "lost_until",
+        progress.taken_at
+    );
+    report.gap = covering[0].optional_integer(0);
+    for (const settle::Gap& gap : settle::list_gaps(session, settle::GapFilter::all)) {
+        if (gap.id == report.gap) {
+            report.resent_pours = gap.missing_rows - gap.outstanding_rows;
+            report.outstanding_pours = gap.outstanding_rows;
+        }
+    }
+    return report;
+}
+
+std::string report_text(const Report& report, const Progress& progress) {
+    std::string text = progress.kept_database ? "" : loss_text(report, progress);
+    text += fmt::format(
+        "\nDevices back: {} of {}.\n",
+        report.returned.size(),
+        report.returned.size() + report.absent.size() + report.pending.size()
+    );
+    if (!report.absent.empty()) {
+        text += fmt::format(
+            "Not back yet: {}. `tapline-central fleet` shows when they are.\n",
+            first_few(report.absent, max_reported_devices)
+        );
+    }
+    if (!report.pending.empty()) {
+        text += fmt::format(
+            "Waiting for approval: {}.\n", first_few(report.pending, max_reported_devices)
+        );
+    }
+    if (!progress.kept_database) {
+        text +=
+            "A device that enrolled after the backup keeps its pours until you run "
+            "`tapline-central controllers approve NAME`.\n";
+    }
+    return text;
+}
+
+}  // namespace tapline::rebuild

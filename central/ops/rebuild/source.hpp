@@ -1,0 +1,37 @@
+// Chooses and opens the backup that a server is rebuilt from.
+#pragma once
+
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "central/ops/backup/bundle.hpp"
+
+namespace tapline::rebuild {
+
+struct SourceRequest {
+    std::filesystem::path directory;  ///< with archives or plain backups; it is only read
+    std::optional<backup::RecoveryKey> key;
+    std::string id;        ///< empty: the newest
+    std::string database;  ///< preferred if the directory has backups of several
+};
+
+struct Source {
+    backup::Store store;
+    backup::Manifest manifest;
+    backup::Bundle bundle{};  ///< empty if an older release took the backup
+    std::vector<std::string> notes{};
+
+    /// Whether devices have enrolled, so that central is useless without its certificates.
+    [[nodiscard]] bool needs_certificates() const;
+};
+
+/// An archive is unpacked into `backups`. It never passes over an unreadable newer backup, because
+/// devices may have pruned by that one. Throws Error{usage, "unknown_backup" | "ambiguous_database"
+/// | "recovery_key" | "wrong_recovery_key"} and Error{data, "backup_damaged"}.
+[[nodiscard]] Source open_source(
+    const SourceRequest& request, const std::filesystem::path& backups
+);
+
+}  // namespace tapline::rebuild
