@@ -45,6 +45,7 @@ struct Connector::Attempts {
     std::size_t failures = 0;
     boost::system::error_code last_failure = asio::error::host_not_found;
     bool cancelled = false;
+    bool has_alternatives = false;
 };
 
 Connector::Connector(const asio::any_io_executor& executor)
@@ -57,6 +58,10 @@ void Connector::cancel() {
         boost::system::error_code ignored;
         socket.close(ignored);
     }
+}
+
+bool Connector::has_alternatives() const noexcept {
+    return attempts_->has_alternatives;
 }
 
 void Connector::start_attempt(const asio::ip::tcp::endpoint& endpoint) {
@@ -77,6 +82,9 @@ asio::awaitable<Connector::Result> Connector::connect(
     Endpoints endpoints, std::chrono::milliseconds timeout
 ) {
     Attempts& attempts = *attempts_;
+    attempts.has_alternatives =
+        endpoints.size() > 2 ||
+        (endpoints.size() == 2 && endpoints[0].protocol() == endpoints[1].protocol());
     auto now = std::chrono::steady_clock::now();
     const auto until = now + timeout;
     // A short timeout must still leave time for the last address.

@@ -37,6 +37,9 @@ class Connector {
     /// Makes connect() fail now, or after a name lookup in progress.
     void cancel();
 
+    /// Whether the name has several addresses of one family, which suggests several machines.
+    [[nodiscard]] bool has_alternatives() const noexcept;
+
   private:
     struct Attempts;
     void start_attempt(const boost::asio::ip::tcp::endpoint& endpoint);

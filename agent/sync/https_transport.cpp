@@ -29,6 +29,8 @@ namespace tapline::sync {
 namespace {
 
 constexpr int max_interim_responses = 16;
+/// A machine that acknowledges nothing is left after this long if its name leads to others too.
+constexpr std::chrono::milliseconds failover_timeout{10'000};
 
 /// Somebody's password has no place in a log.
 std::string without_user(const std::string& url) {
@@ -268,7 +270,9 @@ asio::awaitable<void> HttpsTransport::Connection::handshake() {
 }
 
 asio::awaitable<HttpExchange> HttpsTransport::Connection::exchange(HttpStream::Request request) {
-    const DeadPeerTimer dead_peer(socket(), deadline_);
+    const DeadPeerTimer dead_peer(
+        socket(), connector_.has_alternatives() ? std::min(deadline_, failover_timeout) : deadline_
+    );
     // A refusal (413) may be on its way although not all of the request was read: read it anyway.
     const boost::system::error_code write_failure = co_await stream_.write(request);
     const auto method = request.method();
