@@ -10,11 +10,24 @@ import time
 import unittest
 
 import failover
-from lab import Central, Cluster, Program, Stage, freeze, program, wait_until
+import pooled
+from lab import Central, Cluster, Program, Stage, free_port, freeze, program, run_command, wait_until
 from lab.long_run import only_long
 from lab.wire_calls import hello
 
 WAITING = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+HAPROXY = """
+global
+    maxconn 100
+listen postgres
+    bind 127.0.0.1:{port}
+    timeout connect 5s
+    timeout client 1h
+    timeout server 1h
+    option pgsql-check user {first.USER}
+    server first {first.socket_file} check inter 2s fall 2 rise 1000
+    server second {second.socket_file} backup
+"""
 SHORT = "hung_processes.test_a_hung_primary_is_left_and_not_used_when_it_wakes_up"
 
 
@@ -37,6 +50,7 @@ def say_hello(central):
 
 class Hung(unittest.TestCase):
     both = failover.Failover.both
+    pooler = pooled.Pooled.pooler
     synchronous = False
 
     def open_bar(self, **options):
@@ -51,7 +65,23 @@ class Hung(unittest.TestCase):
         self.stage.add_tap(self.journal, count=1).run()
 
     def test_a_hung_primary_is_left_and_not_used_when_it_wakes_up(self):
-        stage = self.open_bar(central_url=self.both)
+        self.replace_hung_primary(self.open_bar(central_url=self.both))
+
+    @only_long(SHORT)
+    def test_a_hung_primary_is_left_behind_one_address_too(self):
+        self.replace_hung_primary(self.open_bar(central_url=self.one_address))
+
+    def one_address(self, stage):
+        """HAProxy without shutdown-sessions: only new connections go to the standby, and they keep going there."""
+        self.both(stage)
+        port = free_port()
+        with open(stage.path("haproxy.cfg"), "w", encoding="utf-8") as file:
+            file.write(HAPROXY.format(port=port, first=stage.cluster, second=self.standby))
+        proxy = Program("haproxy", stage.directory, ["/usr/sbin/haproxy", "-db", "-f", file.name]).start()
+        self.addCleanup(proxy.sigkill)
+        return f"postgresql://{stage.cluster.USER}@127.0.0.1:{port}/bar"
+
+    def replace_hung_primary(self, stage):
         old = stage.cluster
         self.addCleanup(old.stop)
         wait_until(lambda: self.standby.one("SELECT count(*) FROM pours") == 1, 60, "the standby has the pour")
@@ -91,7 +121,21 @@ class Hung(unittest.TestCase):
     @only_long(SHORT)
     def test_a_central_that_hangs_in_a_hello_does_not_lock_the_tap_out(self):
         stage = self.enterContext(Stage(taps=1))
-        second = Central(stage.directory, stage.database_url, name="second").start()
+        self.hang_in_hello(stage, stage.database_url)
+
+    @only_long(SHORT)
+    def test_behind_a_pooler_the_limits_hold_and_reach_no_other_client(self):
+        self.stage = self.enterContext(Stage(taps=1))
+        url = self.pooler("transaction")
+        ask = ["psql", "-XAtc", "SELECT name, setting FROM pg_settings WHERE name LIKE '%timeout'", url]
+        before = subprocess.check_output(ask, text=True)
+        for verb in (["upgrade"], ["serve", "--listen", f"127.0.0.1:{free_port()}"]):
+            self.assertEqual(run_command("tapline-central", verb, env={"DATABASE_URL": url}).returncode, 3)
+            self.assertEqual(subprocess.check_output(ask, text=True), before)
+        self.hang_in_hello(self.stage, self.pooler("session"))
+
+    def hang_in_hello(self, stage, url):
+        second = Central(stage.directory, url, name="second").start()
         self.addCleanup(second.sigkill)
         self.assertEqual(say_hello(second.wait_ready()), 200)
         with concurrent.futures.ThreadPoolExecutor() as pool:

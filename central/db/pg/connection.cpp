@@ -1,5 +1,7 @@
 #include "central/db/pg/connection.hpp"
 
+#include <atomic>
+
 #include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
@@ -20,29 +22,50 @@ constexpr std::string_view session_defaults_sql =
 
 constexpr std::string_view identity_sql =
     "SELECT pg_backend_pid(), extract(epoch FROM pg_postmaster_start_time()), "
-    "NOT pg_is_in_recovery(), current_setting('idle_in_transaction_session_timeout')";
+    "NOT pg_is_in_recovery()";
+constexpr const char* show_lease_sql = "SHOW idle_in_transaction_session_timeout";
 constexpr int heartbeats_per_lease = 6;
 
-/// The server's version tells which limits it has, because asking pg_settings is slow.
-std::string time_limits_sql(const Deadlines& limits, bool unlimited, int server_version) {
-    // The TCP settings cover a client that hangs while it is sent rows, or whose machine is gone.
-    std::string sql = fmt::format(
-        "SET idle_in_transaction_session_timeout = {0}; SET tcp_user_timeout = {0}; "
-        "SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; ",
-        limits.lease.count()
-    );
-    if (limits.heartbeat && server_version >= 140'000) {
-        sql += fmt::format("SET idle_session_timeout = {}; ", limits.lease.count());
+/// Lifts the session's time limits. The server's version tells which limits it has, because asking
+/// pg_settings is slow.
+std::string unlimited_sql(int server_version) {
+    std::string sql = "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; ";
+    if (server_version >= 140'000) {
+        sql += "SET idle_session_timeout = 0; ";
     }
-    if (limits.statement || unlimited) {
-        sql += fmt::format(
-            "SET statement_timeout = {}; ", limits.statement ? limits.statement->count() : 0
-        );
-    }
-    if (unlimited && server_version >= 170'000) {
+    if (server_version >= 170'000) {
         sql += "SET transaction_timeout = 0; ";
     }
     return sql;
+}
+
+std::string transaction_limits_sql(const Deadlines& limits) {
+    std::string sql =
+        fmt::format("SET LOCAL idle_in_transaction_session_timeout = {}", limits.lease.count());
+    if (limits.statement) {
+        sql += fmt::format("; SET LOCAL statement_timeout = {}", limits.statement->count());
+    }
+    return sql;
+}
+
+std::string session_limits_sql(const Deadlines& limits, int server_version) {
+    // The TCP settings cover a client that hangs while it is sent rows, or whose machine is gone.
+    std::string sql = fmt::format(
+        "{}; SET tcp_user_timeout = {}; SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval "
+        "= 5",
+        for_session(transaction_limits_sql(limits)),
+        limits.lease.count()
+    );
+    if (limits.heartbeat && server_version >= 140'000) {
+        sql += fmt::format("; SET idle_session_timeout = {}", limits.lease.count());
+    }
+    return sql;
+}
+
+/// The hash of the start time of the primary that this process last connected to.
+std::atomic<std::size_t>& latest_primary() noexcept {
+    static std::atomic<std::size_t> hash{0};
+    return hash;
 }
 
 }  // namespace
@@ -71,7 +94,7 @@ Connection::Connection(const ConnectOptions& options)
 void Connection::apply_session_defaults() {
     defaults_sql_ = fmt::format(
         "{}{}; {}",
-        time_limits_sql(limits_, options().unlimited, server_version_),
+        options().unlimited ? unlimited_sql(server_version_) : "",
         for_session(fixed_settings_sql),
         session_defaults_sql
     );
@@ -89,10 +112,21 @@ void Connection::apply_session_defaults() {
     backend_.pid = row[0].as<int>();
     backend_.server_start = row[1].c_str();
     backend_.primary = row[2].as<bool>();
-    lease_text_ = row[3].c_str();
+    if (backend_.primary) {
+        latest_primary() = std::hash<std::string>{}(backend_.server_start);
+    }
     // A pooler reports a made-up process id when a client connects.
     pooled_ = client_.backendpid() != backend_.pid;
     watchdog_.watch(backend_);
+    start_lease();
+}
+
+void Connection::start_lease() {
+    // A pooler in transaction mode would pass a session's limits on to the bar's own programs.
+    const std::string sql =
+        pooled_ ? transaction_limits_sql(limits_) : session_limits_sql(limits_, server_version_);
+    (pooled_ ? begin_sql_ : defaults_sql_) += "; " + sql;
+    lease_text_ = run(sql + "; " + show_lease_sql).one_field().c_str();
     if (limits_.heartbeat) {
         heartbeat_.emplace(limits_.lease / heartbeats_per_lease, [this] { renew_lease(); });
     }
@@ -107,15 +141,15 @@ void Connection::renew_lease() {
     const Watchdog::Call watched(watchdog_);
     // SHOW takes no snapshot. A failed transaction accepts only the empty statement.
     const bool ask_limit = handle_->in_transaction() && !handle_->in_failed_transaction();
-    const auto row =
-        handle_->query_row(ask_limit ? "SHOW idle_in_transaction_session_timeout" : "");
+    const auto row = handle_->query_row(ask_limit ? show_lease_sql : "");
     if (!row.empty() && row.front() != lease_text_) {
         activity_ = Activity::own_limit;
     }
 }
 
 bool Connection::is_replaced() const {
-    return has_failed_lately(backend_.host) &&
+    return backend_.primary &&
+           latest_primary() != std::hash<std::string>{}(backend_.server_start) &&
            Probe(backend_, limits_).check() == Verdict::replaced;
 }
 

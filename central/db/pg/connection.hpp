@@ -27,6 +27,8 @@ class Connection {
 
     [[nodiscard]] const std::string& defaults_sql() const noexcept { return defaults_sql_; }
 
+    [[nodiscard]] const std::string& begin_sql() const noexcept { return begin_sql_; }
+
     [[nodiscard]] const ConnectOptions& options() const noexcept { return backend_.options; }
 
     void on_notice(NoticeHandler handler) noexcept { handle_->on_notice(std::move(handler)); }
@@ -93,6 +95,7 @@ class Connection {
 
     void close();
     void reject_unfinished();
+    void start_lease();
     void renew_lease();
     [[nodiscard]] Error failure() const;
 
@@ -106,6 +109,7 @@ class Connection {
     /// The SQL of each prepared statement, by name.
     std::map<std::string, std::string_view, std::less<>> prepared_;
     std::string defaults_sql_;
+    std::string begin_sql_ = "BEGIN";
     int server_version_;
     bool pooled_ = false;
     std::string lease_text_;                 ///< as SHOW prints it

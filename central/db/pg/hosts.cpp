@@ -159,8 +159,4 @@ std::unique_ptr<libpq::Handle> open_handle(const libpq::Settings& settings) {
     throw connect_error(reasons);
 }
 
-bool has_failed_lately(const libpq::Settings& host) {
-    return HostStates::shared().get(host) > HostState::untried;
-}
-
 }  // namespace tapline::pg

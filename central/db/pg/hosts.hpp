@@ -18,7 +18,4 @@ namespace tapline::pg {
 /// Throws Error{unreachable, "connect_failed"} with every host's reason.
 [[nodiscard]] std::unique_ptr<libpq::Handle> open_handle(const libpq::Settings& settings);
 
-/// Whether the latest attempt of open_handle() at this one of several hosts has failed.
-[[nodiscard]] bool has_failed_lately(const libpq::Settings& host);
-
 }  // namespace tapline::pg

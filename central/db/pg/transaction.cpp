@@ -94,7 +94,8 @@ Transaction::Transaction(Session& session) : Transaction(session, "") {}
 Transaction::Transaction(Session& session, std::string_view first)
     : impl_(std::make_unique<Impl>(session)) {
     TAPLINE_CHECK(!session.in_transaction());
-    begun_ = session.run(first.empty() ? "BEGIN" : fmt::format("BEGIN; {}", first));
+    const std::string& begin = impl_->connection().begin_sql();
+    begun_ = session.run(first.empty() ? begin : fmt::format("{}; {}", begin, first));
 }
 
 Transaction::~Transaction() = default;
