@@ -11,6 +11,7 @@
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
 #include "central/cli/ingest/rollout.hpp"
+#include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
 #include "central/cli/support/context.hpp"
@@ -58,7 +59,7 @@ constexpr VerbGroup verb_groups[] = {
      "ensure-version sql-settings "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
-    {"Commands to migrate and back up", " upgrade downgrade change rekey backup audit "},
+    {"Commands to migrate and back up", " upgrade downgrade change rekey backup rebuild audit "},
 };
 
 /// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
@@ -174,6 +175,7 @@ int run_program(int argc, char** argv) {
     add_alerts_commands(app, context);
     add_rollout_commands(app, context);
     add_backup_verbs(app, context);
+    add_rebuild_command(app, context);
     add_change_verbs(app, context);
     add_rekey_commands(app, context);
     add_audit_verbs(app, context);
