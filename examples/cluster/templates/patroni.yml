@@ -56,7 +56,9 @@ bootstrap:
       use_pg_rewind: true
       parameters:
         max_connections: 200
-        # A dead standby must not fill the primary's disk. It catches up from the archive instead.
+        # Standbys don't read the archive, because a dead repository would then delay each failover. The primary keeps
+        # WAL for them, but a dead standby must not fill its disk.
+        wal_keep_size: 1GB
         max_slot_wal_keep_size: 8GB
         # Commits wait for a silent synchronous standby until it is dropped.
         wal_sender_timeout: 10s
@@ -64,11 +66,9 @@ bootstrap:
         wal_receiver_status_interval: 2s
         wal_retrieve_retry_interval: 1s
         archive_mode: "on"
-        archive_command: pgbackrest --stanza=tapline archive-push %p
+        # A shutdown waits for this command.
+        archive_command: pgbackrest --stanza=tapline --io-timeout=10 archive-push %p
         archive_timeout: 60s
-      recovery_conf:
-        # A standby asks the archive before it follows a new primary, so a dead repository must not delay it for long.
-        restore_command: pgbackrest --stanza=tapline --io-timeout=2 archive-get %f "%p"
 
 postgresql:
   listen: @ADDRESS@:@POSTGRES_PORT@

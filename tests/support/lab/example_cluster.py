@@ -24,6 +24,8 @@ PUBLIC_NAME = "central.example"
 PORTS = ("PUBLIC", "CENTRAL", "POSTGRES", "PATRONI", "ETCD", "ETCD_PEER", "PGBACKREST")
 CAN_COMMIT = """SELECT NOT pg_is_in_recovery() AND (current_setting('synchronous_standby_names') = ''
     OR EXISTS (SELECT FROM pg_stat_replication WHERE sync_state = 'sync'))"""
+# The server of pgBackRest 2.45 sometimes crashes. Its unit then restarts it.
+PGBACKREST_SERVER = "for _ in $(seq 100); do setpriv --pdeathsig TERM pgbackrest server; sleep 1; done"
 STANDBYS = "SELECT application_name, sync_state FROM pg_stat_replication WHERE state = 'streaming'"
 
 
@@ -178,7 +180,7 @@ class ExampleCluster:
         for machine in self.machines.values():
             self.install_files(machine)
         for machine in (*self.databases, self.backup):
-            machine.define("pgbackrest", ["pgbackrest", "server"], "postgres")
+            machine.define("pgbackrest", ["sh", "-c", PGBACKREST_SERVER], "postgres")
         for machine in self.databases:
             machine.define("etcd", ["sh", "-aec", '. "$0"; exec etcd', machine.path("/etc/default/etcd")], "etcd")
             machine.define("patroni", ["patroni", machine.path("/etc/patroni/config.yml")], "postgres")
