@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import json
 import os
 import pathlib
 import random
@@ -10,7 +11,7 @@ import signal
 import time
 import unittest
 
-from lab import network_possible, program, report
+from lab import network_possible, program, report, wait_until
 from lab.change_case import LINEAGE, MORE, WORD
 from lab.cluster_faults import Faults
 from lab.cluster_load import Load
@@ -62,6 +63,8 @@ class Campaign(unittest.TestCase):
             yield faults.upgrade_central(machine, program("tapline-central"))
         self.upgrade_schema(cluster)
         load.wait_acks()
+        # A central reports to the new schema within 30 s.
+        wait_until(lambda: not self.problems(cluster), 20, lambda: f"the doctor finds {self.problems(cluster)}", 3)
         yield faults.switch_over()
         yield faults.kill_primary()
         yield faults.freeze_primary()
@@ -71,11 +74,22 @@ class Campaign(unittest.TestCase):
         yield faults.partition_app()
         self.finish_a_killed_change(cluster)
         load.wait_acks()
+        yield faults.kill_standby()
+        self.assertLessEqual({"standby_missing", "database_host"}, self.problems(cluster))
+
+    def problems(self, cluster):
+        """The codes of what the doctor finds wrong with the cluster, with the service's own role."""
+        app, wanted = cluster.apps[0], {"database", "replication", "centrals", "database_hosts"}
+        done = cluster.run_central(app, "doctor", "--json", check=False,
+                                   env={"DATABASE_URL": app.read("/etc/tapline/database_url")})
+        checks = [check for check in json.loads(done.stdout)["checks"] if check["id"] in wanted]
+        self.assertEqual({check["id"] for check in checks}, wanted)
+        return {check["code"] for check in checks if check["verdict"] != "ok"}
 
     def upgrade_schema(self, cluster):
         """app1 begins the change, and app2 approves and runs it."""
         first, second = cluster.apps
-        self.plan(cluster, first, "--title", "upgrade", "--lineage", "tapline")
+        self.plan(cluster, first, "--title", "upgrade")
         with without_disk(first):
             self.approve(cluster, second)
             self.finish(cluster, second)

@@ -51,6 +51,11 @@ class Faults:
     def partition_primary(self):
         return self.of_primary("partitioned primary", self.disconnect, self.connect)
 
+    def kill_standby(self):
+        """Kills the synchronous one, if there is one. This fault alone isn't repaired."""
+        self.cluster.standbys(self.cluster.wait_primary())[0].kill()
+        return Outage("killed standby", 0, self.load.wait_acks())
+
     def kill_central(self):
         return self.of_central("killed central", lambda machine: machine.kill("tapline-central"))
 
