@@ -61,6 +61,7 @@ class ExistingBar(unittest.TestCase):
         self.config.write_text(f'[backup]\ndir = "{self.home}/backups"\n[change]\ndir = "{self.home}/changes"\n')
         self.port = free_port()
         self.cluster.rows("DROP DATABASE IF EXISTS bar WITH (FORCE)", database="postgres")
+        self.cluster.rows("DROP DATABASE IF EXISTS bar_tapline_changes WITH (FORCE)", database="postgres")
         self.url = self.cluster.create_database()
         self.bar = Bar(seed=1, guests=1, taps=1, cards_per_guest=1, spellings=("lower",))
 

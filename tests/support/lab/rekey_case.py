@@ -53,6 +53,7 @@ class RekeyCase(ChangeCase):
 
     def new_database(self, name):
         self.rows(f"DROP DATABASE IF EXISTS {name} (FORCE)", database="postgres")
+        self.rows(f"DROP DATABASE IF EXISTS {name}_tapline_changes (FORCE)", database="postgres")
         # Each program has to appear under its own name.
         return self.cluster.create_database(name).replace("&application_name=lab", "")
 
