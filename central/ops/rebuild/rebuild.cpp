@@ -7,6 +7,7 @@
 
 #include "central/ops/backup/restore_needs.hpp"
 #include "central/ops/change/transfer.hpp"
+#include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/shared_lock.hpp"
 #include "central/ops/rebuild/certificates.hpp"
 #include "central/ops/rebuild/roles.hpp"
@@ -39,6 +40,17 @@ std::optional<pg::DatabaseUrl> service_url(const Layout& layout) {
     const std::filesystem::path file = layout.beside_config("database_url");
     const auto text = read_file_if_exists(file);
     return text ? std::optional(pg::parse_database_url(*text, file.string())) : std::nullopt;
+}
+
+/// The checkout may have been lost with the server. Returns a note on where the files are, if any.
+std::vector<std::string> unpack_newest_revisions(const std::filesystem::path& changes) {
+    const std::vector<std::string> ids = change::list_changes(changes);
+    for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
+        if (const auto files = change::unpack_revisions(change::Record(changes, *id, {}))) {
+            return {fmt::format("the revision files as of {} are in {}", *id, files->string())};
+        }
+    }
+    return {};
 }
 
 }  // namespace
@@ -239,6 +251,7 @@ void Rebuild::adopt_records(const change::Author& author) {
         if (const std::string text = change::sync_warnings(held.synced()); !text.empty()) {
             note({std::string(trimmed(text))});
         }
+        note(unpack_newest_revisions(directory));
     } catch (const Error& error) {
         // A damaged record must not keep the bar closed.
         note({fmt::format("the change records need attention: {}; {}", error.what(), error.hint())}

@@ -27,7 +27,7 @@ ORDER BY name
 
 std::string loss_text(const Report& report, const Progress& progress) {
     std::string text = fmt::format(
-        "\nLost: what was written between {} and {}.\n"
+        "\nLost: what was written between {} and {:.19}Z.\n"
         "Taps resend that period's pours. Enter its top-ups, guests, cards, kegs, prices and "
         "corrections again,\nand repeat its revocations (docs/runbooks/restore.md, from "
         "\"Look\").\n",
@@ -36,7 +36,8 @@ std::string loss_text(const Report& report, const Progress& progress) {
     );
     if (!report.gap) {
         return text +
-               "No gap is recorded, because the backup is older than the revision t0012_gaps.\n";
+               "No gap is recorded, because the backup is older than the revision t0012_gaps.\n"
+               "Resent pours are charged by the backup's cards, kegs and prices, so review them.\n";
     }
     return text + fmt::format(
                       "This is gap {}. So far, taps have resent {} and announced {} more.\n",
