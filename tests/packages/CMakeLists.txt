@@ -4,8 +4,10 @@ if(TAPLINE_LONG)
     foreach(release IN ITEMS bookworm trixie)
         add_test(NAME packages.container.${release}
             COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/container.py)
+        add_test(NAME packages.lost_server.${release}
+            COMMAND ${TAPLINE_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/lost_server.py)
         # Each removes the half-made trees that it finds, so they must not overlap.
-        set_tests_properties(packages.container.${release} PROPERTIES
+        set_tests_properties(packages.container.${release} packages.lost_server.${release} PROPERTIES
             LABELS packages TIMEOUT 1800 RESOURCE_GROUPS halves:2 RESOURCE_LOCK booted_trees
             ENVIRONMENT "${environment};TAPLINE_DEBIAN=${release}")
         # Adopts the journals of each release of the tap's program and sends their pours, and looks at the machine.

@@ -1,0 +1,1 @@
+tapline_tests(rebuild_tests unit SOURCES rebuild_test.cpp LINK tapline_rebuild)
