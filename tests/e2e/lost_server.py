@@ -128,7 +128,7 @@ class LostServer(ChangeCase):
         central.start().wait_ready()
 
     def rebuild(self, *words, code=0, source=None, wait_s=0, **env):
-        source = source or ["--from", str(self.safe / "tapline"), "--key", self.key]
+        source = source or ["--from", str(self.safe / "tapline"), "--recovery-key", self.key]
         done = run_command("tapline-central", ["rebuild", "--root", str(self.root), f"--wait={wait_s}", "--json",
                                                *source, *words],
                            env={"DATABASE_URL": self.stage.cluster.url("postgres"), **env}, timeout_s=120)
@@ -255,7 +255,7 @@ class LostServer(ChangeCase):
         write(self.safe, "other/central.toml", "")
         must("tapline-central", ["backup", "key", other, "--config", str(self.safe / "other/central.toml")])
         self.assertEqual(self.rebuild(code=2, source=copy)["kind"], "recovery_key")
-        self.assertEqual(self.rebuild("--key", other, code=2, source=copy)["kind"], "wrong_recovery_key")
+        self.assertEqual(self.rebuild("--recovery-key", other, code=2, source=copy)["kind"], "wrong_recovery_key")
         self.assertEqual(self.rebuild("--backup", "none", code=2)["kind"], "unknown_backup")
         held = os.open(self.etc, os.O_RDONLY)
         fcntl.flock(held, fcntl.LOCK_EX)

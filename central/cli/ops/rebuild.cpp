@@ -228,14 +228,14 @@ void add_rebuild_command(Command& app, Context& context) {
         "It overwrites nothing. Repeat it to continue after an interruption. See "
         "docs/runbooks/lost-server.md.\n"
         "Examples:\n"
-        "  tapline-central rebuild --from copy --key recovery.key --database-url "
+        "  tapline-central rebuild --from copy --recovery-key recovery.key --database-url "
         "postgresql:///postgres\n"
         "  tapline-central rebuild --from backups --ca-key ca.key --name central.example"
     );
     verb->add_option("--from", options->from, "the off-site copy, or a backup directory")
         ->type_name("DIR")
         ->required();
-    verb->add_option("--key", options->key_file, "the recovery key")->type_name("FILE");
+    verb->add_option("--recovery-key", options->key_file, "the recovery key")->type_name("FILE");
     verb->add_option("--backup", request.source.id, "the backup to use; default: the newest")
         ->type_name("ID");
     verb->add_option("--ca-key", options->ca_key_file, "the CA's key, for a backup without keys")

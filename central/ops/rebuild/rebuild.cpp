@@ -84,7 +84,7 @@ setup::Problems Rebuild::check() {
         problems.push_back(
             {"recovery_key",
              "the backup's keys and passwords are encrypted",
-             "give the recovery key with --key FILE"}
+             "give the recovery key with --recovery-key FILE"}
         );
     }
     const auto* stored = source.bundle.find(backup::FileKind::config, "database_url");

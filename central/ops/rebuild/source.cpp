@@ -40,7 +40,7 @@ Candidate read_candidate(const SourceRequest& request, const fs::path& file) {
                 ErrorKind::usage,
                 "recovery_key",
                 printable(file.string()) + " is encrypted",
-                "give the recovery key with --key FILE"
+                "give the recovery key with --recovery-key FILE"
             );
         }
     } catch (const Error& error) {
