@@ -25,13 +25,13 @@ def sections(page):
 
 
 class Runbooks(unittest.TestCase):
-    def follow(self, cluster, text, without=None, **variables):
-        """A block runs on the machines that the bold words before it name. without: those of a step to skip."""
+    def follow(self, cluster, text, without=(), **variables):
+        """A block runs on the machines that the bold words before it name. without: those of the steps to skip."""
         for block in BLOCK.finditer(text):
             step = re.findall(r"^\*\*(.+?)\*\*", text[:block.start()], re.M)[-1]
             names = re.findall("|".join(MACHINES), step)
             self.assertTrue(names, step)
-            for name in names if step != without else ():
+            for name in names if step not in without else ():
                 for lines in re.split(r"^((?:systemctl|sudo) .*)\n", block[1], flags=re.M):
                     self.run_lines(cluster, cluster.machines[name], lines, variables)
 
@@ -94,9 +94,11 @@ class Runbooks(unittest.TestCase):
             load.start()
             primary = cluster.wait_primary()
             cluster.rows(primary, "CREATE TABLE notes AS SELECT 'after the backup' AS note")
+            cluster.command(cluster.apps[0], "hold", "open", "--reason", "repair", "--for", "60m")
             # pgBackRest compares whole seconds when it chooses the backup.
             [(target,)] = cluster.rows(primary, "SELECT clock_timestamp()::text FROM pg_sleep(1)")
             cluster.rows(primary, "DROP TABLE notes")
+            cluster.command(cluster.apps[0], "hold", "close")
             load.wait_acks()
             self.follow(cluster, page, TARGET=target)
             primary = cluster.wait_replicating()
@@ -105,7 +107,8 @@ class Runbooks(unittest.TestCase):
             self.assertTrue(cluster.command(cluster.apps[0], "pours", "list", "--flag", "resent")["pours"])
 
             [(target,)] = cluster.rows(primary, "UPDATE notes SET note = 'the newest' RETURNING now()::text")
-            self.follow(cluster, page, without="On db1, choose the moment.", TARGET=target)
+            skipped = ("On db1, choose the moment.", "On app1, if it reports a hold")
+            self.follow(cluster, page, without=skipped, TARGET=target)
             self.assertEqual(cluster.rows(cluster.wait_replicating(), "SELECT note FROM notes"), [("the newest",)])
             verdict = load.finish()
             self.assertTrue(verdict["ok"], verdict)
