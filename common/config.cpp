@@ -127,7 +127,11 @@ void leave_out(std::string& text, std::size_t line) {
     text.erase(last_begin, std::min(text.find('\n', last_begin), text.size()) - last_begin);
 }
 
-void filter_table(toml::table& level, const std::string& prefix, bool (*keep)(const std::string&)) {
+void filter_table(
+    toml::table& level,
+    const std::string& prefix,
+    const std::function<bool(const std::string&)>& keep
+) {
     for (auto entry = level.begin(); entry != level.end();) {
         const std::string path = prefix + std::string(entry->first.str());
         if (auto* inner = entry->second.as_table()) {
@@ -142,7 +146,9 @@ void filter_table(toml::table& level, const std::string& prefix, bool (*keep)(co
 
 }  // namespace
 
-std::string filtered_config(std::string_view text, bool (*keep)(const std::string&)) {
+std::string filtered_config(
+    std::string_view text, const std::function<bool(const std::string&)>& keep
+) {
     try {
         toml::table table = toml::parse(text);
         filter_table(table, "", keep);
