@@ -97,6 +97,15 @@ class RestoreNeeds(ChangeCase):
         self.assertIn("till=c", new.one("SELECT datacl::text FROM pg_database WHERE datname = 'shop'", database="shop"))
 
     @only_long(SHORT)
+    def test_a_member_of_the_owner_verifies_and_restores(self):
+        self.sql("CREATE ROLE ops LOGIN CREATEDB IN ROLE keeper; SET ROLE keeper; CREATE TABLE mugs (id int)")
+        self.stage.database_url = self.stage.database_url.replace("//keeper@", "//ops@")
+        self.assertEqual(self.good("backup", "take")["restore_needs"], [])
+        self.good("backup", "restore", "newest", "--into", "again")
+        owner = self.old.one("SELECT tableowner FROM pg_tables WHERE tablename = 'mugs'", database="again")
+        self.assertEqual(owner, "keeper")
+
+    @only_long(SHORT)
     def test_a_monitored_database_is_changed_and_rolled_back_without_a_superuser(self):
         self.good("upgrade")
         self.sql("CREATE EXTENSION pg_stat_statements")

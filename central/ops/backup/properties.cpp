@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/backup/dump_script.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::backup {
 
@@ -44,6 +46,11 @@ FROM pg_database WHERE datname = $1
 UNION ALL
 SELECT format('ALTER DATABASE %I OWNER TO %I', $2::text, pg_get_userbyid(datdba))
 FROM pg_database WHERE datname = $1
+)sql";
+
+constexpr std::string_view early_owner_sql = R"sql(
+SELECT format('ALTER DATABASE %I OWNER TO %I', current_database(), rolname) FROM pg_roles
+WHERE rolname = $1 AND pg_has_role(oid, 'USAGE') AND current_setting('is_superuser') = 'off'
 )sql";
 
 constexpr std::string_view restore_settings_sql = R"sql(
@@ -96,6 +103,19 @@ std::vector<std::string> apply_properties(
         }
     }
     return refused;
+}
+
+void apply_owner_early(pg::Session& session, const std::vector<std::string>& kept) {
+    for (const DumpStatement& property : parse_dump_script(joined(kept, ";"))) {
+        if (property.owner.empty()) {
+            continue;
+        }
+        if (const pg::Result alter = session.query(early_owner_sql, property.owner);
+            !alter.empty()) {
+            // If the restore needs it, a refusal shows as a missing right.
+            static_cast<void>(try_statement(session, std::string(alter[0].text(0))));
+        }
+    }
 }
 
 std::optional<Error> try_statement(pg::Session& session, const std::string& statement) {

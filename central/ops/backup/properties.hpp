@@ -30,6 +30,10 @@ struct Property {
     pg::Session& session, const std::vector<std::string>& kept, const std::string& to
 );
 
+/// Gives the session's empty database to the owner in a manifest's properties, if the role inherits
+/// that one's rights. Only a superuser can otherwise give the owner its tables in `public`.
+void apply_owner_early(pg::Session& session, const std::vector<std::string>& kept);
+
 /// Runs one statement and returns the server's refusal, if any. An open transaction stays usable.
 [[nodiscard]] std::optional<Error> try_statement(
     pg::Session& session, const std::string& statement

@@ -103,6 +103,10 @@ FileDescriptor skip_refused_extensions(
 void load_dump(
     const Store& store, const Manifest& manifest, const Work& work, int jobs, Purpose purpose
 ) {
+    {
+        pg::Session session(work.connect);
+        apply_owner_early(session, manifest.properties);
+    }
     Child child = restore_command(work.connect, manifest);
     child.arguments.insert(
         child.arguments.end(),

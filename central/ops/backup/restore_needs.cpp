@@ -292,6 +292,7 @@ class NeedFinder {
                 session.run(need.remedy);
             }
         }
+        apply_owner_early(session, manifest_.properties);
         std::vector<std::string> refused;
         for (const DumpStatement& statement : script_) {
             if (!statement.tablespace.empty() || is_blocked_by(Kind::right, statement.owner)) {
