@@ -161,6 +161,12 @@ class MachineChecks {
         });
     }
 
+    [[nodiscard]] bool is_replaced_key(const std::string& fingerprint) const {
+        require_permission(scope_.public_key_file);
+        const auto key = backup::read_public_key(scope_.public_key_file);
+        return key && key->fingerprint() != fingerprint;
+    }
+
     void check_files_of(const backup::Manifest& manifest) {
         const backup::Store store(scope_.backup_directory);
         const auto dump = store.dump(manifest.id);
@@ -178,6 +184,12 @@ class MachineChecks {
             const std::string lacks =
                 bundle ? first_few(bundle->missing, 5, "; ") : "all but the database";
             report_.add_finding(id_, "backup_incomplete", manifest.id + " lacks: " + lacks);
+        } else if (is_replaced_key(bundle->sealed_to)) {
+            report_.add_finding(
+                id_,
+                "backup_incomplete",
+                "The secrets of " + manifest.id + " need a recovery key that has been replaced."
+            );
         } else if (std::filesystem::space(dump).available < 2 * bytes) {
             report_.add_finding(
                 id_, "backup_space", "The next backup and its encrypted copy may not fit."
