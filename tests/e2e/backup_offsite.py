@@ -74,7 +74,7 @@ class Offsite(ChangeCase):
         self.stage.cluster.rows("CREATE ROLE till LOGIN PASSWORD 'x' CONNECTION LIMIT 3 IN ROLE pg_monitor; "
                                 "ALTER ROLE till SET work_mem = '8MB'")
         self.good("backup", "key", self.key)
-        rclone = f"TOKEN={TOKEN} rclone --config {{secrets}}/rclone.conf copy {{file}} away:{self.remote}"
+        rclone = f"TOKEN={TOKEN} rclone --config {{secrets}}/rclone.conf copy {{file}} away:{self.remote} | cat"
         self.configure(rclone)
         made = self.copy_fails(4, "copy_failed", "take")
         backup = made["backup"]
@@ -118,6 +118,33 @@ class Offsite(ChangeCase):
         self.good("backup", "copy", "--off")
         self.good("backup", "verify", made["backup"])
         self.assertEqual((self.prunable(), self.copy_errors()), (5, []))
+
+    @only_long(SHORT)
+    def test_a_new_destination_or_key_gets_a_copy_that_can_rebuild(self):
+        keyless = self.good("backup", "take")["backup"]
+        self.good("backup", "key", self.key)
+        self.configure("true {file}")
+        self.assertIn("ca.key", self.good("backup", "copy")["missing"][0])
+        self.configure(self.rsync)
+        self.assertEqual([self.good("backup", "copy")["copied"] for _ in range(2)], [[keyless], []])
+
+        self.pour()
+        self.configure("")
+        earlier = self.good("backup", "take")["backup"]
+        self.good("backup", "key", self.key + "2", "--replace")
+        self.assertIn("backup_incomplete", self.start("doctor").stdout)
+        self.configure(self.rsync)
+        self.assertEqual((self.copy_fails(5, "recovery_key_replaced", "copy")["copied"], self.prunable()), ([], 5))
+        made = self.good("backup", "take")
+        self.assertEqual((made["copied"], self.prunable()), ([made["backup"], earlier], 10))
+        self.assertNotIn("backup_incomplete", self.start("doctor").stdout)
+
+    @only_long(SHORT)
+    def test_an_unreadable_url_is_not_replaced_by_the_operators(self):
+        (self.home / "database_url").mkdir()  # unreadable for root too
+        unreadable, secrets = self.good("backup", "take", "--no-verify")["missing"]
+        self.assertIn("database_url", unreadable)
+        self.assertNotIn("database_url", secrets)
 
     @only_long(SHORT)
     def test_the_next_run_finishes_a_killed_copy(self):

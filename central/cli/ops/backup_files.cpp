@@ -82,23 +82,6 @@ std::string manifest_line(const Manifest& one) {
     return text;
 }
 
-/// Throws if the bundle is damaged.
-std::vector<std::string> missing_for_rebuild(const Store& store, const std::string& id) {
-    if (const auto bundle = backup::read_bundle(store, id)) {
-        return bundle->missing;
-    }
-    return {"roles, settings, certificates and change records: it holds only the database"};
-}
-
-std::string missing_text(const std::vector<std::string>& missing) {
-    constexpr std::size_t max_line_bytes = 1'000;
-    std::string text = missing.empty() ? "" : "A server rebuilt from this backup would lack:\n";
-    for (const std::string& line : missing) {
-        text += fmt::format("- {}\n", printable(line, max_line_bytes));
-    }
-    return text;
-}
-
 std::vector<std::string> remove_expired(
     const Context& context, const Store& store, const BackupOptions& options
 ) {

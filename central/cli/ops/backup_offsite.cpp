@@ -14,6 +14,7 @@
 #include "central/ops/backup/archive.hpp"
 #include "central/ops/backup/offsite.hpp"
 #include "common/counted.hpp"
+#include "common/log.hpp"
 
 namespace tapline::cli {
 
@@ -72,7 +73,16 @@ void copy_now(Context& context, const OffsiteArguments& arguments) {
             "set copy_command under [backup]; docs/backups.md has examples for rclone and rsync"
         );
     }
-    const Json json = copy_backups(context, arguments.common.store(context));
+    const backup::Store store = arguments.common.store(context);
+    Json json = copy_backups(context, store);
+    const auto all = store.list();
+    const auto newest = std::find_if(all.begin(), all.end(), [](const backup::Manifest& each) {
+        return !each.copied_at.empty();
+    });
+    const auto missing =
+        newest == all.end() ? std::vector<std::string>() : missing_for_rebuild(store, newest->id);
+    json["missing"] = missing;
+    std::cerr << (context.json ? "" : missing_text(missing));
     print(context, json, counted(json.at("copied").size(), "backup") + " copied\n");
 }
 
@@ -100,6 +110,22 @@ void warn_if_copy_required(const Context& context) {
 }
 
 }  // namespace
+
+std::vector<std::string> missing_for_rebuild(const backup::Store& store, const std::string& id) {
+    if (const auto bundle = backup::read_bundle(store, id)) {
+        return bundle->missing;
+    }
+    return {"roles, settings, certificates and change records: it holds only the database"};
+}
+
+std::string missing_text(const std::vector<std::string>& missing) {
+    constexpr std::size_t max_line_bytes = 1'000;
+    std::string text = missing.empty() ? "" : "A server rebuilt from this backup would lack:\n";
+    for (const std::string& line : missing) {
+        text += fmt::format("- {}\n", printable(line, max_line_bytes));
+    }
+    return text;
+}
 
 std::string recovery_key_advice(const std::string& file, const std::string& fingerprint) {
     return fmt::format(

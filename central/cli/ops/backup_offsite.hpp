@@ -20,6 +20,12 @@ void announce_copy_command(const Context& context);
 /// command's output. A failure is printed and sets the exit code.
 [[nodiscard]] nlohmann::ordered_json copy_backups(Context& context, const backup::Store& store);
 
+/// What a server that is rebuilt from this backup would lack. Throws if its bundle is damaged.
+[[nodiscard]] std::vector<std::string> missing_for_rebuild(
+    const backup::Store& store, const std::string& id
+);
+[[nodiscard]] std::string missing_text(const std::vector<std::string>& missing);
+
 /// What the owner must do with a new recovery key.
 [[nodiscard]] std::string recovery_key_advice(
     const std::string& file, const std::string& fingerprint

@@ -123,7 +123,11 @@ backup::Sources backup_sources(const Context& context, const SourceFlags& flags)
     backup::Sources sources;
     sources.config = config_file_of(context);
     sources.public_key = public_key_file(context);
-    sources.database_url = context.database().url;
+    // If the service has a URL that this user can't read, the user's own must not take its place.
+    if (std::error_code error;
+        !fs::exists(sources.config.parent_path() / "database_url", error) && !error) {
+        sources.database_url = context.database().url;
+    }
     sources.copy = copy_options(context);
     for (const char* name :
          {"database_url", "page_database_url", "rclone.conf", "copy_ssh_key", "copy_known_hosts"}) {

@@ -11,8 +11,10 @@
 #include "central/ops/backup/collect.hpp"
 #include "central/ops/backup/part_file.hpp"
 #include "common/one_line.hpp"
+#include "common/row_hash.hpp"
 #include "common/strings.hpp"
 #include "common/system/file_descriptor.hpp"
+#include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 #include "common/system/shell.hpp"
 #include "common/system/test_hook.hpp"
@@ -61,8 +63,9 @@ Child copy_child(const CopyOptions& options, const fs::path& archive) {
         }
     }
     // In a session of its own, the command can't wait at a password prompt, and the time limit ends
-    // all that it has started. With -e, a later command doesn't hide the failure of an earlier one.
-    Child child{{"/usr/bin/setsid", "/bin/sh", "-ec", script}, {}, "/"};
+    // all that it has started. A later command in a list or a pipeline must not hide a failed copy.
+    Child child{
+        {"/usr/bin/setsid", "/bin/bash", "--norc", "-o", "pipefail", "-ec", script}, {}, "/"};
     for (char** each = environ; *each != nullptr; ++each) {
         const std::string_view pair = *each;
         const std::string_view name = pair.substr(0, pair.find('='));
@@ -151,18 +154,43 @@ void copy_backup(
     test_stop_at("backup.copy_marked");
 }
 
+/// Such a copy would need both keys, so it must not be the one that a rebuild chooses.
+void refuse_replaced_key(const Store& store, const std::string& id, const PublicKey& key) {
+    const auto bundle = read_bundle(store, id);
+    if (bundle && !bundle->sealed_to.empty() && bundle->sealed_to != key.fingerprint()) {
+        throw Error(
+            ErrorKind::data,
+            "recovery_key_replaced",
+            fmt::format("the secrets of {} need a recovery key that has been replaced", id),
+            "run `tapline-central backup take`"
+        );
+    }
+}
+
 void copy_pending(
     const Store& store, const Work& work, const CopyOptions& options, CopyResult& result
 ) {
     const FileDescriptor lock = lock_copies(store);
     const PublicKey key = key_for_copies(options);
+    const fs::path last_command = store.directory() / "copy_command.sha256";
+    const std::string command = to_hex(sha256(options.command));
+    const bool is_new_command = try_read_file(last_command).value_or(command) != command;
+    bool has_verified_copy = false;  // of a newer backup
     for (const Manifest& manifest : store.list()) {
-        if (!manifest.copied_at.empty()) {
-            continue;
-        }
+        const bool is_for_rebuild = !has_verified_copy && !manifest.verified_at.empty();
         try {
-            copy_backup(store, manifest.id, work, options, key);
-            result.copied.push_back(manifest.id);
+            if (manifest.copied_at.empty() || (is_for_rebuild && is_new_command)) {
+                if (!has_verified_copy) {
+                    refuse_replaced_key(store, manifest.id, key);
+                }
+                copy_backup(store, manifest.id, work, options, key);
+                result.copied.push_back(manifest.id);
+            }
+            if (is_for_rebuild) {
+                has_verified_copy = true;
+                write_secret_file(last_command, command);
+                give_to_directory_owner(last_command);
+            }
         } catch (const Error& failure) {
             if (failure.kind() != ErrorKind::data) {
                 throw;

@@ -14,7 +14,7 @@
 namespace tapline::backup {
 
 struct CopyOptions {
-    std::string command;             ///< for /bin/sh, with {file} and perhaps {secrets}
+    std::string command;             ///< for bash, with {file} and perhaps {secrets}
     std::chrono::seconds timeout{};  ///< for each backup
     std::filesystem::path public_key;
     std::filesystem::path secrets;  ///< the directory with the command's credentials
@@ -27,7 +27,7 @@ struct CopyResult {
 
 /// Copies every backup that has no copy yet, the newest first. A failing command ends the run, but
 /// a damaged backup is only skipped. It also copies while the database is down; a later run then
-/// tells the database.
+/// tells the database. After a change of the command, the newest verified backup is copied again.
 [[nodiscard]] CopyResult copy_offsite(
     const Store& store, const Work& work, const CopyOptions& options
 );
