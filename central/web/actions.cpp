@@ -43,7 +43,13 @@ http::Response approve_change(Action& action) {
     if (details.clipped) {
         refuse("clipped");
     }
-    const change::SharedLock lock({connect, settings.directory, "approve", action.who()});
+    const change::SharedLock lock(
+        {.connect = connect,
+         .directory = settings.directory,
+         .verb = "approve",
+         .who = action.who(),
+         .allow_unshared = true}
+    );
     change::Record record(
         settings.directory, id, {action.who(), action.context.request.peer.address}
     );

@@ -192,6 +192,19 @@ class SharedRecords(ChangeCase):
         self.shared("UPDATE lease SET format = 2")
         self.refused("records_format", *APPROVE)
 
+    @begins_with(ChangeCase.more_is_approved)
+    def test_a_mirror_that_is_cut_off_does_not_run_what_was_abandoned_elsewhere(self) -> None:
+        self.good("change", "list")
+        self.good("change", "abandon", "--reason", "rain", *self.elsewhere)
+        self.cluster.rows(f"ALTER DATABASE {RECORDS} ALLOW_CONNECTIONS false")
+        for verb in ("run", "apply", "undo"):
+            hint = self.refused("records_unavailable", "change", verb, *CONFIRMED)["hint"]
+        self.good("change", "remind")
+        (marker,) = self.here.glob("shared-*")
+        self.assertIn(str(marker), hint)
+        marker.unlink()
+        self.good("change", "abandon", "--reason", "alone")
+
     @needs_old_release
     @begins_with(ChangeCase.more_is_approved)
     def test_what_the_old_release_appends_is_shared_and_can_win_a_conflict(self) -> None:

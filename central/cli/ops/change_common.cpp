@@ -48,7 +48,8 @@ change::SharedLock ChangeOptions::lock(
          verb,
          change::change_author(context.settings().change).who,
          [&context](const Error& error) { exit_without_lock(context, error); },
-         keep}
+         keep,
+         verb == "approve" || verb == "remind"}
     );
 }
 

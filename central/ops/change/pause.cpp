@@ -54,7 +54,13 @@ void record_override(
         return;
     }
     try {
-        const SharedLock lock({options, settings.directory, "", change_author(settings).who});
+        const SharedLock lock(
+            {.connect = options,
+             .directory = settings.directory,
+             .verb = "",
+             .who = change_author(settings).who,
+             .allow_unshared = true}
+        );
         pg::Session session(connect);
         Record record(settings.directory, id, change_author(settings), Record::Trust::any);
         require_planned_database(session, fold(record).planned());

@@ -36,6 +36,12 @@ void write_record_file(const fs::path& file, const std::string& text) {
     give_to_directory_owner(file);
 }
 
+void mark_as_shared(const fs::path& directory, const std::string& database) {
+    if (const fs::path marker = shared_marker(directory, database); !fs::exists(marker)) {
+        write_record_file(marker, "");
+    }
+}
+
 std::vector<std::string> whole_lines(const fs::path& record) {
     const std::string text = read_record_file(record / "events");
     const std::size_t end = text.rfind('\n');
@@ -304,6 +310,10 @@ Error mirror_error(const fs::filesystem_error& error) {
 
 }  // namespace
 
+fs::path shared_marker(const fs::path& directory, const std::string& database) {
+    return directory / ("shared-" + to_hex(sha256(database)).substr(0, 8));
+}
+
 std::string origin_of_line(const std::string& first_line) {
     constexpr std::size_t hash_end = 73;
     return to_hex(sha256(std::string_view(first_line).substr(0, hash_end))).substr(0, 12);
@@ -323,6 +333,7 @@ bool is_report(const Event& event) {
 
 SyncResult sync_locked_records(RecordDatabase& database, const fs::path& directory, Keep keep) {
     try {
+        mark_as_shared(directory, database.database());
         const auto origins = database.origins();
         SyncResult result = Mirror(database, directory, origins).sync(keep);
         if (fs::canonical(directory).parent_path().filename() == "origins") {
@@ -335,6 +346,7 @@ SyncResult sync_locked_records(RecordDatabase& database, const fs::path& directo
             const fs::path other = directory / "origins" / origin.name;
             make_record_directory(other.parent_path());
             if (SyncGuard guard(other); guard.try_lock()) {
+                mark_as_shared(other, database.database());
                 Mirror(database, other, {origin}).sync(Keep::both);
             }
             result.other_origins.push_back(other.string());

@@ -50,6 +50,11 @@ SyncResult sync_locked_records(
 /// Sends what the shared records lack, and leaves the directory as it is. Returns its origin.
 std::string send_records(RecordDatabase& database, const std::filesystem::path& directory);
 
+/// The file whose existence says that the directory has been synced with that database's records.
+[[nodiscard]] std::filesystem::path shared_marker(
+    const std::filesystem::path& directory, const std::string& database
+);
+
 /// The origin of the chain that begins with this line.
 [[nodiscard]] std::string origin_of_line(const std::string& first_line);
 

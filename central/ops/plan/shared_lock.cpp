@@ -39,14 +39,19 @@ class SharedLock::Lease final : public RecordReplica {
     }
 
     SyncResult open() {
+        std::string name;
         try {
             const pg::ConnectOptions options = request_.connect();
             pg::Session live(options);
+            name = live.run("SELECT current_database()")[0].text(0);
             database_.emplace(live, options, true);
             acquire();
         } catch (const Error& error) {
             if (error.code() == "records_format" || (database_ && error.code() != "read_only")) {
                 throw;
+            }
+            if (!name.empty() && error.code() != "records_not_shared") {
+                refuse_if_shared_before(name, error);
             }
             database_.reset();
             synced_.failure = error;
@@ -100,6 +105,20 @@ class SharedLock::Lease final : public RecordReplica {
     }
 
   private:
+    /// Another central may have abandoned the change, or be rolling it back right now.
+    void refuse_if_shared_before(const std::string& database, const Error& cause) const {
+        const auto marker = shared_marker(request_.directory, database);
+        if (!request_.allow_unshared && std::filesystem::exists(marker)) {
+            throw Error(
+                cause.kind(),
+                cause.code(),
+                cause.what(),
+                cause.hint() + ". If no other central works on changes, you can delete " +
+                    marker.string() + " to use this machine's records alone"
+            );
+        }
+    }
+
     /// It waits a little, because reminders and approvals hold the lease only for a moment.
     void acquire() {
         const Holder me{

@@ -18,12 +18,15 @@ struct LockRequest {
     /// same Error{refused, "lock_lost"} from then on.
     std::function<void(const Error&)> on_lost{};
     Keep keep = Keep::both;
+    /// For approvals and notes, which do no harm if the directory is out of date.
+    bool allow_unshared = false;
 };
 
 class SharedLock : public Lock {
   public:
     /// Also syncs the directory. If the shared records can't be opened, it locks only the
-    /// directory. Throws Error{refused, "change_busy"} and Error{data, "record_diverged"}.
+    /// directory, but one that was shared before gets Error{refused, "records_unavailable"}.
+    /// Also throws Error{refused, "change_busy"} and Error{data, "record_diverged"}.
     explicit SharedLock(const LockRequest& request);
     ~SharedLock();
 
