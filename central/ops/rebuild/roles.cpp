@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "central/db/pg/password.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 
@@ -34,8 +35,10 @@ RestoredRoles restore_roles(
 ) {
     std::vector<backup::BundledRole> roles = bundle.roles;
     for (backup::BundledRole& role : roles) {
-        if (role.password_hash.empty() && logins.contains(role.name)) {
-            role.password_hash = logins.at(role.name);  // PostgreSQL hashes a plain one
+        if (role.password_hash.empty() && logins.contains(role.name) &&
+            !logins.at(role.name).empty()) {
+            // The server may log the statement.
+            role.password_hash = pg::hash_password(session, role.name, logins.at(role.name));
         }
     }
     const backup::CreatedRoles created = backup::create_roles(session, roles);
