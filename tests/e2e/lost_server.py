@@ -188,8 +188,8 @@ class LostServer(ChangeCase):
         self.assertIn("tapline-backup.timer", self.systemctl())
         self.assertIn("rebuilt from", (self.var / "changes/c0001/events").read_text())
         self.assertEqual((self.var / "changes/revisions/c0001/app/aaaa.sql").read_text(), MORE)
-        public = {file.name for file in self.etc.rglob("*") if file.stat().st_mode & 0o077}
-        self.assertEqual(public, {"central.toml", "recovery.pub"})
+        public = {file.name for file in self.etc.rglob("*") if file.stat().st_mode & 0o007}
+        self.assertEqual(public, {"recovery.pub"})
         if LONG:
             self.good("change", "undo", "--confirm", WORD)
             self.assertEqual(self.heads(), ["0001_m1_baseline"])
@@ -248,7 +248,14 @@ class LostServer(ChangeCase):
         self.assertEqual({file: file.stat().st_mtime_ns for file in self.etc.rglob("*")}, before)
         shutil.rmtree(self.etc / "tls")
         stage.cluster.rows("DROP DATABASE bar", database="postgres")
-        self.assertEqual(self.rebuild("--check")["backup"], newest)
+        write(self.etc, "central.toml", f'backup.dir = "{self.var}/backups"\nchange.dir = "{self.var}/changes"\n')
+        [dropped] = self.rebuild("--listen", "127.0.0.1:1", code=3)["problems"]
+        self.assertRegex(dropped["message"], "backup.copy_command.*--listen")
+        os.remove(self.config)
+        shutil.rmtree(self.var)
+        one_file = ["--from", str(self.safe / f"tapline/{newest}.sealed"), "--recovery-key", self.key]
+        self.assertEqual(self.rebuild("--check", source=one_file)["backup"], newest)
+        self.assertEqual(list((self.var / "backups").iterdir()), [])
         self.assertEqual(stage.cluster.rows(ROLES, database="postgres"), [])
 
         copy, other = ["--from", str(self.safe / "tapline")], str(self.safe / "other.key")
@@ -285,6 +292,40 @@ class LostServer(ChangeCase):
         self.settle()
         self.assertEqual(self.stage.cluster.rows("TABLE tapline.gap"), [])
         self.assertTrue((self.var / "changes/c0001/events").exists())
+
+    @only_long(SHORT)
+    def test_a_drill_does_not_pass_for_the_real_server(self):
+        self.copy_off_site()
+        first, last = (self.good("backup", "take")["backup"] for _ in range(2))
+        self.lose_server()
+        self.rebuild("--backup", first)
+        self.assertEqual(self.rebuild(code=3)["kind"], "stale_rebuild")
+        self.assertIn("database_exists", self.missing("--check"))
+        spare = self.good("backup", "take", "--no-verify")["backup"]
+        self.lose_server()
+        self.assertRegex(self.rebuild(code=2)["message"], f"{spare}.*{last}")
+        self.assertEqual(self.rebuild("--check", "--backup", last)["backup"], last)
+        # Without that backup, the second server is the first one's successor.
+        os.remove(self.safe / f"tapline/{last}.sealed")
+        said = self.rebuild()
+        self.assertEqual(said["backup"], spare)
+        self.assertIn(f"the last verified one is {first}", "".join(said["notes"]))
+        self.good("backup", "take")
+        self.assertEqual(self.rebuild()["backup"], spare)
+
+    @only_long(SHORT)
+    def test_a_password_that_the_backup_could_not_read_comes_from_the_url_and_is_not_logged(self):
+        stage = self.stage
+        self.copy_off_site()
+        stage.cluster.rows("GRANT USAGE ON SCHEMA public, tapline TO till;"
+                           "GRANT ALL ON ALL TABLES IN SCHEMA public, tapline TO till;"
+                           "GRANT ALL ON ALL SEQUENCES IN SCHEMA public, tapline TO till")
+        self.good("backup", "take", "--no-verify", env={"DATABASE_URL": self.url("till", "bar")})
+        self.lose_server()
+        stage.cluster.rows("ALTER ROLE ALL SET log_statement = ddl", database="postgres")
+        self.assertIn("till has no password", "".join(self.rebuild()["notes"]))
+        self.serve()
+        self.assertEqual(re.findall(r"PASSWORD '(\w+)", Path(stage.cluster.log).read_text()), ["SCRAM"])
 
     def keep_only_backups_and_ca_key(self):
         self.settle()

@@ -36,7 +36,7 @@ class LostServer(container.ServedCase):
         machine = self.machine
         self.central("backup", "key", "/srv/recovery.key")
         # The machine has no network, and the sandbox can write nowhere else.
-        settings = f'backup.copy_command = "install -D -t {STATE}/copy {{file}}"\nalerts.webhooks = []\n'
+        settings = f'backup.copy_command = "install -D -t {STATE}/copy {{file}}"\n'
         machine.write("/etc/tapline/central.toml", machine.read("/etc/tapline/central.toml") + settings)
         machine.run("systemctl", "start", BACKUP)
         with self.pouring():

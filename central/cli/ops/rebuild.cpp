@@ -34,7 +34,6 @@ struct RebuildOptions {
     std::string state_directory;
     std::string root = "/";
     int wait_s = 90;
-    bool check = false;
     bool no_start = false;
 };
 
@@ -66,7 +65,7 @@ rebuild::Layout rebuild_layout(Context& context, const RebuildOptions& options) 
 rebuild::Request rebuild_request(Context& context, const RebuildOptions& options) {
     rebuild::Request request = options.request;
     request.layout = rebuild_layout(context, options);
-    request.source.directory = options.from;
+    request.source.path = options.from.empty() ? "." : options.from;
     if (!options.key_file.empty()) {
         request.source.key = backup::read_recovery_key(options.key_file);
     }
@@ -190,7 +189,7 @@ void run_rebuild(Context& context, const RebuildOptions& options) {
         return;
     }
     const rebuild::Progress& progress = server.progress();
-    if (options.check) {
+    if (request.check_only) {
         print(
             context,
             {{"backup", progress.backup},
@@ -233,7 +232,7 @@ void add_rebuild_command(Command& app, Context& context) {
         "  tapline-central rebuild --from backups --ca-key ca.key --name central.example"
     );
     verb->add_option("--from", options->from, "the off-site copy, or a backup directory")
-        ->type_name("DIR")
+        ->type_name("PATH")
         ->required();
     verb->add_option("--recovery-key", options->key_file, "the recovery key")->type_name("FILE");
     verb->add_option("--backup", request.source.id, "the backup to use; default: the newest")
@@ -261,7 +260,7 @@ void add_rebuild_command(Command& app, Context& context) {
         request.keep_database,
         "the database has survived; restore only the files"
     );
-    verb->add_flag("--check", options->check, "only unpack the backup and list what is missing");
+    verb->add_flag("--check", request.check_only, "only read the backup and list what is missing");
     verb->add_flag("--no-start", options->no_start, "only print the command that starts central");
     verb->add_option("--root", options->root, "where /etc and systemd are, for tests")->hidden();
     verb->callback([&context, options] { run_rebuild(context, *options); });

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "central/ops/rebuild/settings.hpp"
+#include "common/config_filter.hpp"
 #include "common/log.hpp"
 #include "common/strings.hpp"
 #include "common/system/files.hpp"
@@ -129,6 +130,21 @@ class FilePlanner {
         return text;
     }
 
+    void find_dropped_settings(
+        const std::string& present, const std::string& stored, const std::string& listen
+    ) {
+        ConfigFile kept = ConfigFile::parse(present, layout_.config.string());
+        static_cast<void>(filtered_config(stored, [&](const std::string& key) {
+            if (!kept.has(key) && !key.ends_with(".dir")) {
+                plan_.dropped_settings.push_back(printable(key));
+            }
+            return false;
+        }));
+        if (!listen.empty() && kept.text("listen") != listen) {
+            plan_.dropped_settings.emplace_back("--listen");
+        }
+    }
+
     void add_config(const std::string& listen) {
         const backup::BundledFile* stored = source_.bundle.find(FileKind::config, "central.toml");
         const std::string present = read_present(layout_.config).value_or("");
@@ -138,10 +154,13 @@ class FilePlanner {
         if (!has_settings(present)) {
             const std::string text =
                 adapted_config(stored != nullptr ? stored->content : present, listen);
-            const Readers readers =
-                has_secret_settings(text) ? Readers::service : Readers::everybody;
+            // Even its comments may hold passwords.
+            const Readers readers = stored != nullptr ? Readers::service : Readers::everybody;
             plan_.files[layout_.config] = {text, readers, Existing::replace};
-        } else if (stored != nullptr && stored->content != present) {
+            return;
+        }
+        find_dropped_settings(present, stored != nullptr ? stored->content : "", listen);
+        if (stored != nullptr && stored->content != present) {
             const fs::path copy = layout_.config.string() + "." + source_.manifest.id;
             plan_.files[copy] = {stored->content, Readers::owner, Existing::keep};
             plan_.notes.push_back(fmt::format(
@@ -221,6 +240,14 @@ void check_conflicts(const FilePlan& plan, setup::Problems& problems) {
             (file.existing == Existing::keep_if_longer && !present.starts_with(file.content))) {
             conflicts.push_back(printable(path.string()));
         }
+    }
+    if (!plan.dropped_settings.empty()) {
+        problems.push_back(
+            {"setting_differs",
+             "the existing central.toml would drop these settings: " +
+                 joined(plan.dropped_settings),
+             "move it away to get the backup's, or set them there"}
+        );
     }
     if (!conflicts.empty()) {
         problems.push_back(

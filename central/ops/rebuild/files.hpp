@@ -51,6 +51,7 @@ struct FilePlan {
     std::map<std::filesystem::path, PlannedFile> files;
     std::map<std::string, std::string> logins;  ///< the roles in central's URLs, with passwords
     std::vector<std::string> notes;
+    std::vector<std::string> dropped_settings;  ///< that an existing central.toml would override
 
     /// What the file will contain afterwards; nullopt if it won't exist.
     [[nodiscard]] std::optional<std::string> content(const std::filesystem::path& file) const;
@@ -64,7 +65,7 @@ struct FilePlan {
     const std::string& listen
 );
 
-/// Adds a problem for the files that are in the way.
+/// Adds a problem for the files and settings that are in the way.
 void check_conflicts(const FilePlan& plan, setup::Problems& problems);
 
 /// Each file is written atomically, and repeating it is safe.

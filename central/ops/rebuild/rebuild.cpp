@@ -55,6 +55,12 @@ std::vector<std::string> unpack_newest_revisions(const std::filesystem::path& ch
 
 }  // namespace
 
+Rebuild::~Rebuild() {
+    if (std::error_code ignored; !temporary_.empty()) {
+        std::filesystem::remove_all(temporary_, ignored);
+    }
+}
+
 setup::Problems Rebuild::check() {
     const Layout& layout = request_.layout;
     setup::Problems problems;
@@ -69,11 +75,15 @@ setup::Problems Rebuild::check() {
     if (!request_.server) {
         request_.server = service_url(layout);
     }
-    if (resume()) {
+    temporary_ = layout.backups / "rebuild-check";  // any run removes what a killed check has left
+    if (!request_.check_only && resume()) {
         return problems;
     }
     request_.source.database = request_.server ? request_.server->database : "";
-    Source& source = source_.emplace(open_source(request_.source, layout.backups));
+    const backup::Store store(layout.backups);
+    Source& source = source_.emplace(
+        open_source(request_.source, request_.check_only ? temporary_ : store.directory())
+    );
     progress_.backup = source.manifest.id;
     progress_.database = source.manifest.database;
     progress_.taken_at = source.manifest.taken_at;
@@ -136,6 +146,24 @@ bool Rebuild::resume() {
         database_oid(session, earlier->database) != earlier->database_oid) {
         return false;
     }
+    const std::string later =
+        request_.source.id.empty() ? find_later_backup(request_.source, *earlier) : "";
+    if (!later.empty()) {
+        throw Error(
+            ErrorKind::refused,
+            "stale_rebuild",
+            fmt::format(
+                "this machine was rebuilt from {}, but there is the later backup {}",
+                earlier->backup,
+                printable(later)
+            ),
+            fmt::format(
+                "if that was a drill, clear the machine as docs/rebuild.md says under \"Drills\". "
+                "To keep its database, give --backup {}",
+                earlier->backup
+            )
+        );
+    }
     progress_ = *earlier;
     return true;
 }
@@ -162,7 +190,8 @@ void Rebuild::check_database(setup::Problems& problems) const {
         problems.push_back(
             {"database_exists",
              fmt::format("the database {} exists already", name),
-             "if it has survived, give --keep-database. If it is empty or damaged, rename it"}
+             "if it has survived, give --keep-database. If it is empty, damaged or from a drill, "
+             "rename it"}
         );
     } else if (!exists && request_.keep_database) {
         problems.push_back(

@@ -24,6 +24,7 @@ struct Request {
     std::string listen;
     int jobs = 2;
     bool keep_database = false;
+    bool check_only = false;  ///< the unpacked backup is removed again
 };
 
 /// Call check(), and if it finds nothing, restore() and adopt_records(). After a kill, the same
@@ -32,8 +33,10 @@ class Rebuild {
   public:
     explicit Rebuild(Request request) : request_(std::move(request)) {}
 
+    ~Rebuild();
+
     /// Returns all that is missing. It only unpacks the backup. Throws as open_source(), and
-    /// Error{refused, "rebuild_busy"}.
+    /// Error{refused, "rebuild_busy" | "stale_rebuild"}.
     [[nodiscard]] setup::Problems check();
 
     /// Throws as change::restore_backup() and plan_root().
@@ -61,6 +64,7 @@ class Rebuild {
 
     Request request_;
     FileDescriptor lock_;
+    std::filesystem::path temporary_;
     std::optional<Source> source_;  ///< nullopt: an earlier run has restored everything
     FilePlan plan_;
     std::vector<std::string> certificate_names_;

@@ -44,7 +44,7 @@ std::string without_setting(const std::string& text, const std::string& key) {
         ErrorKind::usage,
         "config",
         fmt::format("{} in the backup's central.toml can't be changed for this machine", key),
-        "write a central.toml with at least one setting; the backup's is then put beside it"
+        "write a central.toml yourself; the backup's is then put beside it"
     );
 }
 
@@ -57,11 +57,6 @@ bool is_socket(const pg::Host& host) {
 bool has_settings(const std::string& text) {
     const std::string rest = without_comment_lines(text);
     return !trimmed(rest).empty();
-}
-
-bool has_secret_settings(const std::string& text) {
-    const std::string rest = without_comment_lines(text);
-    return rest.find("_url") != std::string::npos || rest.find("webhook") != std::string::npos;
 }
 
 std::string replace_setting(

@@ -11,9 +11,6 @@ namespace tapline::rebuild {
 /// Whether a TOML text has anything but comments. The package's central.toml hasn't.
 [[nodiscard]] bool has_settings(const std::string& text);
 
-/// Whether it sets a database URL or a webhook, which other users shouldn't read.
-[[nodiscard]] bool has_secret_settings(const std::string& text);
-
 /// Sets a string, or removes the key for nullopt. The rest stays as its author wrote it. Throws
 /// Error{usage, "config"} if the key has no line of its own.
 [[nodiscard]] std::string replace_setting(

@@ -1,10 +1,13 @@
 #include "central/ops/rebuild/source.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <set>
 
 #include <fmt/format.h>
 
+#include "central/db/pg/programs.hpp"
+#include "central/ingest/fleet/backups.hpp"
 #include "central/ops/backup/archive.hpp"
 #include "central/ops/backup/restore_needs.hpp"
 #include "common/error.hpp"
@@ -32,7 +35,7 @@ Candidate read_candidate(const SourceRequest& request, const fs::path& file) {
     candidate.manifest.id = file.stem().string();
     try {
         if (file.extension() != backup::archive_suffix) {
-            candidate.manifest = backup::Store(request.directory).read(candidate.manifest.id);
+            candidate.manifest = backup::Store(file.parent_path()).read(candidate.manifest.id);
         } else if (request.key) {
             candidate.manifest = backup::read_archive_manifest(file, *request.key);
         } else {
@@ -57,7 +60,11 @@ std::int64_t rows_of(const backup::Manifest& manifest, const std::string& table)
 /// backups.
 Candidates list_candidates(const SourceRequest& request) {
     Candidates found;
-    for (const fs::path& file : list_directory(request.directory)) {
+    const fs::path path = fs::absolute(request.path);
+    std::error_code ignored;  // list_directory() reports it
+    const auto files =
+        fs::is_regular_file(path, ignored) ? std::vector<fs::path>{path} : list_directory(path);
+    for (const fs::path& file : files) {
         const bool fits = file.extension() == ".json" || file.extension() == backup::archive_suffix;
         if (fits && !file.stem().has_extension() && backup::begun_at(file.stem().string())) {
             found.push_back(read_candidate(request, file));
@@ -104,7 +111,8 @@ Source unpack(const SourceRequest& request, const Candidate& candidate, const fs
         throw Error(*candidate.failure);
     }
     const bool is_archive = candidate.file.extension() == backup::archive_suffix;
-    Source source{backup::Store(is_archive ? backups : request.directory), candidate.manifest};
+    Source source{
+        backup::Store(is_archive ? backups : candidate.file.parent_path()), candidate.manifest};
     if (is_archive) {
         source.manifest =
             backup::extract_archive(candidate.file, request.key.value(), source.store);
@@ -176,6 +184,66 @@ Source unpack_or_advise(
     }
 }
 
+/// The rows of tapline.backup in the dump, as COPY has them. Empty if they can't be read.
+std::string recorded_backups(const Source& source) {
+    const auto installed =
+        pg::find_installations("pg_restore", "pg_dump", source.manifest.server_major);
+    if (installed.empty()) {
+        return {};
+    }
+    Child child;
+    child.directory = "/";
+    if (const char* libraries = std::getenv("LD_LIBRARY_PATH")) {
+        child.environment["LD_LIBRARY_PATH"] = libraries;
+    }
+    child.arguments = {
+        (installed.rbegin()->second / "pg_restore").string(),
+        "--data-only",
+        "--schema=tapline",
+        "--table=backup",
+        "--file=-",
+        source.store.dump(source.manifest.id).string()};
+    return run_child(child, {}).out;
+}
+
+/// A server that replaced another one knows that one's last backup. A spare that ran beside it
+/// doesn't, and its newer files hold older data.
+void require_one_history(Source& source, const Candidates& older) {
+    const auto remembered_from =
+        backup::begun_at(source.manifest.id).value() - std::chrono::days(fleet::backup_days - 1);
+    std::set<std::string> clusters{source.manifest.cluster};
+    for (const Candidate& other : older) {
+        const bool is_forgotten = backup::begun_at(other.manifest.id) <= remembered_from;
+        if (other.failure || is_forgotten || !clusters.insert(other.manifest.cluster).second) {
+            continue;
+        }
+        const std::string both = fmt::format(
+            "{} by {} and {} by {} are backups of different PostgreSQL servers",
+            source.manifest.id,
+            printable(source.manifest.taken_by),
+            other.manifest.id,
+            printable(other.manifest.taken_by)
+        );
+        if (recorded_backups(source).find(other.manifest.id) == std::string::npos) {
+            throw Error(
+                ErrorKind::usage,
+                "ambiguous_database",
+                both + ", and the first doesn't continue the second",
+                "one may be a spare. Choose the server that the taps used with --backup ID"
+            );
+        }
+        source.notes.push_back(both + "; the first continues the second");
+    }
+}
+
+std::string unverified_note(const Candidates& older) {
+    const auto verified = std::find_if(older.begin(), older.end(), [](const Candidate& one) {
+        return !one.manifest.verified_at.empty();
+    });
+    return "this backup wasn't verified when it was copied, so only its restore can prove it" +
+           (verified == older.end() ? "" : "; the last verified one is " + verified->manifest.id);
+}
+
 }  // namespace
 
 bool Source::needs_certificates() const {
@@ -194,14 +262,20 @@ Source open_source(const SourceRequest& request, const fs::path& backups) {
             "unknown_backup",
             fmt::format(
                 "{} has no backup{}",
-                request.directory.string(),
+                request.path.string(),
                 request.id.empty() ? "" : " " + printable(request.id)
             ),
-            "--from takes a local directory with ID.sealed files, or a copy of the backup directory"
+            "--from takes a local ID.sealed file, a directory of them, or a backup directory"
         );
     }
     const Candidates older(std::next(chosen), all.end());
     Source source = unpack_or_advise(request, *chosen, older, backups);
+    if (request.id.empty()) {
+        require_one_history(source, older);
+    }
+    if (source.manifest.verified_at.empty()) {
+        source.notes.push_back(unverified_note(older));
+    }
     if (chosen != all.begin()) {
         source.notes.push_back(fmt::format(
             "{} is newer. Pours that taps have pruned by it won't return; `reconcile --journal` "
@@ -216,6 +290,21 @@ Source open_source(const SourceRequest& request, const fs::path& backups) {
         borrow_certificates(source, request, older, backups);
     }
     return source;
+}
+
+std::string find_later_backup(const SourceRequest& request, const Progress& restored) {
+    for (const Candidate& one : list_candidates(request)) {
+        const backup::Manifest& manifest = one.manifest;
+        if (manifest.id == restored.backup ||
+            backup::begun_at(manifest.id) < backup::begun_at(restored.backup)) {
+            break;
+        }
+        if (one.failure ||
+            (manifest.database == restored.database && manifest.cluster != restored.cluster)) {
+            return manifest.id;
+        }
+    }
+    return {};
 }
 
 }  // namespace tapline::rebuild

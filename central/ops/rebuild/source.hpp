@@ -7,11 +7,12 @@
 #include <vector>
 
 #include "central/ops/backup/bundle.hpp"
+#include "central/ops/rebuild/progress.hpp"
 
 namespace tapline::rebuild {
 
 struct SourceRequest {
-    std::filesystem::path directory;  ///< with archives or plain backups; it is only read
+    std::filesystem::path path;  ///< an archive, or a directory of archives or plain backups
     std::optional<backup::RecoveryKey> key;
     std::string id;        ///< empty: the newest
     std::string database;  ///< preferred if the directory has backups of several
@@ -33,5 +34,9 @@ struct Source {
 [[nodiscard]] Source open_source(
     const SourceRequest& request, const std::filesystem::path& backups
 );
+
+/// Returns the id of a later backup than the restored one that the rebuilt server didn't take, or
+/// "".
+[[nodiscard]] std::string find_later_backup(const SourceRequest& request, const Progress& restored);
 
 }  // namespace tapline::rebuild
