@@ -6,10 +6,12 @@
 #include <nlohmann/json.hpp>
 
 #include "central/cli/alerts.hpp"
+#include "central/cli/doctor.hpp"
 #include "central/cli/ingest/bars.hpp"
 #include "central/cli/ingest/pours.hpp"
 #include "central/cli/ingest/retention.hpp"
 #include "central/cli/ingest/rollout.hpp"
+#include "central/cli/ops/rebuild.hpp"
 #include "central/cli/ops/setup.hpp"
 #include "central/cli/schema/rekey_commands.hpp"
 #include "central/cli/support/context.hpp"
@@ -47,7 +49,8 @@ struct VerbGroup {
 };
 
 constexpr VerbGroup verb_groups[] = {
-    {"Commands to receive and check pours", " serve pours quarantine reconcile import people "},
+    {"Commands to receive and check pours",
+     " serve doctor pours quarantine reconcile import people "},
     {"Commands to remove old data", " period archive erase "},
     {"Commands to manage taps", " tls controllers bars fleet alerts rollout hold "},
     {"Commands to connect an existing database",
@@ -56,7 +59,7 @@ constexpr VerbGroup verb_groups[] = {
      "ensure-version sql-settings "},
     {"Commands to write revisions", " init revision merge edit lint snapshot verify-migrations "},
     {"Commands to inspect the schema", " current history heads bases branches show check diff "},
-    {"Commands to migrate and back up", " upgrade downgrade change rekey backup audit "},
+    {"Commands to migrate and back up", " upgrade downgrade change rekey backup rebuild audit "},
 };
 
 /// A verb that no group names stays under "Subcommands", which tests/e2e/manual.py reports.
@@ -146,6 +149,7 @@ int run_program(int argc, char** argv) {
     Command& app = line.program();
     add_setup_command(app, context);
     add_serve_verb(app, context);
+    add_doctor_command(app, context);
     add_revision_verbs(app, context);
     add_catalog_verbs(app, context);
     add_pours_commands(app, context);
@@ -171,6 +175,7 @@ int run_program(int argc, char** argv) {
     add_alerts_commands(app, context);
     add_rollout_commands(app, context);
     add_backup_verbs(app, context);
+    add_rebuild_command(app, context);
     add_change_verbs(app, context);
     add_rekey_commands(app, context);
     add_audit_verbs(app, context);

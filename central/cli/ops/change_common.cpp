@@ -1,9 +1,11 @@
 #include "central/cli/ops/change_common.hpp"
 
+#include <cstdlib>
 #include <iostream>
 
 #include <fmt/format.h>
 
+#include "central/cli/ops/backup_sources.hpp"
 #include "central/ingest/hold/hold.hpp"
 #include "central/ops/plan/checkout.hpp"
 #include "central/ops/plan/plan_validation.hpp"
@@ -27,6 +29,28 @@ void ChangeOptions::add_to(Command& verb, bool with_id) {
 
 std::string ChangeOptions::changes(const Context& context) const {
     return directory.empty() ? context.settings().change.directory : directory;
+}
+
+void exit_without_lock(const Context& context, const Error& error) {
+    const Json body{{"kind", error.code()}, {"message", error.what()}, {"hint", error.hint()}};
+    print(context, {{"error", body}}, "");
+    std::cout.flush();
+    std::cerr << render_error(program_name, error);
+    std::_Exit(exit_code(error.kind()));
+}
+
+change::SharedLock ChangeOptions::lock(
+    const Context& context, const std::string& verb, change::Keep keep
+) const {
+    return change::SharedLock(
+        {[&context] { return context.connect_options(); },
+         changes(context),
+         verb,
+         change::change_author(context.settings().change).who,
+         [&context](const Error& error) { exit_without_lock(context, error); },
+         keep,
+         verb == "approve" || verb == "remind"}
+    );
 }
 
 change::Record ChangeOptions::record(const Context& context, change::Record::Trust trust) const {
@@ -62,6 +86,9 @@ change::ChangeContext ChangeOptions::site(const Context& context) const {
     site.restore_jobs = backups.jobs(context);
     site.run = run_options(context);
     site.work = backup_work(context);
+    site.work.find_sources = [context, where = changes(context)](backup::Sources& sources) {
+        sources = backup_sources(context, {"", where});
+    };
     site.run.stop = site.work.stop;
     site.report_error = [](const Error& error) { std::cerr << render_error(program_name, error); };
     return site;
@@ -111,6 +138,7 @@ void add_change_verbs(Command& app, Context& context) {
     add_change_looks(*family, context);
     add_change_run(*family, context);
     add_change_recover(*family, context);
+    add_change_sync(*family, context);
 }
 
 }  // namespace tapline::cli

@@ -8,11 +8,11 @@ namespace tapline::pg {
 
 namespace scopes {
 
-/// Unlike pqxx::work it limits its COMMIT, and leaves BEGIN to the caller, who can then send more
+/// Unlike pqxx::work it checks its COMMIT, and leaves BEGIN to the caller, who can then send more
 /// in the same round trip.
-class TimedTransaction final : public pqxx::dbtransaction {
+class CheckedTransaction final : public pqxx::dbtransaction {
   public:
-    explicit TimedTransaction(Connection& connection)
+    explicit CheckedTransaction(Connection& connection)
         : dbtransaction(connection.client(), "", nullptr), connection_(connection) {}
 
     [[nodiscard]] static std::string rollback_sql() { return "ROLLBACK"; }
@@ -85,7 +85,7 @@ class Scope {
 
 }  // namespace scopes
 
-class Transaction::Impl : public scopes::Scope<scopes::TimedTransaction> {
+class Transaction::Impl : public scopes::Scope<scopes::CheckedTransaction> {
     using Scope::Scope;
 };
 
@@ -94,7 +94,8 @@ Transaction::Transaction(Session& session) : Transaction(session, "") {}
 Transaction::Transaction(Session& session, std::string_view first)
     : impl_(std::make_unique<Impl>(session)) {
     TAPLINE_CHECK(!session.in_transaction());
-    begun_ = session.run(first.empty() ? "BEGIN" : fmt::format("BEGIN; {}", first));
+    const std::string& begin = impl_->connection().begin_sql();
+    begun_ = session.run(first.empty() ? begin : fmt::format("{}; {}", begin, first));
 }
 
 Transaction::~Transaction() = default;
@@ -115,7 +116,7 @@ void Transaction::commit() {
     } catch (const Error& error) {
         // The server's refusal counts only from a session that lives on and is idle: a shutdown can
         // end a session after its commit record was written, with an error of class 57P.
-        if (connection.client().is_open() && !connection.handle().in_transaction()) {
+        if (connection.handle().is_open() && !connection.handle().in_transaction()) {
             throw;
         }
         throw Error(

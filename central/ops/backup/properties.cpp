@@ -2,7 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "central/ops/backup/dump_script.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::backup {
 
@@ -46,6 +48,11 @@ SELECT format('ALTER DATABASE %I OWNER TO %I', $2::text, pg_get_userbyid(datdba)
 FROM pg_database WHERE datname = $1
 )sql";
 
+constexpr std::string_view early_owner_sql = R"sql(
+SELECT format('ALTER DATABASE %I OWNER TO %I', current_database(), rolname) FROM pg_roles
+WHERE rolname = $1 AND pg_has_role(oid, 'USAGE') AND current_setting('is_superuser') = 'off'
+)sql";
+
 constexpr std::string_view restore_settings_sql = R"sql(
 SELECT name, reset_val FROM pg_settings WHERE name IN ('TimeZone', 'DateStyle', 'lc_monetary', 'lc_numeric', 'lc_time')
 )sql";
@@ -82,22 +89,51 @@ std::vector<std::string> apply_properties(
     pg::Session& session, const std::vector<std::string>& kept, const std::string& to
 ) {
     const std::string mark = fmt::format("\"{}\"", any_name);
-    const std::string name = quoted(session, to);
-    std::vector<std::string> refused;
-    for (std::string statement : kept) {
+    const auto named = [&](std::string statement, const std::string& database) {
         if (const std::size_t at = statement.find(mark); at != std::string::npos) {
-            statement.replace(at, mark.size(), name);
+            statement.replace(at, mark.size(), quoted(session, database));
         }
-        try {
-            session.run(statement);
-        } catch (const Error& error) {
-            if (error.kind() == ErrorKind::unreachable) {
-                throw;
-            }
-            refused.push_back(fmt::format("{} ({})", statement, error.what()));
+        return statement;
+    };
+    const std::string own(session.run("SELECT current_database()")[0].text(0));
+    std::vector<std::string> refused;
+    for (const std::string& statement : kept) {
+        if (const auto refusal = try_statement(session, named(statement, own))) {
+            refused.push_back(fmt::format("{} ({})", named(statement, to), refusal->what()));
         }
     }
     return refused;
+}
+
+void apply_owner_early(pg::Session& session, const std::vector<std::string>& kept) {
+    for (const DumpStatement& property : parse_dump_script(joined(kept, ";"))) {
+        if (property.owner.empty()) {
+            continue;
+        }
+        if (const pg::Result alter = session.query(early_owner_sql, property.owner);
+            !alter.empty()) {
+            // If the restore needs it, a refusal shows as a missing right.
+            static_cast<void>(try_statement(session, std::string(alter[0].text(0))));
+        }
+    }
+}
+
+std::optional<Error> try_statement(pg::Session& session, const std::string& statement) {
+    try {
+        if (session.in_transaction()) {
+            pg::Savepoint savepoint(session);
+            session.query(statement);
+            savepoint.release();
+        } else {
+            session.query(statement);
+        }
+        return std::nullopt;
+    } catch (const Error& error) {
+        if (error.kind() != ErrorKind::pg) {
+            throw;
+        }
+        return error;
+    }
 }
 
 RestoreSettings read_restore_settings(pg::Session& session) {

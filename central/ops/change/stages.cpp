@@ -7,6 +7,7 @@
 #include "central/ops/change/rehearse.hpp"
 #include "central/ops/change/sql_notices.hpp"
 #include "central/ops/plan/author.hpp"
+#include "central/ops/plan/revision_copy.hpp"
 #include "central/ops/plan/steps.hpp"
 #include "central/ops/rollback/carry_settings.hpp"
 #include "central/ops/rollback/rollback_strategy.hpp"
@@ -25,8 +26,11 @@ Record record_plan(
     record.add(
         EventKind::planned,
         planned.plan,
-        {{"plan.sql", planned.sql},
-         {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
+        with_revisions(
+            planned.plan,
+            {{"plan.sql", planned.sql},
+             {"statements.json", exact_json_text(planned.statements, 1) + "\n"}}
+        )
     );
     announce(connect, record);
     const std::string& opens = planned.plan.window.from;
@@ -57,7 +61,14 @@ Rehearsal rehearse_on_backup(
     work.connect = database->connect();
     const auto restore_time =
         backup::restore_into(store, manifest, work, context.restore_jobs, server.place.purpose);
-    RehearsedCopy copy{plan, set, context.run, database->connect()};
+    // The copy can't accept a difference that it doesn't have.
+    Plan rehearsed = plan;
+    for (const std::string& name : backup::omitted_extensions(store, manifest, work.connect)) {
+        std::erase_if(rehearsed.accept, [prefix = "extension " + name + "="](const auto& entry) {
+            return entry.starts_with(prefix);
+        });
+    }
+    RehearsedCopy copy{rehearsed, set, context.run, database->connect()};
     copy.run.connect = server.connect_as_operator(*database);
     copy.maker.variables = copy.run.connect.variables;
     {
