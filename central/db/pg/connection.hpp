@@ -99,7 +99,7 @@ class Connection {
     void renew_lease();
     [[nodiscard]] Error failure() const;
 
-    const Deadlines limits_ = current_deadlines();
+    Deadlines limits_ = current_deadlines();
     std::unique_ptr<libpq::Handle> handle_;
     ProbeTarget backend_;
     Watchdog watchdog_;

@@ -40,7 +40,7 @@ class Watchdog {
     void check();
 
     const libpq::Handle& handle_;
-    const Deadlines limits_;
+    Deadlines limits_;
     mutable std::mutex mutex_;
     std::optional<ProbeTarget> target_;
     int open_calls_ = 0;

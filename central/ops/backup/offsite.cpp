@@ -178,11 +178,12 @@ void copy_pending(
     bool has_verified_copy = false;  // of a newer backup
     for (const Manifest& manifest : store.list()) {
         const bool is_for_rebuild = !has_verified_copy && !manifest.verified_at.empty();
+        const bool needs_copy = manifest.copied_at.empty() || (is_for_rebuild && is_new_command);
         try {
-            if (manifest.copied_at.empty() || (is_for_rebuild && is_new_command)) {
-                if (!has_verified_copy) {
-                    refuse_replaced_key(store, manifest.id, key);
-                }
+            if (needs_copy && !has_verified_copy) {
+                refuse_replaced_key(store, manifest.id, key);
+            }
+            if (needs_copy) {
                 copy_backup(store, manifest.id, work, options, key);
                 result.copied.push_back(manifest.id);
             }

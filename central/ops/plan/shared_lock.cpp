@@ -197,7 +197,7 @@ class SharedLock::Lease final : public RecordReplica {
         }
     }
 
-    const LockRequest request_;
+    LockRequest request_;
     std::mutex mutex_;  ///< for the session and the members below it
     std::condition_variable wake_;
     std::thread renewer_;

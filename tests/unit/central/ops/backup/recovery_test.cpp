@@ -12,9 +12,9 @@
 #include "common/system/files.hpp"
 #include "common/system/secret_file.hpp"
 
+namespace tapline {
 namespace {
 
-using namespace tapline;
 namespace fs = std::filesystem;
 using backup::FileKind;
 using backup::RecoveryKey;
@@ -74,14 +74,14 @@ TEST_CASE("Recovery key: it can be typed from paper, and every mistyped characte
     const std::string line = split_at(trimmed(key.file_text()), '\n').back();
     const std::string typed = "\xEF\xBB\xBF" + upper_case(joined(split_at(line, '-'), " \r\n"));
     CHECK(backup::parse_recovery_key(typed, "key").bytes == key.bytes);
+    const auto error_of = [](const std::string& text) {
+        return recovery_error([&] { return backup::parse_recovery_key(text, "key"); });
+    };
     for (std::size_t index = 0; index < line.size(); ++index) {
         std::string wrong = line;
         wrong[index] = wrong[index] == '0' ? '1' : '0';
-        for (const std::string& text : {wrong, line.substr(0, index)}) {
-            CHECK(recovery_error([&] {
-                      return backup::parse_recovery_key(text, "key");
-                  }) == "recovery_key");
-        }
+        CHECK(error_of(wrong) == "recovery_key");
+        CHECK(error_of(line.substr(0, index)) == "recovery_key");
     }
     CHECK_THROWS_WITH(
         backup::parse_recovery_key(key.public_key().file_text(), "key"),
@@ -180,15 +180,15 @@ TEST_CASE_METHOD(BackedUpServer, "Archive: a dump of any size comes back with it
 TEST_CASE_METHOD(BackedUpServer, "Archive: one that is changed or cut short yields no backup") {
     archive_dump("guests");
     const std::string whole = read_file(archive);
+    const auto extract = [&] { return backup::extract_archive(archive, key, fresh); };
+    const auto read_manifest = [&] { return backup::read_archive_manifest(archive, key); };
     for (std::size_t back = 1; back < whole.size(); back += 37) {
         std::string changed = whole;
         ++changed[whole.size() - back];
         put(archive, changed);
-        CHECK_THROWS_AS(backup::extract_archive(archive, key, fresh), Error);
+        CHECK(recovery_error(extract) != "none");
         put(archive, whole.substr(0, whole.size() - back));
-        CHECK(recovery_error([&] {
-                  return backup::read_archive_manifest(archive, key);
-              }) == "backup_damaged");
+        CHECK(recovery_error(read_manifest) == "backup_damaged");
     }
     CHECK(fresh.list().empty());
 }
@@ -219,3 +219,5 @@ TEST_CASE_METHOD(BackedUpServer, "Backups: one stays until it has been copied as
     store.remove(sealed_id);
     CHECK(fs::is_empty(store.directory()));
 }
+
+}  // namespace tapline
