@@ -19,7 +19,7 @@ endif()
 # The long run repeats the scripts on schemas, backups and changes on PostgreSQL 18.
 set(repeated_on_18 alembic ^backup$ ^central_setup$ ^change ^draft ^environment$ ^gateway_role$ ^like_psql$
     ^lint ^maintainers$ ^onboarding$ ^own_tables$ ^postgres_ ^rehearsal$ ^rekey ^revision_ settings ^verify_migrations$
-    ^backup_offsite$ ^rebuild$ ^restore_needs$)
+    ^backup_offsite$ ^lost_server$ ^restore_needs$)
 list(JOIN repeated_on_18 "|" repeated_on_18)
 
 function(tapline_e2e name)
