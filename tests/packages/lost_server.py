@@ -10,11 +10,13 @@ import psycopg2
 
 import container
 from container import BACKUP, BACKUPS, CENTRAL, DATABASE_URL
+from lab.change_case import MORE
 from lab.programs import ROOT
 
 PAGE = Path(ROOT, "docs/runbooks/lost-server.md").read_text(encoding="utf-8")
 ADMINISTER, REBUILD = re.findall(r"^```sh\nsudo (.*)$", PAGE, re.M)[:2]
 STATE = "/var/lib/tapline-central"
+EVENTS = f"{STATE}/changes/c0001/events"
 setUpModule = container.setUpModule
 
 
@@ -25,6 +27,12 @@ class LostServer(container.ServedCase):
     def central(self, *words):
         return json.loads(self.machine.run("tapline-central", *words, "--json", env={"DATABASE_URL": DATABASE_URL}))
 
+    def record_change(self):
+        self.central("init", "/srv/migrations")
+        self.machine.write("/srv/migrations/app/aaaa.sql", MORE)
+        self.central("change", "plan", "--title", "more", "--dir", "/srv/migrations")
+        return self.machine.read(EVENTS)
+
     def lose_server(self):
         version = self.shell("ls /etc/postgresql")
         self.shell(f"mv {STATE}/copy .; dpkg --purge tapline-central; rm -r {STATE};"
@@ -34,6 +42,7 @@ class LostServer(container.ServedCase):
 
     def test_the_runbook_brings_the_service_and_its_backups_back(self):
         machine = self.machine
+        events = self.record_change()
         self.central("backup", "key", "/srv/recovery.key")
         # The machine has no network, and the sandbox can write nowhere else.
         settings = f'backup.copy_command = "install -D -t {STATE}/copy {{file}}"\n'
@@ -53,6 +62,7 @@ class LostServer(container.ServedCase):
         machine.run("systemctl", "is-active", BACKUPS)
         machine.run("systemctl", "start", BACKUP)
         self.assertIn(self.central("backup", "list")["backups"][0]["backup"], self.shell(f"ls {STATE}/copy"))
+        self.assertIn(events, machine.read(EVENTS))
         self.central("audit", "verify")
         self.nothing_failed()
 
