@@ -39,9 +39,12 @@ boost::asio::awaitable<std::invoke_result_t<Job&>> run_on(
                     } catch (...) {
                         failure = std::current_exception();
                     }
-                    boost::asio::post(to, [handler = std::move(handler), failure]() mutable {
-                        handler(failure);
-                    });
+                    boost::asio::post(
+                        to,
+                        [handler = std::move(handler), failure = std::move(failure)]() mutable {
+                            handler(failure);
+                        }
+                    );
                 } else {
                     std::optional<Result> result;
                     try {
@@ -51,8 +54,11 @@ boost::asio::awaitable<std::invoke_result_t<Job&>> run_on(
                     }
                     boost::asio::post(
                         to,
-                        [handler = std::move(handler), failure, result = std::move(result)](
-                        ) mutable { handler(failure, std::move(result)); }
+                        [handler = std::move(handler),
+                         failure = std::move(failure),
+                         result = std::move(result)]() mutable {
+                            handler(failure, std::move(result));
+                        }
                     );
                 }
             }

@@ -46,6 +46,7 @@ TEST_CASE("A job runs on the pool; its result and its exception come home") {
     auto work = visit(pool.get_executor(), seen);
     asio::co_spawn(io, std::move(work), [](std::exception_ptr failure) { REQUIRE_FALSE(failure); });
     io.run();
+    pool.join();  // its thread may still be waking `io`
     CHECK(seen.text == "a text that is too long for the small buffer");
     CHECK(seen.elsewhere);
     CHECK(seen.home);
