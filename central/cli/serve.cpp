@@ -85,6 +85,7 @@ void run_serve(const Context& context, const ServeFlags& flags) {
     );
     options.price_from_journal = settings.price_from_journal;
     options.guess_uncertain = settings.guess_uncertain;
+    options.settle_sessions = static_cast<std::size_t>(settings.settle_sessions);
     options.routes.heartbeat = std::chrono::seconds(settings.heartbeat_s);
     options.routes.pace.per_second = settings.journals_per_s;
     options.routes.pace.session =

@@ -108,6 +108,15 @@ ListenAddress parse_address(const std::string& text, const std::string& where, i
     return address;
 }
 
+settle::SettleOptions settle_options_for(const ServeOptions& options, const std::string& url) {
+    settle::SettleOptions settling;
+    settling.database_url = url;
+    settling.price_from_journal = options.price_from_journal;
+    settling.guess_uncertain = options.guess_uncertain;
+    settling.sessions = options.settle_sessions;
+    return settling;
+}
+
 }  // namespace
 
 bool is_loopback(const ListenAddress& address) {
@@ -181,11 +190,7 @@ void serve(const ServeOptions& options) {
         }
         HoldMonitor holds(url);
         const PeriodicTask hold_checks(HoldMonitor::period, [&holds] { holds.check(); });
-        settle::SettleOptions settle_options;
-        settle_options.database_url = url;
-        settle_options.price_from_journal = options.price_from_journal;
-        settle_options.guess_uncertain = options.guess_uncertain;
-        settle::Settler settler(settle_options);
+        settle::Settler settler(settle_options_for(options, url));
         {
             gateway::PgBackendOptions backend_options;
             backend_options.database_url = url;

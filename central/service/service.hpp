@@ -47,7 +47,8 @@ struct ServeOptions {
     std::optional<std::filesystem::path> embedded;  ///< directory of a private PostgreSQL
     bool price_from_journal = false;
     bool guess_uncertain = false;
-    std::optional<TlsOptions> tls;  ///< read again on SIGHUP
+    std::size_t settle_sessions = 0;  ///< as SettleOptions::sessions
+    std::optional<TlsOptions> tls;    ///< read again on SIGHUP
     gateway::RouteRules routes;
     gateway::ServerLimits limits;
     std::optional<ListenAddress> metrics;  ///< of the loopback

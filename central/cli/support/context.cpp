@@ -222,6 +222,7 @@ Settings read_settings(const std::string& path, bool required) {
     settings.log_level = file.text("log_level").value_or(settings.log_level);
     const std::string price = file.text("settle.price").value_or("beverage");
     const std::string uncertain = file.text("settle.uncertain_pours").value_or("wait");
+    settings.settle_sessions = file.integer("settle.sessions", 1, 8).value_or(0);
     settings.tls = read_tls(file);
     settings.heartbeat_s = file.integer("fleet.heartbeat_s", 5, 60).value_or(settings.heartbeat_s);
     settings.journals_per_s =

@@ -51,8 +51,9 @@ struct Settings {
     std::string listen;        ///< "HOST:PORT"
     std::string metrics;       ///< "HOST:PORT"; empty: no /metrics
     std::string log_level = "info";
-    bool price_from_journal = false;  ///< settle.price = "journal"; default "beverage"
-    bool guess_uncertain = false;     ///< settle.uncertain_pours = "guess"; default "wait"
+    bool price_from_journal = false;   ///< settle.price = "journal"; default "beverage"
+    bool guess_uncertain = false;      ///< settle.uncertain_pours = "guess"; default "wait"
+    std::int64_t settle_sessions = 0;  ///< 0: automatic
     TlsSettings tls;
     std::int64_t heartbeat_s =
         60;  ///< fleet.heartbeat_s; forks are told by who is heard in 3 of them

@@ -1,7 +1,8 @@
 // Settling: insert the pour, charge the guest, draw down the keg, in one transaction of PostgreSQL.
 //
-// One settle session per instance commits many controllers' batches together (group commit). A
-// second, slow lane takes the batches that made a group fail, so that nobody waits behind them.
+// The fast lane commits many controllers' batches together (group commit), and opens more sessions
+// for a backlog. The slow lane takes the batches that made a group fail, so that nobody waits
+// behind them.
 #pragma once
 
 #include <atomic>
@@ -31,6 +32,8 @@ struct SettleOptions {
     /// Unless nullptr, grows with each COMMIT by the pours that weren't at central before, whoever
     /// else brings them meanwhile. Outlives the settler.
     std::atomic<std::int64_t>* taken = nullptr;
+    /// The most sessions of the fast lane. 0 chooses by the number of cores, and 1 behind a pooler.
+    std::size_t sessions = 1;
 };
 
 class Settler {
