@@ -111,6 +111,8 @@ std::filesystem::path own_directory() {
 void add_common(CLI::App& app, Options& options) {
     options.lab.programs = own_directory();
     app.add_option("--bin", options.lab.programs, "Directory of tapline's programs");
+    app.add_option("--before", options.lab.before, "Another build's programs, to compare with")
+        ->check(CLI::ExistingDirectory);
     app.add_option("--work-in", options.lab.work_in, "Where files go: a directory on a real disk");
     app.add_option("--limit-s", options.limit_s, "Longest wait for any one piece of work")
         ->check(CLI::Range(10, 7'200));

@@ -22,7 +22,8 @@ Lab::Lab(LabOptions options)
       status_directory_("/dev/shm", false) {
     const std::filesystem::path settings = directory() / "empty.toml";
     std::ofstream(settings).flush();
-    programs_.directory = options_.programs;
+    programs_.directory = std::filesystem::absolute(options_.programs);
+    tap_sim_ = programs_.directory / "tapline-tap-sim";
     programs_.environment["TAPLINE_CONFIG"] = settings;
     programs_.environment["RUNTIME_DIRECTORY"] = status_directory_.path();
     say(fmt::format("files in {}", directory().string()));
@@ -31,6 +32,13 @@ Lab::Lab(LabOptions options)
     upgrade_database(programs_, prepared_->url(), log("upgrade"));
     seed_bar(prepared_->url());
     say("PostgreSQL runs, the bar is in it");
+    if (!options_.before.empty()) {
+        LabOptions other = options_;
+        other.programs = options_.before;
+        other.before.clear();
+        before_ = std::make_unique<Lab>(other);
+        before_->tap_sim_ = tap_sim_;
+    }
 }
 
 Database Lab::fresh_database(const std::string& name) const {

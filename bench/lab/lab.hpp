@@ -18,6 +18,7 @@ class PgConnection;
 
 struct LabOptions {
     std::filesystem::path programs;              ///< directory of tapline's binaries
+    std::filesystem::path before;                ///< the same of a build to compare with, or empty
     std::filesystem::path work_in = "/var/tmp";  ///< a real disk
     std::chrono::seconds limit{600};             ///< of any single wait for work to be done
     bool keep = false;
@@ -41,6 +42,12 @@ class Lab {
         return directory() / (name + ".log");
     }
 
+    /// The build to compare with, or nullptr. It has its own directory and PostgreSQL.
+    [[nodiscard]] const Lab* before() const noexcept { return before_.get(); }
+
+    /// Both builds get the same writer.
+    [[nodiscard]] const std::filesystem::path& tap_sim() const noexcept { return tap_sim_; }
+
     /// A copy of the prepared database, checkpointed.
     [[nodiscard]] Database fresh_database(const std::string& name) const;
 
@@ -51,6 +58,8 @@ class Lab {
     Programs programs_;
     std::unique_ptr<Cluster> cluster_;
     std::optional<Database> prepared_;
+    std::filesystem::path tap_sim_;
+    std::unique_ptr<Lab> before_;
 };
 
 /// A line on stderr with the seconds since the program's start.

@@ -25,8 +25,7 @@ std::string card_list() {
 
 Command tap_command(const Lab& lab, const TapOptions& options) {
     Command command;
-    command.arguments = {
-        lab.programs().directory / "tapline-tap-sim", "--journal", options.journal};
+    command.arguments = {lab.tap_sim(), "--journal", options.journal};
     const auto add = [&command](const std::string& option, const std::string& value) {
         command.arguments.insert(command.arguments.end(), {option, value});
     };
