@@ -165,17 +165,22 @@ pqxx::result Connection::exec(std::string_view sql, pqxx::params params) {
     return result;
 }
 
-pqxx::result Connection::exec_prepared(
-    std::string_view name, std::string_view sql, const pqxx::params& params
-) {
+const std::string& Connection::prepare(std::string_view name, std::string_view sql) {
     auto statement = prepared_.find(name);
     if (statement == prepared_.end()) {
         checked([&] { client_.prepare(std::string(name), std::string(sql)); });
         statement = prepared_.emplace(name, sql).first;
     }
     TAPLINE_CHECK(statement->second == sql);
+    return statement->first;
+}
+
+pqxx::result Connection::exec_prepared(
+    std::string_view name, std::string_view sql, const pqxx::params& params
+) {
+    const std::string& prepared = prepare(name, sql);
     pqxx::result result;
-    checked([&] { result = innermost().exec(pqxx::prepped(statement->first), params); });
+    checked([&] { result = innermost().exec(pqxx::prepped(prepared), params); });
     return result;
 }
 

@@ -1,6 +1,8 @@
 // The libpqxx connection behind a Session. It never reconnects. Private to central/db/pg.
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -13,12 +15,22 @@
 
 #include "central/db/pg/connect_options.hpp"
 #include "central/db/pg/libpq.hpp"
+#include "central/db/pg/session.hpp"
 #include "central/db/pg/watchdog.hpp"
 
 namespace tapline::pg {
 
+struct QueuedStatement {
+    libpq::Request request;
+    std::uint64_t number = 0;  ///< Connection::statement_count() when it was queued
+    std::vector<std::function<void(const Result&)>> checks;
+    std::optional<Result> result;
+};
+
 class Connection {
   public:
+    using Queue = std::vector<std::shared_ptr<QueuedStatement>>;
+
     /// Throws Error{unreachable, "connect_failed"}.
     explicit Connection(const ConnectOptions& options);
 
@@ -33,26 +45,31 @@ class Connection {
 
     void on_notice(NoticeHandler handler) noexcept { handle_->on_notice(std::move(handler)); }
 
-    /// Runs a call into libpqxx under the watchdog, and turns its failure into an Error.
+    [[nodiscard]] std::string& memo(const std::string& name) { return memos_[name]; }
+
+    /// Sends the queue, then runs a call into libpqxx as guarded() does.
     template <typename Call>
     void checked(const Call& call) {
-        const std::lock_guard lock(handle_->mutex());
-        const Watchdog::Call watched(watchdog_);
-        activity_ = Activity::used;
-        handle_->clear_outcome();
-        try {
-            call();
-        } catch (const pqxx::failure&) {
-            throw failure();
-        } catch (const std::logic_error& misuse) {
-            throw Error(ErrorKind::bug, "client_misuse", misuse.what());
-        }
-        reject_unfinished();
+        flush();
+        ++statement_count_;
+        guarded(call);
     }
 
+    // The queue of pipeline.hpp. It always belongs to the innermost transaction or savepoint.
+    std::shared_ptr<QueuedStatement> enqueue(libpq::Request request);
+    void flush();
+
+    void drop_queue() noexcept { queue_.clear(); }
+
+    [[nodiscard]] const Queue& queue() const noexcept { return queue_; }
+
+    /// Grows with each statement that is run or queued.
+    [[nodiscard]] std::uint64_t statement_count() const noexcept { return statement_count_; }
+
+    /// Prepares the statement unless that is done, and returns its name.
+    const std::string& prepare(std::string_view name, std::string_view sql);
     pqxx::result run(std::string_view sql);
     pqxx::result exec(std::string_view sql, pqxx::params params);
-    /// Prepares the statement at its first use.
     pqxx::result exec_prepared(
         std::string_view name, std::string_view sql, const pqxx::params& params
     );
@@ -93,6 +110,23 @@ class Connection {
     /// Since the last heartbeat. A transaction with an idle limit of its own isn't kept alive.
     enum class Activity { used, idle, own_limit };
 
+    /// Runs a call under the watchdog, and turns its failure into an Error.
+    template <typename Call>
+    void guarded(const Call& call) {
+        const std::lock_guard lock(handle_->mutex());
+        const Watchdog::Call watched(watchdog_);
+        activity_ = Activity::used;
+        handle_->clear_outcome();
+        try {
+            call();
+        } catch (const pqxx::failure&) {
+            throw failure();
+        } catch (const std::logic_error& misuse) {
+            throw Error(ErrorKind::bug, "client_misuse", misuse.what());
+        }
+        reject_unfinished();
+    }
+
     void close();
     void reject_unfinished();
     void start_lease();
@@ -108,6 +142,9 @@ class Connection {
     std::vector<pqxx::dbtransaction*> scopes_{&autocommit_};
     /// The SQL of each prepared statement, by name.
     std::map<std::string, std::string_view, std::less<>> prepared_;
+    Queue queue_;
+    std::uint64_t statement_count_ = 0;
+    std::map<std::string, std::string> memos_;
     std::string defaults_sql_;
     std::string begin_sql_ = "BEGIN";
     int server_version_;

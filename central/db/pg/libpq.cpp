@@ -1,5 +1,6 @@
 #include "central/db/pg/libpq.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <future>
@@ -38,13 +39,34 @@ std::string_view error_field(const PGresult* result, int field) {
     return text == nullptr ? "" : text;
 }
 
+bool is_success(ExecStatusType status) {
+    return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY;
+}
+
+bool send_request(PGconn* connection, const Request& request) {
+    std::vector<const char*> values;
+    values.reserve(request.values.size());
+    for (const auto& value : request.values) {
+        values.push_back(value ? value->c_str() : nullptr);
+    }
+    const char* text = request.name_or_sql.c_str();
+    const int count = static_cast<int>(values.size());
+    const int sent =
+        request.prepared
+            ? PQsendQueryPrepared(connection, text, count, values.data(), nullptr, nullptr, 0)
+            : PQsendQueryParams(
+                  connection, text, count, nullptr, values.data(), nullptr, nullptr, 0
+              );
+    return sent == 1;
+}
+
 void record_result(Outcome& outcome, PGresult* result) {
     const ExecStatusType status = PQresultStatus(result);
-    if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY) {
-        outcome.affected_rows = std::strtoll(PQcmdTuples(result), nullptr, 10);
+    if (is_success(status)) {
+        outcome.last_result = result;
     } else if (status == PGRES_COPY_IN || status == PGRES_COPY_OUT || status == PGRES_COPY_BOTH) {
         outcome.copy_started = true;
-    } else {
+    } else if (status != PGRES_PIPELINE_SYNC && status != PGRES_PIPELINE_ABORTED) {
         outcome.error = Diagnostics{
             .message = PQresultErrorMessage(result),
             .sqlstate = std::string(error_field(result, PG_DIAG_SQLSTATE)),
@@ -102,6 +124,36 @@ std::string unescape_bytea(const std::string& text) {
         throw std::bad_alloc();
     }
     return {bytes.get(), bytes.get() + size};
+}
+
+int row_count(const PGresult* result) noexcept {
+    return PQntuples(result);
+}
+
+int column_count(const PGresult* result) noexcept {
+    return PQnfields(result);
+}
+
+std::int64_t affected_rows(const PGresult* result) noexcept {
+    // PQcmdTuples only reads.
+    return std::strtoll(PQcmdTuples(const_cast<PGresult*>(result)), nullptr, 10);
+}
+
+std::string_view column_name(const PGresult* result, int column) noexcept {
+    return PQfname(result, column);
+}
+
+bool is_bytea(const PGresult* result, int column) noexcept {
+    constexpr Oid bytea_oid = 17;
+    return PQftype(result, column) == bytea_oid;
+}
+
+std::optional<std::string_view> cell(const PGresult* result, int row, int column) noexcept {
+    const auto size = static_cast<std::size_t>(PQgetlength(result, row, column));
+    if (size == 0 && PQgetisnull(result, row, column) == 1) {
+        return std::nullopt;
+    }
+    return std::string_view(PQgetvalue(result, row, column), size);
 }
 
 Handle::Handle(Settings settings)
@@ -181,6 +233,36 @@ void Handle::commit() {
         PQclear(result);
     }
     outcome_.error = std::move(error);
+}
+
+std::vector<ResultPtr> Handle::run_pipeline(const std::vector<const Request*>& requests) {
+    const auto send = [this](const Request* request) {
+        return send_request(connection_, *request);
+    };
+    const auto next_result = [this] { return ResultPtr(PQgetResult(connection_), PQclear); };
+    bool intact = is_open() && PQenterPipelineMode(connection_) == 1 &&
+                  std::all_of(requests.begin(), requests.end(), send) &&
+                  PQpipelineSync(connection_) == 1;
+    std::vector<ResultPtr> results;
+    std::optional<Diagnostics> error;
+    for (std::size_t i = 0; intact && i < requests.size(); ++i) {
+        const ResultPtr result = next_result();
+        if (!error && is_success(PQresultStatus(result.get()))) {
+            results.push_back(result);
+        } else if (!error) {
+            error = last_error();
+        }
+        // A null result ends each statement's answer.
+        intact = result && is_open() && !next_result();
+    }
+    intact = intact && PQresultStatus(next_result().get()) == PGRES_PIPELINE_SYNC &&
+             PQexitPipelineMode(connection_) == 1;
+    if (!intact && !error) {
+        error = last_error();
+    }
+    outcome_.error = std::move(error);
+    outcome_.pipeline_broken = !intact;
+    return results;
 }
 
 std::vector<std::string> Handle::query_row(

@@ -7,6 +7,8 @@
 // - Take the answer to a COMMIT although the connection breaks right after it.
 // - Run a probe with a time limit, or a heartbeat beside an open transaction.
 // - Read a bytea in the escape format, or a setting without a query.
+// - Pipeline statements that have parameters. It can't wrap their results either, so the cells of
+//   all results are read here.
 // - Cancel from another thread. Its cancel_query() reads the connection, which may be closing.
 //
 // Private to central/db/pg.
@@ -44,11 +46,31 @@ using Settings = std::vector<std::pair<std::string, std::string>>;
 [[nodiscard]] bool responds(const Settings& settings);
 [[nodiscard]] std::string unescape_bytea(const std::string& text);
 
+using ResultPtr = std::shared_ptr<const pg_result>;
+
+[[nodiscard]] int row_count(const pg_result* result) noexcept;
+[[nodiscard]] int column_count(const pg_result* result) noexcept;
+[[nodiscard]] std::int64_t affected_rows(const pg_result* result) noexcept;
+[[nodiscard]] std::string_view column_name(const pg_result* result, int column) noexcept;
+[[nodiscard]] bool is_bytea(const pg_result* result, int column) noexcept;
+[[nodiscard]] std::optional<std::string_view> cell(
+    const pg_result* result, int row, int column
+) noexcept;
+
+/// One statement of a pipeline.
+struct Request {
+    std::string name_or_sql;
+    bool prepared = true;
+    std::vector<std::optional<std::string>> values{};
+};
+
 /// What the server has answered to the latest statement.
 struct Outcome {
     std::optional<Diagnostics> error;
-    /// libpqxx has this too, but only in 32 bits.
-    std::int64_t affected_rows = 0;
+    /// What the pqxx::result of a successful call wraps and owns.
+    const pg_result* last_result = nullptr;
+    /// A pipeline didn't reach its end, so the connection has to be closed.
+    bool pipeline_broken = false;
     bool copy_started = false;
     /// PostgreSQL reports such a COMMIT as a success, with only a warning.
     bool standby_wait_canceled = false;
@@ -94,6 +116,8 @@ class Handle {
 
     /// Runs COMMIT. outcome() has the answer.
     void commit();
+    /// Makes one round trip. Returns the results before the first error, which outcome() has.
+    [[nodiscard]] std::vector<ResultPtr> run_pipeline(const std::vector<const Request*>& requests);
     /// Returns the one row of the answer, with "" for NULL, or nothing after a failure. It leaves
     /// outcome() alone. At the time limit it shuts the connection down.
     [[nodiscard]] std::vector<std::string> query_row(

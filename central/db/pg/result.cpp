@@ -2,7 +2,6 @@
 #include <charconv>
 
 #include <fmt/format.h>
-#include <pqxx/result>
 
 #include "central/db/pg/decode.hpp"
 #include "central/db/pg/libpq.hpp"
@@ -44,21 +43,20 @@ void decoding::require_columns(const Row& row, int expected) {
     }
 }
 
-Result::Result(pqxx::result data, std::int64_t affected)
-    : data_(std::make_shared<const pqxx::result>(std::move(data))),
-      rows_(data_->size()),
-      columns_(data_->columns()),
-      affected_(affected) {}
+Result::Result(std::shared_ptr<const pg_result> data)
+    : data_(std::move(data)),
+      rows_(libpq::row_count(data_.get())),
+      columns_(libpq::column_count(data_.get())),
+      affected_(libpq::affected_rows(data_.get())) {}
 
 std::optional<std::string_view> Result::cell(int row, int column) const {
     TAPLINE_CHECK(row >= 0 && row < rows_ && column >= 0 && column < columns_);
-    const pqxx::field field = data_->at(row, column);
-    return field.is_null() ? std::nullopt : std::optional(field.view());
+    return libpq::cell(data_.get(), row, column);
 }
 
 std::string_view Result::column_name(int column) const {
     TAPLINE_CHECK(column >= 0 && column < columns_);
-    return data_->column_name(column);
+    return libpq::column_name(data_.get(), column);
 }
 
 int Row::columns() const noexcept {
@@ -106,8 +104,7 @@ std::string Row::bytes(int column) const {
     if (value.empty()) {
         return {};
     }
-    constexpr pqxx::oid bytea_oid = 17;
-    if (result_->data_->column_type(column) != bytea_oid) {
+    if (!libpq::is_bytea(result_->data_.get(), column)) {
         decoding::throw_wrong_type(*this, column, "a bytea");
     }
     return libpq::unescape_bytea(std::string(value));

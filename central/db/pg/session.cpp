@@ -4,6 +4,7 @@
 
 #include "central/db/pg/connection.hpp"
 #include "central/db/pg/errors.hpp"
+#include "central/db/pg/pipeline.hpp"
 
 namespace tapline::pg {
 
@@ -24,7 +25,8 @@ pqxx::params borrow(const Params& params) {
 }
 
 Result to_result(const Connection& connection, pqxx::result rows) {
-    return {std::move(rows), connection.handle().outcome().affected_rows};
+    const auto owner = std::make_shared<const pqxx::result>(std::move(rows));
+    return Result(libpq::ResultPtr(owner, connection.handle().outcome().last_result));
 }
 
 }  // namespace
@@ -44,6 +46,9 @@ Session::Session(Session&&) noexcept = default;
 Session& Session::operator=(Session&&) noexcept = default;
 
 Result Session::exec_prepared(const Statement& statement, const Params& params) {
+    if (!connection_->queue().empty()) {
+        return enqueue_prepared(*this, statement, params).get();
+    }
     return to_result(
         *connection_, connection_->exec_prepared(statement.name, statement.sql, borrow(params))
     );
@@ -77,6 +82,10 @@ std::string Session::variable(const std::string& name) const {
     return variables.contains(name) ? variables.at(name) : "";
 }
 
+std::string& Session::memo(const std::string& name) {
+    return connection_->memo(name);
+}
+
 void Session::on_notice(NoticeHandler handler) noexcept {
     connection_->on_notice(std::move(handler));
 }
@@ -102,7 +111,7 @@ bool Session::is_alive() noexcept {
 }
 
 bool Session::in_transaction() const noexcept {
-    return connection_->handle().in_transaction();
+    return !connection_->queue().empty() || connection_->handle().in_transaction();
 }
 
 int Session::backend_pid() const noexcept {

@@ -1,7 +1,8 @@
 // A blocking PostgreSQL session. Call it from a worker thread, never from an I/O thread.
 //
 // These classes wrap libpqxx. They turn its exceptions into Errors with stable codes, and keep its
-// headers, which are slow to compile, out of the rest of the program. See decode.hpp for wide rows.
+// headers, which are slow to compile, out of the rest of the program. See decode.hpp for wide rows,
+// and pipeline.hpp for several statements in one round trip.
 //
 // How to use it:
 //
@@ -48,9 +49,7 @@
 #include "central/db/pg/connect_options.hpp"
 #include "central/db/pg/notice.hpp"
 
-namespace pqxx {
-class result;
-}  // namespace pqxx
+struct pg_result;
 
 namespace tapline::pg {
 
@@ -91,7 +90,7 @@ class Row {
 class Result {
   public:
     Result() = default;
-    Result(pqxx::result data, std::int64_t affected);
+    explicit Result(std::shared_ptr<const pg_result> data);
 
     [[nodiscard]] int rows() const noexcept { return rows_; }
 
@@ -133,7 +132,7 @@ class Result {
     friend class Row;
     [[nodiscard]] std::optional<std::string_view> cell(int row, int column) const;
 
-    std::shared_ptr<const pqxx::result> data_;
+    std::shared_ptr<const pg_result> data_;
     int rows_ = 0;
     int columns_ = 0;
     std::int64_t affected_ = 0;
@@ -227,6 +226,9 @@ class Session {
     [[nodiscard]] std::string reset_sql() const;
     /// Returns one of ConnectOptions::variables, or "".
     [[nodiscard]] std::string variable(const std::string& name) const;
+    /// A text that lasts as long as the connection, and is empty at first. The server never sees
+    /// it.
+    [[nodiscard]] std::string& memo(const std::string& name);
 
     /// Without a handler, notices are dropped.
     void on_notice(NoticeHandler handler) noexcept;
@@ -255,6 +257,8 @@ class Session {
     std::shared_ptr<Connection> connection_;
 };
 
+struct QueuedBegin {};
+
 /// BEGIN … COMMIT. One at a time per session.
 class Transaction {
   public:
@@ -263,6 +267,8 @@ class Transaction {
     /// The same, with more (SET LOCAL …, LOCK …) in the same round trip. Throws as Session::run
     /// when some of it is refused; nothing is open then.
     Transaction(Session& session, std::string_view first);
+    /// BEGIN travels with the first statement (pipeline.hpp), which also throws its errors.
+    Transaction(Session& session, QueuedBegin tag);
     /// Rolls back unless commit() was called; a connection that can't is dead and rolls back by
     /// itself.
     ~Transaction();

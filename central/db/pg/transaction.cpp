@@ -3,6 +3,7 @@
 #include "central/db/pg/connection.hpp"
 #include "central/db/pg/session.hpp"
 #include "common/error.hpp"
+#include "common/strings.hpp"
 
 namespace tapline::pg {
 
@@ -63,6 +64,7 @@ class Scope {
 
     /// If this throws, the scope still has to be rolled back.
     void commit() {
+        connection_->flush();
         const bool was_entered = connection_->leave(transaction_);
         TAPLINE_CHECK(was_entered);
         connection_->checked([&] { transaction_.commit(); });
@@ -72,7 +74,11 @@ class Scope {
     /// libpqxx's abort() would hide a failure, and would do nothing after a failed commit().
     void rollback() {
         connection_->leave(transaction_);
-        if (std::exchange(open_, false) && connection_->handle().in_transaction()) {
+        if (!std::exchange(open_, false)) {
+            return;
+        }
+        connection_->drop_queue();
+        if (connection_->handle().in_transaction()) {
             connection_->run(transaction_.rollback_sql());
         }
     }
@@ -98,10 +104,21 @@ Transaction::Transaction(Session& session, std::string_view first)
     begun_ = session.run(first.empty() ? begin : fmt::format("{}; {}", begin, first));
 }
 
+Transaction::Transaction(Session& session, QueuedBegin /*tag*/)
+    : impl_(std::make_unique<Impl>(session)) {
+    TAPLINE_CHECK(!session.in_transaction());
+    Connection& connection = impl_->connection();
+    for (std::string& sql : split_at(connection.begin_sql(), ';')) {
+        connection.enqueue({.name_or_sql = std::move(sql), .prepared = false});
+    }
+}
+
 Transaction::~Transaction() = default;
 
 void Transaction::commit() {
     Connection& connection = impl_->connection();
+    // COMMIT is never part of a pipeline, so a failure here leaves no doubt.
+    connection.flush();
     if (connection.handle().in_failed_transaction()) {
         throw Error(
             ErrorKind::pg,
